@@ -5,6 +5,7 @@ a required field that the event lacks raises AttributeError, so the verdict is U
 """
 
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from typing import Any, ClassVar
 
 from fencepost.histories.event import Event
@@ -84,7 +85,21 @@ class ReplicaEvent(Reader):
     topic_id: str
 
 
-class LogAppend(ReplicaEvent):
+class _RecordsEvent(ReplicaEvent):
+    """An observation that names records. With a `count`, they are a real client's batch: `<name>#0`, `<name>#1`..."""
+
+    def __init__(self, event: Event) -> None:
+        value = self.__dict__ = event.value or {}
+        if "count" in value:
+            self.__dict__ = {**value, "records": _payload_records(value["records"][0], value["count"])}
+
+
+@lru_cache(maxsize=16)
+def _payload_records(name: str, count: int) -> tuple[str, ...]:
+    return tuple(f"{name}#{index}" for index in range(count))
+
+
+class LogAppend(_RecordsEvent):
     """A replica appended records. role: `leader` or `follower`."""
 
     reads = ("log-append",)
@@ -130,7 +145,7 @@ class IsrChange(ReplicaEvent):
     maximal_isr: Sequence[int]
 
 
-class ProduceAnswered(ReplicaEvent):
+class ProduceAnswered(_RecordsEvent):
     """A leader responded to a produce request."""
 
     reads = ("produce-answered",)

@@ -109,13 +109,15 @@ class ReplicaLog:
     high_watermark: the last one that the replica reported; None while its process is down.
     hosted: the broker currently has the replica. deleted: the broker has deleted it at least once.
     faults: all disk faults, oldest first. outstanding: those whose offsets the log has not reached again.
+    absent: the offsets whose records compaction has removed. `entries` still has them.
     """
 
-    __slots__ = ("deleted", "entries", "faults", "high_watermark", "hosted", "node", "outstanding")
+    __slots__ = ("absent", "deleted", "entries", "faults", "high_watermark", "hosted", "node", "outstanding")
 
     def __init__(self, node: int) -> None:
         self.node = node
         self.entries: list[LogEntry] = []
+        self.absent: set[int] = set()
         self.high_watermark: int | None = None
         self.hosted = True
         self.deleted = False
@@ -139,6 +141,8 @@ class ReplicaLog:
         """Remove and return the entries at or above `end`."""
         dropped = self.entries[end:]
         del self.entries[end:]
+        if self.absent and dropped:
+            self.absent.difference_update(range(end, end + len(dropped)))
         return dropped
 
 

@@ -20,6 +20,7 @@ from fencepost.checkers.kafka.clients.validation import InvalidRequestRefused
 from fencepost.checkers.kafka.derived.indexes import Indexes
 from fencepost.checkers.kafka.derived.logs import DerivedFromLogs
 from fencepost.checkers.kafka.derived.metadata import Images, ZkCaches
+from fencepost.checkers.kafka.derived.stable_offsets import StableOffsets
 from fencepost.checkers.kafka.metadata.authorisation import AclEnforced
 from fencepost.checkers.kafka.metadata.broker_admission import BrokerAdmission
 from fencepost.checkers.kafka.metadata.consistency import MetadataConsistency
@@ -79,7 +80,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     ClientMetadata, InvalidRequestRefused, DuringFaults, DuringMigration, Liveness, ZkLiveness, UnfinishedWork,
     ZkRegistration, EligibleMembers, ZooKeeperLog, ZooKeeperSessions,
     Handover, DualWrites, MigrationProgress, StrayReplicas,
-    DerivedFromLogs, Images, ZkCaches, Indexes, Promises, Decisions, Timeouts, Disruptions,
+    DerivedFromLogs, StableOffsets, Images, ZkCaches, Indexes, Promises, Decisions, Timeouts, Disruptions,
     ClientLosses, ClientWrites, ClientReads, ClientLocks, ClientService,
     ServedClients, RequestedFaults, BeyondPromises, RunGaps,
 )

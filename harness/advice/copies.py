@@ -4,7 +4,7 @@ from fencepost.histories.event import OK, Event
 from fencepost.model.broker.partition_core import LEADER, record_id
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.kernel.disk import LogFile
-from fencepost.model.protocol.data import Record
+from fencepost.model.protocol.records import RecordBatch
 
 
 class Copies:
@@ -71,12 +71,13 @@ class Copies:
         recent = {record for record in (*self.acknowledged[-1:], self.commit_record)
                   if self._held.get(record, {}).get(broker, since_us) > since_us}
         synced = {_name(record_id(record)) for log in self._logs(broker)
-                  for record in log.entries[:log.synced_end_offset - log.start_offset]}
+                  for batch in log.entries if batch.end_offset <= log.synced_end_offset for record in batch.records}
         return recent - synced
 
     def on_disk(self, broker: int) -> set[str]:
         """The records in the broker's logs."""
-        return {_name(record_id(record)) for log in self._logs(broker) for record in log.entries}
+        return {_name(record_id(record)) for log in self._logs(broker) for batch in log.entries
+                for record in batch.records}
 
     def note_destroyed(self, broker: int, before: set[str]) -> None:
         """Drop the copies that a fault destroyed on the broker. before: the result of `on_disk` before the fault."""
@@ -84,7 +85,7 @@ class Copies:
             self._held[record].pop(broker, None)
             self.damaged.add(broker)
 
-    def _logs(self, broker: int) -> list[LogFile[Record]]:
+    def _logs(self, broker: int) -> list[LogFile[RecordBatch]]:
         disk = self._cluster.node(broker).disk
         return [disk.log(name) for name in self._cluster.logs_on(broker) if "/" in name]
 

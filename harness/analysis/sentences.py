@@ -8,8 +8,9 @@ from fencepost.harness.analysis.describer import Describer
 from fencepost.harness.text.fault_words import disk_loss_words
 from fencepost.harness.text.words import NodeNames, joined
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, Event
+from fencepost.model.broker.partition_core import record_names
 from fencepost.model.metadata.records import NO_LEADER_CHANGE
-from fencepost.model.protocol.data import Record
+from fencepost.model.protocol.records import RecordBatch
 
 #: Fields whose values are node ids.
 _NODES = ("broker", "candidate", "from", "leader", "replica", "to", "told_by")
@@ -61,6 +62,8 @@ _SENTENCES = {
     "replica-stopped": "{who} stopped its replica of {key}",
     "log-opened": "{who} found {key} on its disk up to offset {end_offset}",
     "log-append": "{who} appended {records} to {key} at offset {base_offset}, as {role}",
+    "producers-expired": "{who} forgot the idle producers {producer_ids} of {key}",
+    "stable-read": "{who} served {key} to a read_committed consumer (last stable offset {last_stable_offset})",
     "log-truncate": "{who} truncated {key} from offset {old_end_offset} to {end_offset}",
     "high-watermark": "{who} moved its high watermark of {key} to {high_watermark}",
     "isr-proposed": "{who} proposed the ISR {isr} for {key}",
@@ -248,8 +251,8 @@ def _item(item: Any) -> str:
         leader = getattr(item, "leader", None)
         return f"{item.topic}-{item.partition}" + (
             "" if leader is None else f" leader {leader} epoch {item.leader_epoch}")
-    if isinstance(item, Record):
-        return str(item.value)
+    if isinstance(item, RecordBatch):
+        return " ".join(record_names(item)["records"][:_MAX_ITEMS]) or "an empty batch"
     if hasattr(item, "_asdict") or is_dataclass(item):
         return message_sentence(item).removeprefix(f"{type(item).__name__}: ")
     if isinstance(item, tuple) and len(item) == 2 and isinstance(item[0], str) and isinstance(item[1], int):

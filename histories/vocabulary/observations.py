@@ -45,7 +45,8 @@ SECTIONS: dict[str, dict[str, Observation]] = {
     "Derived state and promises": {
         "derived-state": Observation(
             "A node reported a cache or index.",
-            value="what, rows: name→value, source, offset, topic_id, epochs, checkpoint, sessions", key="partition",
+            value="what, rows: name→value, source, offset, topic_id, epochs, checkpoint, producers, transactions, "
+            "sessions", key="partition",
             details="source has the rows of a scan."),
         "promise": Observation(
             "A node sent a vote, epoch, acknowledgement or producer id.", value="what, promised, durable",
@@ -182,11 +183,17 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             details="After a start, or for a newly assigned replica."),
         "log-append": Observation(
             "A broker appended records.",
-            value="topic_id, base_offset, records, role: leader/follower, producer: [id,epoch,sequence], "
+            value="topic_id, base_offset, records, count, role: leader/follower, producer: [id,epoch,sequence], "
             "transactional, marker: [COMMIT/ABORT,coordinator epoch]",
             epochs="leader_epoch", key="partition",
             details="records has record ids: the client's value, or a string in __consumer_offsets. All are of the "
-            "given epoch."),
+            "given epoch. With count, it has one name for that many records."),
+        "producers-expired": Observation(
+            "A replica forgot idle producers.", value="topic_id, producer_ids", key="partition"),
+        "stable-read": Observation(
+            "A leader served read_committed.",
+            value="topic_id, high_watermark, last_stable_offset, from_offset, end_offset, aborted: [[producer,offset]]",
+            epochs="leader_epoch", key="partition"),
         "log-truncate": Observation(
             "A broker truncated a log.", value="topic_id, end_offset, old_end_offset, high_watermark",
             epochs="leader_epoch", key="partition",
@@ -216,7 +223,7 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             details="The epochs are the request's, and `error` is the response. The member fields are set if a "
             "replaced static member got another error than FENCED_INSTANCE_ID."),
         "produce-answered": Observation(
-            "A broker acknowledged acks=all.", value="topic_id, base_offset, end_offset, acks, records",
+            "A broker acknowledged acks=all.", value="topic_id, base_offset, end_offset, acks, records, count",
             epochs="leader_epoch", key="partition"),
         "authorised": Observation(
             "A broker checked ACLs.", value="principal, operation, allowed, metadata_offset", key="type:name",

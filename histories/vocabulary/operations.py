@@ -36,7 +36,8 @@ OPERATIONS: dict[str, str] = {
     "remove-controller": "Like add-controller.",
     "reassign": "Key: partition. {replicas}.",
     "final-read": (
-        "Key: partition. Reads all of it after the heal. `ok` {records: [[offset,id]], log_start_offset, topic_id}."),
+        "Key: partition. Reads all of it after the heal. `ok` {records: [[offset,id]], log_start_offset, topic_id}; "
+        "with {isolation_level} also {end_offset, stable_offset}."),
     "final-offsets": "Like fetch-offsets, after the heal.",
     "init-transactions": "Key: transactional id. {producer: a unique name, timeout_us}. {fatal} as in txn.",
     "txn": (

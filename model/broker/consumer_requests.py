@@ -1,7 +1,8 @@
 """Handles Fetch from consumers, ListOffsets and OffsetsForLeaderEpoch.
 
-A consumer reads only below the high watermark. A fetch that finds nothing waits until the high watermark passes its
-offset, the replica's role changes, or it times out. Several fetches may wait for one partition.
+A consumer reads only below the high watermark, or with read_committed below the last stable offset. A fetch that finds
+nothing waits until that limit passes its offset, the replica's role changes, or it times out. Several fetches may wait
+for one partition.
 
 Source: ReplicaManager.fetchMessages, fetchOffset, lastOffsetForLeaderEpoch.
 """
@@ -15,6 +16,9 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer, cancel
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import (
+    EARLIEST,
+    LATEST,
+    MAX_TIMESTAMP,
     FetchRequest,
     FetchResponse,
     ListOffsetsRequest,
@@ -26,13 +30,9 @@ from fencepost.model.protocol.data import (
 if TYPE_CHECKING:
     from fencepost.model.broker.replica_manager import ReplicaManager
 
-LATEST = -1
-
 
 class ConsumerRequests:
     """Serves consumers from the partitions that this broker hosts."""
-
-    __slots__ = ("_manager", "_node", "_waiting")
 
     def __init__(self, node: Node, manager: "ReplicaManager") -> None:
         self._node = node
@@ -48,19 +48,19 @@ class ConsumerRequests:
             reply.send(FetchResponse(self._manager.missing_error(request.topic, request.partition, request.topic_id)))
             return
         answer = partition.fetch(request, False)
-        if answer.error is not None or answer.records or answer.diverging is not None or request.max_wait_us <= 0:
-            reply.send(answer)
+        if answer.error is not None or answer.batches or answer.diverging is not None or request.max_wait_us <= 0:
+            self._send(partition, request, answer, reply)
         else:
             timer = self._node.schedule(request.max_wait_us, self._expire, name, reply)
             self._waiting.setdefault(name, []).append((request, reply, timer))
 
     def complete(self, partition: Partition, role_changed: bool) -> None:
-        """Answer the fetches that the high watermark has passed, or all of them if the role changed."""
+        """Answer the fetches that can now read something, or all of them if the role changed."""
         still = []
         for request, reply, timer in self._waiting.pop(partition.name, ()):
-            if role_changed or partition.high_watermark > request.fetch_offset:
+            if role_changed or partition.readable_end(request.read_committed) > request.fetch_offset:
                 cancel(timer)
-                reply.send(partition.fetch(request, False))
+                self._send(partition, request, self.read_after_wait(partition, request), reply)
             else:
                 still.append((request, reply, timer))
         if still:
@@ -72,14 +72,34 @@ class ConsumerRequests:
             if other is reply:
                 del waiting[index]
                 partition = self._manager.partitions.get(name)
-                missing = self._manager.missing_error(request.topic, request.partition, request.topic_id)
-                reply.send(FetchResponse(missing) if partition is None else partition.fetch(request, False))
+                if partition is None:
+                    error = self._manager.missing_error(request.topic, request.partition, request.topic_id)
+                    reply.send(FetchResponse(error))
+                else:
+                    self._send(partition, request, self.read_after_wait(partition, request), reply)
                 return
 
-    def handle_list_offsets(self, request: ListOffsetsRequest, reply: Reply) -> None:
-        """Answer with the earliest offset and its epoch, or with the high watermark and the current leader epoch.
+    def read_after_wait(self, partition: Partition, request: FetchRequest) -> FetchResponse:
+        """Return the response to a fetch that has waited (DelayedFetch.onComplete)."""
+        return partition.fetch(request, False)
 
-        The latter is not available until the high watermark reaches the start of the leader's epoch.
+    def _send(self, partition: Partition, request: FetchRequest, response: FetchResponse, reply: Reply) -> None:
+        if request.read_committed and response.batches:
+            self._observe_stable_read(
+                partition, response.last_stable_offset, from_offset=request.fetch_offset,
+                end_offset=response.batches[-1].end_offset, aborted=list(map(list, response.aborted)))
+        reply.send(response)
+
+    def _observe_stable_read(self, partition: Partition, last_stable_offset: int, **fetch: object) -> None:
+        value = {
+            "topic_id": partition.topic_id, "high_watermark": partition.high_watermark,
+            "last_stable_offset": last_stable_offset, **fetch}
+        self._node.observe("stable-read", key=partition.name, value=value, leader_epoch=partition.leader_epoch)
+
+    def handle_list_offsets(self, request: ListOffsetsRequest, reply: Reply) -> None:
+        """Answer with the earliest offset, the end of what the consumer may read, or the batch of a time.
+
+        The end is not available until the high watermark reaches the start of the leader's epoch (KIP-207).
         """
         partition = self._manager.partitions.get(f"{request.topic}-{request.partition}")
         if partition is None:
@@ -88,15 +108,27 @@ class ConsumerRequests:
         error = partition.epoch_error(request.current_leader_epoch)
         if error is None and partition.role != LEADER:
             error = errors.NOT_LEADER_OR_FOLLOWER
-        if error is None and request.timestamp == LATEST and partition.high_watermark < partition.epoch_start_offset:
-            error = errors.OFFSET_NOT_AVAILABLE
-        if error is not None:
-            reply.send(ListOffsetsResponse(error))
-            return
-        if request.timestamp == LATEST:
-            reply.send(ListOffsetsResponse(None, partition.high_watermark, partition.leader_epoch))
-        else:
-            reply.send(ListOffsetsResponse(None, partition.log.start_offset, partition.log.start_epoch))
+        reply.send(self._offset_for(partition, request) if error is None else ListOffsetsResponse(error))
+
+    def _offset_for(self, partition: Partition, request: ListOffsetsRequest) -> ListOffsetsResponse:
+        log = partition.log
+        if request.timestamp == EARLIEST:
+            return ListOffsetsResponse(None, log.start_offset, log.start_epoch)
+        end_offset = partition.readable_end(request.read_committed)
+        if request.timestamp != LATEST:
+            time_us = request.timestamp
+            if time_us == MAX_TIMESTAMP:
+                time_us = max((batch.max_timestamp_us for batch in log.batches()), default=0)
+            batch = next((one for one in log.batches() if one.max_timestamp_us >= time_us and one.has_records), None)
+            if batch is not None and batch.end_offset <= end_offset:
+                return ListOffsetsResponse(None, max(batch.base_offset, log.start_offset), batch.leader_epoch, batch)
+        if partition.high_watermark < partition.epoch_start_offset:
+            return ListOffsetsResponse(errors.OFFSET_NOT_AVAILABLE)
+        if request.timestamp != LATEST:
+            return ListOffsetsResponse(None)
+        if request.read_committed:
+            self._observe_stable_read(partition, end_offset)
+        return ListOffsetsResponse(None, end_offset, partition.leader_epoch)
 
     def handle_offsets_for_leader_epoch(self, request: OffsetsForLeaderEpochRequest, reply: Reply) -> None:
         """Answer with the end offset of an epoch in the leader's log."""

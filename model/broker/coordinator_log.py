@@ -1,18 +1,27 @@
 """A coordinator's access to its log: it appends in its epoch, and reads to load (CoordinatorPartitionWriter).
 
-Appends use acks=all. They check the role and the leader epoch first, so a coordinator of an older epoch writes nothing.
-Kafka does not check the epoch here, because it handles a partition's elections, resignations and commits in order from
-one queue. Reads do not verify checksums and never wait.
+Each append is one batch, and uses acks=all. It checks the role and the leader epoch first, so a coordinator of an older
+epoch writes nothing. Kafka does not check the epoch here, because it handles a partition's elections, resignations and
+commits in order from one queue. Reads do not verify checksums and never wait.
 """
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from fencepost.model.broker.partition_core import LEADER
+from fencepost.model.broker.partition import Partition
+from fencepost.model.broker.partition_core import LEADER, VerificationGuard
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.data import Record
+from fencepost.model.protocol.records import Marker, Record, RecordBatch
 
 if TYPE_CHECKING:
     from fencepost.model.broker.replica_manager import ReplicaManager
+
+
+class TransactionalWrite(NamedTuple):
+    """The producer in whose transaction a coordinator appends, and the guard from `CoordinatorLog.verify`."""
+
+    producer_id: int
+    producer_epoch: int
+    guard: VerificationGuard | None
 
 
 class CoordinatorLog:
@@ -25,36 +34,85 @@ class CoordinatorLog:
 
     def append_records(
         self, topic: str, partition: int, records: list[tuple[object, object]], required_leader_epoch: int | None,
-        timeout_us: int, callback: Any, *context: Any,
+        timeout_us: int, callback: Any, *context: Any, transaction: TransactionalWrite | None = None,
     ) -> int:
-        """Append (key, value) pairs with acks=all, then call `callback(error or None, base offset, *context)`.
+        """Append (key, value) pairs as one batch, then call `callback(error or None, base offset, *context)`.
 
         Returns the base offset. If the append is refused, the offset is -1 and the callback has already been called.
         """
-        hosted = self._manager.partitions.get(f"{topic}-{partition}")
-        if hosted is None or hosted.role != LEADER or (
-            required_leader_epoch is not None and hosted.leader_epoch != required_leader_epoch
-        ):
+        hosted = self._led(topic, partition, required_leader_epoch)
+        if hosted is None:
             callback(errors.NOT_LEADER_OR_FOLLOWER, -1, *context)
             return -1
+        values, keys = tuple(value for _, value in records), tuple(key for key, _ in records)
+        if transaction is None:
+            batch, error = hosted.next_batch(values, keys), None
+        else:
+            batch = hosted.next_batch(values, keys, transaction.producer_id, transaction.producer_epoch, -1, True)
+            error = hosted.batch_error(batch, transaction.guard)
+        return self._append(hosted, batch, error, timeout_us, callback, context)
+
+    def append_marker(
+        self, topic: str, partition: int, producer_id: int, producer_epoch: int, marker: Marker,
+        transaction_version: int, required_leader_epoch: int | None, timeout_us: int, callback: Any, *context: Any,
+    ) -> int:
+        """Append a marker. The result and the callback are those of `append_records`."""
+        hosted = self._led(topic, partition, required_leader_epoch)
+        if hosted is None:
+            callback(errors.NOT_LEADER_OR_FOLLOWER, -1, *context)
+            return -1
+        batch = hosted.next_batch((marker,), None, producer_id, producer_epoch, -1, True)
+        error = hosted.marker_error(batch, transaction_version)
+        return self._append(hosted, batch, error, timeout_us, callback, context)
+
+    @staticmethod
+    def _append(
+        hosted: Partition, batch: RecordBatch, error: str | None, timeout_us: int, callback: Any,
+        context: tuple[Any, ...],
+    ) -> int:
+        """error: the result of the producer's checks, which come after that of the ISR."""
         if not hosted.has_enough_replicas():
-            callback(errors.NOT_ENOUGH_REPLICAS, -1, *context)
+            error = errors.NOT_ENOUGH_REPLICAS
+        if error is not None or hosted.log.write_fails():
+            callback(error or errors.KAFKA_STORAGE_ERROR, -1, *context)
             return -1
-        if hosted.log.write_fails():
-            callback(errors.KAFKA_STORAGE_ERROR, -1, *context)
-            return -1
-        written = hosted.append_as_leader(tuple(value for _, value in records), tuple(key for key, _ in records))
-        hosted.wait_for_commit(written, written[-1].offset + 1, timeout_us, callback, written[0].offset, *context)
-        return written[0].offset
+        hosted.append_as_leader(batch)
+        hosted.wait_for_commit(batch, batch.end_offset, timeout_us, callback, batch.base_offset, *context)
+        return batch.base_offset
+
+    def verify(
+        self, topic: str, partition: int, transactional_id: str, producer_id: int, producer_epoch: int,
+        transaction_version: int, callback: Any, *context: Any,
+    ) -> None:
+        """Check that the partition is in the producer's transaction, as `TransactionVerifier.verify` does."""
+        hosted = self._led(topic, partition, None)
+        if hosted is None:
+            callback(errors.NOT_LEADER_OR_FOLLOWER, None, *context)
+        else:
+            self._manager.verifier.verify(
+                hosted, transactional_id, producer_id, producer_epoch, -1, transaction_version, callback, *context)
 
     def read_log(
-        self, topic: str, partition: int, from_offset: int, max_records: int, isolation: str = "log_end",
+        self, topic: str, partition: int, from_offset: int, max_bytes: int, isolation: str = "log_end",
         required_leader_epoch: int | None = None,
     ) -> tuple[str | None, tuple[Record, ...], int]:
-        """Return (error, records, end offset) of a partition that this broker leads."""
-        hosted = self._manager.partitions.get(f"{topic}-{partition}")
-        if hosted is None or hosted.role != LEADER or required_leader_epoch not in (None, hosted.leader_epoch):
+        """Return (error, records, end offset) of a partition that this broker leads.
+
+        Compaction leaves gaps between the offsets. With `max_bytes` above 0, no records means that none are left.
+        """
+        hosted = self._led(topic, partition, required_leader_epoch)
+        if hosted is None:
             return errors.NOT_LEADER_OR_FOLLOWER, (), -1
         end_offset = hosted.log.end_offset if isolation == "log_end" else hosted.high_watermark
-        begin = max(from_offset, hosted.log.start_offset)
-        return None, hosted.log.read(begin, max_records, end_offset), end_offset
+        position = max(from_offset, hosted.log.start_offset)
+        records: tuple[Record, ...] = ()
+        while not records and (batches := hosted.log.read(position, max_bytes, end_offset)):
+            records = tuple(record for batch in batches for record in batch.records if record.offset >= position)
+            position = batches[-1].end_offset
+        return None, records, end_offset
+
+    def _led(self, topic: str, partition: int, required_leader_epoch: int | None) -> Partition | None:
+        hosted = self._manager.partitions.get(f"{topic}-{partition}")
+        if hosted is None or hosted.role != LEADER or required_leader_epoch not in (None, hosted.leader_epoch):
+            return None
+        return hosted

@@ -3,13 +3,16 @@
 If a response has a diverging epoch, the follower truncates its log before it appends anything or updates its high
 watermark (KAFKA-14704). A response for an old leader epoch is dropped. A partition that got FENCED_LEADER_EPOCH is not
 fetched until metadata brings a new epoch.
+
+If logs have diverged undetected, a fetched batch can begin below the follower's log end. Kafka's follower then stops
+fetching the partition until the next epoch. This one truncates to the start of that batch.
 """
 
 from typing import Any
 
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import FOLLOWER
-from fencepost.model.configuration.modelled import BYTES_PER_RECORD, KafkaConfig
+from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import (
@@ -32,7 +35,7 @@ class ReplicaFetcher:
         self._delayed: dict[str, int] = {}
         self._sent: dict[str, FetchRequest] = {}
         self._running = False
-        self._max_records = max(1, config.replica_fetch_max_bytes // BYTES_PER_RECORD)
+        self._max_bytes = max(1, config.replica_fetch_max_bytes)
 
     def add(self, partition: Partition, last_leader_id: int) -> None:
         """Include the partition in the next fetch. last_leader_id: its previous leader, or -1."""
@@ -85,7 +88,7 @@ class ReplicaFetcher:
             return sent
         request = self._sent[partition.name] = FetchRequest(
             partition.topic, partition.index, partition.topic_id, self._node.node_id, broker_epoch,
-            partition.leader_epoch, log.end_offset, last_epoch, log.start_offset, 0, self._max_records)
+            partition.leader_epoch, log.end_offset, last_epoch, log.start_offset, 0, self._max_bytes)
         return request
 
     def last_fetched_epoch(self, partition: Partition) -> int:
@@ -116,12 +119,14 @@ class ReplicaFetcher:
                 partition.log.reset(answer.log_start_offset)
             else:
                 partition.truncate_to(answer.diverging[1])
-        elif answer.error is not None or (answer.records and partition.log.write_fails()):
+        elif answer.error is not None or (answer.batches and partition.log.write_fails()):
             self._delayed[partition.name] = self._node.now_us + self._config.replica_fetch_backoff_us
         elif answer.diverging is not None:
             self.truncate(partition, *answer.diverging)
+        elif answer.batches and answer.batches[0].base_offset < partition.log.end_offset:
+            partition.truncate_to(answer.batches[0].base_offset)
         else:
-            partition.append_as_follower(answer.records)
+            partition.append_as_follower(answer.batches)
             known = partition.high_watermark
             partition.set_follower_high_watermark(answer.high_watermark)
             if partition.high_watermark != known:

@@ -147,7 +147,7 @@ class FollowerFetches:
                     partition.note_fetch(part)
                 continue
             answer = partition.fetch(part, count)
-            if answer.error is not None or answer.records or answer.diverging is not None:
+            if answer.error is not None or answer.batches or answer.diverging is not None:
                 urgent = True
             elif not self._has_new_high_watermark(partition, part, reply):
                 continue

@@ -7,7 +7,7 @@ value, which may be stale.
 from collections.abc import Iterable
 
 from fencepost.model.broker.partition import Partition
-from fencepost.model.broker.replica_log import ReplicaLog
+from fencepost.model.broker.storage.replica_log import ReplicaLog
 from fencepost.model.kernel.node import Node
 
 #: The name of the file.

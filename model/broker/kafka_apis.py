@@ -22,6 +22,7 @@ from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.records import CLUSTER_NAME
 from fencepost.model.protocol import consumer_group, data, errors, group
 from fencepost.model.protocol.controller import AdminRequest, AdminResponse
+from fencepost.model.protocol.transaction import WriteTxnMarkersRequest
 
 #: administration operation -> (operation to authorise, resource type, the argument that names the resource)
 _ADMIN_RIGHTS: dict[str, tuple[str, str, str | None]] = {
@@ -105,6 +106,7 @@ class KafkaApis:
             data.ListOffsetsRequest: self._handle_list_offsets,
             data.OffsetsForLeaderEpochRequest: self.replica_manager.consumer_requests.handle_offsets_for_leader_epoch,
             data.FollowerFetchRequest: self.replica_manager.follower_fetches.handle,
+            WriteTxnMarkersRequest: self.replica_manager.marker_requests.handle,
             data.InitProducerIdRequest: self._handle_init_producer_id,
             data.MetadataRequest: self._handle_metadata,
             data.DescribeRequest: self._handle_describe,

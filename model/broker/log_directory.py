@@ -5,7 +5,7 @@ lookup take constant time.
 """
 
 from fencepost.model.broker.directories import Directories
-from fencepost.model.broker.replica_log import ReplicaLog
+from fencepost.model.broker.storage.replica_log import ReplicaLog
 from fencepost.model.kernel.disk import LogFile
 from fencepost.model.kernel.node import Node
 

@@ -1,6 +1,6 @@
 """One partition on one broker: its role, and fetches from it (Partition.scala, UnifiedLog.scala).
 
-The base classes are in `partition_core`, `partition_isr` and `partition_log`.
+The base classes are in `partition_core`, `partition_isr`, `partition_producers` and `partition_log`.
 
 Metadata with the partition epoch that the leader already has does not clear a pending ISR change (in 3.9 it does).
 
@@ -8,12 +8,12 @@ In Kafka a leader sends a corrupt batch unchecked, and the follower or consumer 
 CORRUPT_MESSAGE instead. Both retry until the leader has recovered its log or another broker leads
 (AbstractFetcherThread.processFetchRequest). A loading coordinator does not verify checksums.
 
-Not modelled: transactions (the last stable offset is the high watermark), the leader recovery state, log segments.
+Not modelled: the leader recovery state, retention.
 """
 
 from fencepost.model.broker.partition_core import FOLLOWER, LEADER, NEVER_US, FollowerState
 from fencepost.model.broker.partition_log import PartitionLog
-from fencepost.model.broker.replica_log import UNDEFINED
+from fencepost.model.broker.storage.replica_log import UNDEFINED
 from fencepost.model.metadata.image import PartitionRegistration
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
@@ -61,7 +61,6 @@ class Partition(PartitionLog):
     def _begin_epoch(self, was_leader: bool) -> None:
         self.epoch_start_offset = self.log.end_offset
         self.log.assign_epoch(self.leader_epoch, self.log.end_offset)
-        self.producers.rebuild(self.log.records())
         now_us = self._node.wall_us
         self.followers = {
             replica: self.follower_at_epoch_start(replica, now_us if replica in self.isr else NEVER_US, was_leader)
@@ -180,14 +179,27 @@ class Partition(PartitionLog):
         if diverging is not None:
             return FetchResponse(
                 None, high_watermark, self.log.start_offset, (), diverging, leader_epoch=self.leader_epoch)
-        end_offset = self.log.end_offset if request.replica_id >= 0 else high_watermark
-        intact_end = self.log.intact_end(request.fetch_offset, end_offset)
-        if intact_end == request.fetch_offset < end_offset:
-            return FetchResponse(errors.CORRUPT_MESSAGE, high_watermark, self.log.start_offset)
-        end_offset = intact_end
-        records = self.log.read(request.fetch_offset, request.max_records, end_offset)
-        return FetchResponse(
-            None, high_watermark, self.log.start_offset, records, leader_epoch=self.leader_epoch)
+        return self._read(request, high_watermark)
+
+    def _read(self, request: FetchRequest, high_watermark: int) -> FetchResponse:
+        log = self.log
+        if request.replica_id >= 0:
+            end_offset, stable_offset = log.end_offset, -1
+        else:
+            end_offset, stable_offset = self.readable_end(request.read_committed), self.last_stable_offset
+        intact_end = log.intact_end(request.fetch_offset, end_offset)
+        if intact_end <= request.fetch_offset < end_offset:
+            return FetchResponse(errors.CORRUPT_MESSAGE, high_watermark, log.start_offset)
+        batches = log.read(request.fetch_offset, request.max_bytes, intact_end)
+        response = FetchResponse(
+            None, high_watermark, log.start_offset, batches, None, -1, self.leader_epoch, stable_offset)
+        if batches and request.read_committed:
+            response.aborted = log.transactions.aborted_between(request.fetch_offset, batches[-1].end_offset)
+        return response
+
+    def readable_end(self, read_committed: bool) -> int:
+        """Return the offset below which a consumer may read: the last stable offset or the high watermark."""
+        return self.last_stable_offset if read_committed else self.high_watermark
 
     def divergence(self, request: FetchRequest) -> tuple[int, int] | None:
         """Return (epoch, end offset) where the sender's log diverges; `UNDEFINED` for an unknown epoch; else None."""

@@ -1,16 +1,16 @@
 """The state of one partition on one broker: role, epochs, ISR, log and followers.
 
-The partition class has four layers, one per file: this state; the ISR and high watermark (`partition_isr`); appends,
-truncation and delayed produces (`partition_log`); roles and fetches (`partition`).
+The partition class has five layers, one per file: this state; the ISR and high watermark (`partition_isr`); the checks
+of producers (`partition_producers`); appends, truncation and delayed produces (`partition_log`); roles and fetches
+(`partition`).
 """
 
 from typing import Any, NamedTuple
 
-from fencepost.model.broker.producer_state import ProducerState
-from fencepost.model.broker.replica_log import ReplicaLog
+from fencepost.model.broker.storage.replica_log import ReplicaLog
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
-from fencepost.model.protocol.data import Record
+from fencepost.model.protocol.records import Record, RecordBatch
 
 LEADER = "leader"
 FOLLOWER = "follower"
@@ -45,14 +45,29 @@ class PendingIsr(NamedTuple):
 
 
 class DelayedProduce(NamedTuple):
-    """A produce with acks=all that waits for the high watermark."""
+    """A produce with acks=all that waits for the high watermark. batch: None for a duplicate."""
 
     required_offset: int
     leader_epoch: int
     answer: Any
     context: tuple[Any, ...]
     deadline_us: int
-    records: tuple[Record, ...]
+    batch: RecordBatch | None
+
+
+class VerificationGuard:
+    """Stands for the batches of a producer that have asked for verification and are not appended (KIP-890).
+
+    epoch, lowest_sequence: the newest producer epoch among them, and the lowest sequence number in that epoch.
+    """
+
+    __slots__ = ("created_us", "epoch", "lowest_sequence", "transaction_version")
+
+    def __init__(self, epoch: int, sequence: int, transaction_version: int, created_us: int) -> None:
+        self.epoch = epoch
+        self.lowest_sequence = sequence
+        self.transaction_version = transaction_version
+        self.created_us = created_us
 
 
 class PartitionCore:
@@ -80,7 +95,8 @@ class PartitionCore:
         self.followers: dict[int, FollowerState] = {}
         self.high_watermark = 0
         self.waiting: list[DelayedProduce] = []
-        self.producers = ProducerState()
+        #: by producer id
+        self.guards: dict[int, VerificationGuard] = {}
         self.fetching_stopped = False
 
     def effective_min_isr(self) -> int:
@@ -103,6 +119,11 @@ class PartitionCore:
         return self._config.log_flush_scheduler_interval_us if own_us is None else own_us
 
     @property
+    def last_stable_offset(self) -> int:
+        """The offset below which all records are committed and all transactions have ended (the LSO)."""
+        return max(self.log.start_offset, self.log.transactions.last_stable_offset(self.high_watermark))
+
+    @property
     def maximal_isr(self) -> tuple[int, ...]:
         """The committed ISR and every member that a pending change may add or may fail to remove."""
         return self.isr if self.pending is None else self.pending.maximal
@@ -115,7 +136,7 @@ class PartitionCore:
         return (*self.replicas, *(member for member in self.isr if member not in self.replicas))
 
     def observe_derived_state(self, with_producers: bool = False) -> None:
-        """Record the leader epoch cache and its checkpoint. Only a leader keeps the producer state up to date."""
+        """Record the leader epoch cache, its checkpoint and the transactions; for a leader also the producers."""
         log = self.log
         if not (log.end_offset or log.epochs):
             return
@@ -123,7 +144,12 @@ class PartitionCore:
         if log.durable_epochs != tuple(log.epochs):
             value["checkpoint"] = list(map(list, log.durable_epochs))
         if with_producers:
-            value["rows"] = self.producers.rows()
+            value["producers"] = log.producers.rows()
+        if log.transactions.open or log.transactions.ended:
+            value["transactions"] = {
+                "high_watermark": self.high_watermark, "last_stable_offset": self.last_stable_offset,
+                "open": sorted(map(list, log.transactions.open.items())),
+                "aborted": [list(aborted[:3]) for aborted in log.transactions.aborted]}
         self._node.observe("derived-state", self.name, value)
 
     def _observe(self, f: str, value: dict[str, Any], **epochs: int) -> None:
@@ -136,3 +162,12 @@ def record_id(record: Record) -> str:
     if record.key is None:
         return str(record.value)
     return f"{record.key}={record.value}"
+
+
+def record_names(batch: RecordBatch) -> dict[str, Any]:
+    """Return the fields of an observation that name a batch's records. A payload has one name and a count."""
+    if batch.payload is not None:
+        return {"records": [batch.payload.name], "count": batch.end_offset - batch.base_offset}
+    if batch.marker is not None:
+        return {"records": [f"{batch.marker.outcome} {batch.producer_id}/{batch.producer_epoch}"]}
+    return {"records": [record_id(record) for record in batch.records]}

@@ -2,54 +2,66 @@
 
 from typing import Any
 
-from fencepost.model.broker.partition_core import FOLLOWER, LEADER, DelayedProduce, record_id
-from fencepost.model.broker.partition_isr import PartitionIsr
+from fencepost.model.broker.partition_core import FOLLOWER, LEADER, DelayedProduce, record_names
+from fencepost.model.broker.partition_producers import PartitionProducers
+from fencepost.model.configuration.modelled import BYTES_PER_RECORD
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.data import ProduceRequest, Record
+from fencepost.model.protocol.records import Marker, Payload, Record, RecordBatch
 
 
-class PartitionLog(PartitionIsr):
-    def observe_producer(self, request: ProduceRequest, sender: int) -> None:
+class PartitionLog(PartitionProducers):
+    def observe_producer(self, batch: RecordBatch, sender: int) -> None:
         """Record it if a batch is accepted although this log has a newer epoch of its producer."""
-        latest = self.producers.epoch(request.producer_id)
-        if request.producer_epoch < latest:
+        latest = self.log.producers.epoch(batch.producer_id)
+        if batch.producer_epoch < latest:
             value = {"topic_id": self.topic_id, "request": "Produce", "from": sender, "local_producer_epoch": latest}
-            self._observe("request-accepted", value, producer_epoch=request.producer_epoch)
+            self._observe("request-accepted", value, producer_epoch=batch.producer_epoch)
 
-    def append_as_leader(
+    def next_batch(
         self, values: tuple[object, ...], keys: tuple[object, ...] | None, producer_id: int = -1,
-        producer_epoch: int = -1, base_sequence: int = -1,
-    ) -> tuple[Record, ...]:
-        """Append records in the leader's epoch. With a single replica, the high watermark advances at once."""
-        base_offset = self.log.end_offset
-        records = tuple(
-            Record(
-                base_offset + index, self.leader_epoch, None if keys is None else keys[index], value, producer_id,
-                producer_epoch, base_sequence + index if producer_id >= 0 else -1, self._node.wall_us)
-            for index, value in enumerate(values))
-        for record in records:
-            self.log.append(record)
-            self.producers.learn(record)
+        producer_epoch: int = -1, base_sequence: int = -1, is_transactional: bool = False,
+        payload: Payload | None = None,
+    ) -> RecordBatch:
+        """Return the batch as this leader would append it now: at the log end, in its epoch, with its clock's time."""
+        base_offset, epoch = self.log.end_offset, self.leader_epoch
+        records = tuple([
+            Record(base_offset + index, epoch, None if keys is None else keys[index], value, producer_id,
+                   producer_epoch, is_transactional)
+            for index, value in enumerate(values)])
+        if payload is None:
+            count, size_bytes, timestamp_us = len(values), len(values) * BYTES_PER_RECORD, self._node.wall_us
+        else:
+            count, size_bytes, timestamp_us = payload.record_count, len(payload.data), payload.max_timestamp_us
+        marker = values[0] if values and isinstance(values[0], Marker) else None
+        return RecordBatch(
+            base_offset, base_offset + count, epoch, records, size_bytes, timestamp_us, producer_id, producer_epoch,
+            base_sequence, is_transactional, marker, payload)
+
+    def append_as_leader(self, batch: RecordBatch) -> None:
+        """Append the result of `next_batch`. With a single replica, the high watermark advances at once."""
+        self._append(batch)
         self._flush_if_due()
-        self._observe_append(records, LEADER)
+        self._observe_leader_append(batch)
         self._node.at_point("broker.appended")
         self.maybe_advance_high_watermark()
         self._manager.follower_fetches.complete(self)
-        return records
 
-    def append_as_follower(self, records: tuple[Record, ...]) -> None:
-        """Append fetched records, which must start at the log end offset."""
-        assert not records or records[0].offset == self.log.end_offset, f"{self.name}: gap before the fetched records"
-        begin = 0
-        for index, record in enumerate(records):
-            self.log.append(record)
-            if record.leader_epoch != records[begin].leader_epoch:
-                self._observe_append(records[begin:index], FOLLOWER)
-                begin = index
-        if records:
-            self._flush_if_due()
-            self._observe_append(records[begin:], FOLLOWER)
-            self._node.at_point("broker.follower-appended")
+    def append_as_follower(self, batches: tuple[RecordBatch, ...]) -> None:
+        """Append fetched batches, which must not start below the log end offset."""
+        if not batches:
+            return
+        assert batches[0].base_offset >= self.log.end_offset, f"{self.name}: the fetched batches overlap the log"
+        old_end_offset = self.log.end_offset
+        for batch in batches:
+            self._append(batch)
+        self._flush_if_due()
+        self._observe_follower_append(batches, old_end_offset)
+        self._node.at_point("broker.follower-appended")
+
+    def _append(self, batch: RecordBatch) -> None:
+        self.log.append(batch)
+        if self.guards and batch.is_transactional:
+            self.release_guard(batch)
 
     def _flush_if_due(self) -> None:
         """Sync the log before any response if flush.messages is reached (UnifiedLog.append)."""
@@ -57,7 +69,7 @@ class PartitionLog(PartitionIsr):
             self.log.flush()
 
     def truncate_to(self, end_offset: int) -> None:
-        """Truncate the log, and lower the high watermark if necessary."""
+        """Truncate the log to the last whole batch, and lower the high watermark if necessary."""
         old_end_offset = self.log.end_offset
         self.log.truncate_to(end_offset)
         if end_offset >= old_end_offset:
@@ -69,15 +81,15 @@ class PartitionLog(PartitionIsr):
         self._observe("log-truncate", value, leader_epoch=self.leader_epoch)
         self.observe_derived_state()
         self._node.at_point("broker.truncated")
-        if self.high_watermark > end_offset:
-            self.set_follower_high_watermark(end_offset)
+        if self.high_watermark > self.log.end_offset:
+            self.set_follower_high_watermark(self.log.end_offset)
 
     def wait_for_commit(
-        self, records: tuple[Record, ...], required_offset: int, timeout_us: int, answer: Any, *context: Any
+        self, batch: RecordBatch | None, required_offset: int, timeout_us: int, answer: Any, *context: Any
     ) -> None:
         """Call `answer(error or None, *context)` when the high watermark reaches `required_offset`, or on failure."""
         self.waiting.append(DelayedProduce(
-            required_offset, self.leader_epoch, answer, context, self._node.now_us + timeout_us, records))
+            required_offset, self.leader_epoch, answer, context, self._node.now_us + timeout_us, batch))
         self._node.schedule(timeout_us, self._expire_waiting)
         self.complete_waiting()
 
@@ -91,10 +103,10 @@ class PartitionLog(PartitionIsr):
         self.waiting = [entry for entry in self.waiting if self.high_watermark < entry.required_offset]
         enough = self.has_enough_replicas()
         for entry in done:
-            if enough and entry.records:
+            if enough and entry.batch is not None:
                 value = {
-                    "topic_id": self.topic_id, "base_offset": entry.records[0].offset, "acks": -1,
-                    "end_offset": entry.required_offset, "records": [record_id(record) for record in entry.records],
+                    "topic_id": self.topic_id, "base_offset": entry.batch.base_offset, "acks": -1,
+                    "end_offset": entry.required_offset, **record_names(entry.batch),
                 }
                 self._observe("produce-answered", value, leader_epoch=self.leader_epoch)
             entry.answer(None if enough else errors.NOT_ENOUGH_REPLICAS_AFTER_APPEND, *entry.context)
@@ -113,12 +125,25 @@ class PartitionLog(PartitionIsr):
             for entry in expired:
                 entry.answer(errors.REQUEST_TIMED_OUT, *entry.context)
 
-    def _observe_append(self, records: tuple[Record, ...], role: str) -> None:
-        first = records[0]
-        value = {
-            "topic_id": self.topic_id, "base_offset": first.offset,
-            "records": [record_id(record) for record in records], "role": role,
-        }
-        if role == LEADER and first.producer_id >= 0:
-            value["producer"] = [first.producer_id, first.producer_epoch, first.sequence]
-        self._observe("log-append", value, leader_epoch=first.leader_epoch)
+    def _observe_leader_append(self, batch: RecordBatch) -> None:
+        value = {"topic_id": self.topic_id, "base_offset": batch.base_offset, **record_names(batch), "role": LEADER}
+        if batch.producer_id >= 0:
+            value["producer"] = [batch.producer_id, batch.producer_epoch, batch.base_sequence]
+        if batch.marker is not None:
+            value["marker"] = [batch.marker.outcome, batch.marker.coordinator_epoch]
+        elif batch.is_transactional:
+            value["transactional"] = True
+        self._observe("log-append", value, leader_epoch=batch.leader_epoch)
+
+    def _observe_follower_append(self, batches: tuple[RecordBatch, ...], old_end_offset: int) -> None:
+        """Record one event for each run of records with the same epoch. A payload has an event of its own."""
+        runs: list[tuple[int, dict[str, Any]]] = []
+        for batch in batches:
+            names = record_names(batch)
+            if runs and runs[-1][0] == batch.leader_epoch and batch.payload is None and "count" not in runs[-1][1]:
+                runs[-1][1]["records"] += names["records"]
+            else:
+                value = {"topic_id": self.topic_id, "base_offset": batch.base_offset, **names, "role": FOLLOWER}
+                runs.append((batch.leader_epoch, value))
+        for epoch, value in runs:
+            self._observe("log-append", value, leader_epoch=epoch)

@@ -1,19 +1,24 @@
 """Handles Produce (ReplicaManager.appendRecords).
 
 With acks=all the response waits until the high watermark has passed the records; with acks=1 it is sent at once. A
-duplicate batch of an idempotent producer is not appended again, and gets the offset of the first copy.
+duplicate batch of an idempotent producer is not appended again, and gets the offset of the first copy. The first batch
+of a transaction waits for its verification, and all checks of the append come after that.
 """
 
 from typing import TYPE_CHECKING
 
 from fencepost.model.broker.partition import Partition
-from fencepost.model.broker.partition_core import LEADER
+from fencepost.model.broker.partition_core import LEADER, VerificationGuard
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.data import ProduceRequest, ProduceResponse, Record
+from fencepost.model.protocol.data import ProduceRequest, ProduceResponse
 
 if TYPE_CHECKING:
     from fencepost.model.broker.replica_manager import ReplicaManager
+
+#: Errors of a verification that the producer gets as NOT_ENOUGH_REPLICAS, which every client retries.
+_COORDINATOR_UNAVAILABLE = (
+    errors.NOT_COORDINATOR, errors.COORDINATOR_NOT_AVAILABLE, errors.COORDINATOR_LOAD_IN_PROGRESS)
 
 
 class ProduceRequests:
@@ -27,33 +32,50 @@ class ProduceRequests:
     def handle(self, request: ProduceRequest, reply: Reply) -> None:
         """Append the records and answer as `acks` requires. A produce request has no leader epoch."""
         partition = self._manager.partitions.get(f"{request.topic}-{request.partition}")
+        if request.transactional_id is None or partition is None or partition.role != LEADER:
+            self._append(partition, request, reply, None)
+        else:
+            self._manager.verifier.verify(
+                partition, request.transactional_id, request.producer_id, request.producer_epoch, request.base_sequence,
+                request.transaction_version, self._on_verified, request, reply)
+
+    def _on_verified(
+        self, error: str | None, guard: VerificationGuard | None, request: ProduceRequest, reply: Reply
+    ) -> None:
+        if error is None:
+            self._append(self._manager.partitions.get(f"{request.topic}-{request.partition}"), request, reply, guard)
+            return
+        if error in _COORDINATOR_UNAVAILABLE or (
+            error == errors.CONCURRENT_TRANSACTIONS and request.transaction_version < 2
+        ):
+            error = errors.NOT_ENOUGH_REPLICAS
+        self._answer(error, reply, request, -1, -1)
+
+    def _append(
+        self, partition: Partition | None, request: ProduceRequest, reply: Reply, guard: VerificationGuard | None
+    ) -> None:
         error = self._refusal(partition, request)
         if error is not None or partition is None:
             self._answer(error, reply, request, -1, -1)
             return
-        base_offset = None
-        if request.producer_id >= 0:
-            base_offset = partition.producers.duplicate_of(request)
-            error = None if base_offset is not None else partition.producers.refusal(request)
-            if error is not None:
-                self._answer(error, reply, request, -1, -1)
+        batch = partition.next_batch(
+            request.values, request.keys, request.producer_id, request.producer_epoch, request.base_sequence,
+            request.transactional_id is not None, request.payload)
+        original = partition.log.producers.duplicate_of(batch)
+        if original is None:
+            error = partition.batch_error(batch, guard) if batch.producer_id >= 0 else None
+            if error is not None or partition.log.write_fails():
+                self._answer(error or errors.KAFKA_STORAGE_ERROR, reply, request, -1, -1)
                 return
-        if base_offset is None and partition.log.write_fails():
-            self._answer(errors.KAFKA_STORAGE_ERROR, reply, request, -1, -1)
-            return
-        records: tuple[Record, ...] = ()
-        epoch = partition.leader_epoch
-        if base_offset is None:
-            partition.observe_producer(request, reply.peer)
-            records = partition.append_as_leader(
-                request.values, request.keys, request.producer_id, request.producer_epoch, request.base_sequence)
-            base_offset = records[0].offset
+            partition.observe_producer(batch, reply.peer)
+            partition.append_as_leader(batch)
+        stored = original or batch
         if request.acks == -1:
             partition.wait_for_commit(
-                records, base_offset + len(request.values), request.timeout_us, self._answer, reply, request,
-                base_offset, epoch)
+                None if original else batch, stored.end_offset, request.timeout_us, self._answer, reply, request,
+                stored.base_offset, batch.leader_epoch)
         else:
-            self._answer(None, reply, request, base_offset, epoch)
+            self._answer(None, reply, request, stored.base_offset, batch.leader_epoch)
 
     def _refusal(self, partition: Partition | None, request: ProduceRequest) -> str | None:
         if partition is None:

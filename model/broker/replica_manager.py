@@ -1,8 +1,8 @@
 """All replicas of one broker (ReplicaManager.scala).
 
 The manager opens and deletes logs, makes replicas leaders or followers as metadata says, runs the fetchers, and
-notifies listeners of role changes. Requests are handled in `follower_fetches`, `consumer_requests`, `produce_requests`
-and, for the broker's own coordinators, `coordinator_log`.
+notifies listeners of role changes. Requests are handled in `follower_fetches`, `consumer_requests`, `produce_requests`,
+`marker_requests` and, for the broker's own coordinators, `coordinator_log`.
 """
 
 from typing import Any, Protocol
@@ -15,9 +15,11 @@ from fencepost.model.broker.follower_fetches import FollowerFetches
 from fencepost.model.broker.high_watermark_checkpoint import HighWatermarkCheckpoint
 from fencepost.model.broker.legacy_fetcher import LegacyFetcher
 from fencepost.model.broker.log_directory import LogDirectory
+from fencepost.model.broker.marker_requests import MarkerRequests
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.broker.produce_requests import ProduceRequests
+from fencepost.model.broker.verification import TransactionVerifier
 from fencepost.model.configuration.modelled import NEVER, KafkaConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
@@ -60,8 +62,10 @@ class ReplicaManager:
         self._fetchers: dict[int, ReplicaFetcher] = {}
         self._checkpoint = HighWatermarkCheckpoint(node)
         self.follower_fetches = FollowerFetches(node, self)
-        self.consumer_requests = ConsumerRequests(node, self)
+        self.consumer_requests = composer(ConsumerRequests)(node, self)
         self.produce_requests = ProduceRequests(self)
+        self.verifier = composer(TransactionVerifier)(node, config, self)
+        self.marker_requests = MarkerRequests(config, self)
         self.coordinator_log = CoordinatorLog(self)
 
     def delete_stray_logs(self) -> None:
@@ -94,6 +98,7 @@ class ReplicaManager:
         """Begin the periodic work."""
         self._node.schedule(self._config.replica_lag_time_max_us // 2, self._shrink_isrs)
         self._node.schedule(self._config.replica_high_watermark_checkpoint_interval_us, self._write_checkpoint)
+        self._node.schedule(self._config.producer_id_expiration_check_interval_us, self._expire_producers)
         if self._config.log_flush_scheduler_interval_us < NEVER:
             self._node.schedule(self._config.log_flush_scheduler_interval_us, self._flush_logs)
 
@@ -264,6 +269,11 @@ class ReplicaManager:
             partition.maybe_shrink_isr()
             partition.recheck_high_watermark()
         self._node.schedule(self._config.replica_lag_time_max_us // 2, self._shrink_isrs)
+
+    def _expire_producers(self) -> None:
+        for partition in self.partitions.values():
+            partition.expire_producers()
+        self._node.schedule(self._config.producer_id_expiration_check_interval_us, self._expire_producers)
 
     def _flush_logs(self) -> None:
         """Sync every log that is due (LogManager.flushDirtyLogs).

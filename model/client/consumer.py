@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from fencepost.histories.event import FAIL, OK
 from fencepost.model.client.classification import AUTHORISATION_FAILED, COMMIT
+from fencepost.model.client.fetched_records import MAX_FETCH_BYTES, visible_records
 from fencepost.model.client.group_member import NO_GENERATION, GroupMember
 from fencepost.model.client.operation import Operation
 from fencepost.model.client.read_epochs import ReadEpochs
@@ -131,7 +132,8 @@ class Consumer:
     def poll(self, operation: Operation) -> None:
         """Send one fetch for each assigned partition."""
         client = self._client
-        client.invoke(operation, None, {"group": operation.data["group"]}, client.config.request_timeout_us // 3)
+        value = {"group": operation.data["group"], **operation.isolation(client.config.isolation_level)}
+        client.invoke(operation, None, value, client.config.request_timeout_us // 3)
         self._member_for(operation).when_joined(operation, self._find_positions)
 
     def _find_positions(self, operation: Operation, member: Membership) -> None:
@@ -211,13 +213,15 @@ class Consumer:
         client = self._client
         position = fetches.member.positions.get(tp, 0)
         request = FetchRequest(
-            tp[0], tp[1], None, -1, -1, epoch, position, -1, 0, client.config.fetch_max_wait_us,
-            client.config.max_poll_records, client.principal)
+            tp[0], tp[1], None, -1, -1, epoch, position, -1, 0, client.config.fetch_max_wait_us, MAX_FETCH_BYTES,
+            client.principal, fetches.operation.is_read_committed)
         client.request(
             leader, f"fetch {partition_name(tp)}", request, client.config.request_timeout_us // 3,
-            self._on_fetched, fetches, tp)
+            self._on_fetched, fetches, tp, position)
 
-    def _on_fetched(self, response: FetchResponse | None, fetches: PollFetches, tp: TopicPartition) -> None:
+    def _on_fetched(
+        self, response: FetchResponse | None, fetches: PollFetches, tp: TopicPartition, position: int
+    ) -> None:
         fetches.left -= 1
         error = errors.DISCONNECTED if response is None else response.error
         if response is None or (error is not None and error != errors.OFFSET_OUT_OF_RANGE):
@@ -225,10 +229,11 @@ class Consumer:
                 self._client.metadata.forget_leader(*tp)
         elif error is not None:
             fetches.positions[tp] = response.log_start_offset
-        elif response.records:
-            fetches.records[partition_name(tp)] = [[record.offset, record.value] for record in response.records]
-            fetches.positions[tp] = response.records[-1].offset + 1
-            fetches.epochs[tp] = response.records[-1].leader_epoch
+        elif response.batches:
+            records, fetches.positions[tp], fetches.epochs[tp] = visible_records(
+                response, position, fetches.operation.is_read_committed, self._client.config.max_poll_records)
+            if records:
+                fetches.records[partition_name(tp)] = [[record.offset, record.value] for record in records]
         if not fetches.left:
             self.finish(fetches)
 

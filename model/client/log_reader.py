@@ -1,20 +1,26 @@
 """Reads of a partition outside a group: its latest offset, or all its records up to the high watermark.
 
-They use the admin principal, so that ACLs of the workload cannot hide records.
+They use the admin principal, so that ACLs of the workload cannot hide records. With read_committed, a read waits
+for the transactions that are open below the high watermark. If one stays open, it reports how far it got.
 """
 
 from typing import TYPE_CHECKING
 
 from fencepost.histories.event import FAIL, OK
+from fencepost.model.client.fetched_records import MAX_FETCH_BYTES, visible_records
 from fencepost.model.client.operation import Operation
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.data import FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse
+from fencepost.model.protocol.data import (
+    EARLIEST,
+    LATEST,
+    FetchRequest,
+    FetchResponse,
+    ListOffsetsRequest,
+    ListOffsetsResponse,
+)
 
 if TYPE_CHECKING:
     from fencepost.model.client.client_node import ClientNode
-
-EARLIEST, LATEST = -2, -1
-_MAX_RECORDS = 1000
 
 
 class _Reading:
@@ -32,20 +38,31 @@ class _Reading:
 
 
 class LogReader:
-    """Runs `list-offsets` and `final-read` {topic, partition}. The latter starts over until it times out."""
+    """Runs `list-offsets` and `final-read` {topic, partition}. The latter starts over until it times out.
+
+    An `isolation_level` of the operation replaces that of the consumer's configuration.
+    """
 
     def __init__(self, client: "ClientNode") -> None:
         self._client = client
+        #: When the open `final-read` stops waiting for the last stable offset, in time to complete.
+        self._wait_until_us = 0
 
     def list_offsets(self, operation: Operation) -> None:
         """Ask the leader once for the latest offset."""
         data, client = operation.data, self._client
-        client.invoke(operation, f"{data['topic']}-{data['partition']}", {}, client.config.request_timeout_us // 3)
+        self._invoke(operation, client.config.request_timeout_us // 3)
         client.with_leader(operation, data["topic"], data["partition"], self._ask_latest, operation)
+
+    def _invoke(self, operation: Operation, timeout_us: int) -> None:
+        data, client = operation.data, self._client
+        value = operation.isolation(client.config.isolation_level)
+        client.invoke(operation, f"{data['topic']}-{data['partition']}", value, timeout_us)
 
     def _ask_latest(self, leader: int, leader_epoch: int, operation: Operation) -> None:
         data, client = operation.data, self._client
-        request = ListOffsetsRequest(data["topic"], data["partition"], LATEST, leader_epoch, client.administrator)
+        request = ListOffsetsRequest(
+            data["topic"], data["partition"], LATEST, leader_epoch, client.administrator, operation.is_read_committed)
         client.request(leader, "admin", request, client.config.request_timeout_us // 3, self._on_latest, operation)
 
     def _on_latest(self, response: ListOffsetsResponse | None, operation: Operation) -> None:
@@ -59,7 +76,8 @@ class LogReader:
     def read_all(self, operation: Operation) -> None:
         """Look up the current leader, get the start and end offsets, and read the records between them."""
         data, client = operation.data, self._client
-        client.invoke(operation, f"{data['topic']}-{data['partition']}", {}, client.config.default_api_timeout_us)
+        self._invoke(operation, client.config.default_api_timeout_us)
+        self._wait_until_us = client.now_us + client.config.default_api_timeout_us * 5 // 6
         client.metadata.forget_leader(data["topic"], data["partition"])
         self._begin(operation)
 
@@ -98,20 +116,29 @@ class LogReader:
     def _fetch(self, reading: _Reading) -> None:
         data, client = reading.operation.data, self._client
         if reading.position >= reading.end_offset:
-            value = {
-                "records": reading.records, "log_start_offset": reading.start_offset, "topic_id": reading.topic_id}
-            client.complete(reading.operation, OK, value)
+            self._complete(reading)
             return
         request = FetchRequest(
             data["topic"], data["partition"], reading.topic_id, -1, -1, reading.leader_epoch, reading.position, -1, 0,
-            0, _MAX_RECORDS, client.administrator)
+            0, MAX_FETCH_BYTES, client.administrator, reading.operation.is_read_committed)
         client.request(
             reading.leader, "final", request, client.config.request_timeout_us // 3, self._on_fetched, reading)
 
     def _on_fetched(self, response: FetchResponse | None, reading: _Reading) -> None:
-        if response is None or response.error is not None or not response.records:
+        client, read_committed = self._client, reading.operation.is_read_committed
+        if response is None or response.error is not None or not (response.batches or read_committed):
             self._again(reading)
-            return
-        reading.records.extend([record.offset, record.value] for record in response.records)
-        reading.position = response.records[-1].offset + 1
-        self._fetch(reading)
+        elif response.batches:
+            records, reading.position, _ = visible_records(response, reading.position, read_committed)
+            reading.records.extend([record.offset, record.value] for record in records)
+            self._fetch(reading)
+        elif client.now_us < self._wait_until_us:
+            client.schedule(client.config.fetch_max_wait_us, self._fetch, reading)
+        else:
+            self._complete(reading)
+
+    def _complete(self, reading: _Reading) -> None:
+        value = {"records": reading.records, "log_start_offset": reading.start_offset, "topic_id": reading.topic_id}
+        if reading.operation.is_read_committed:
+            value |= {"end_offset": reading.end_offset, "stable_offset": reading.position}
+        self._client.complete(reading.operation, OK, value)

@@ -4,6 +4,8 @@ from typing import Any
 
 from fencepost.model.kernel.scheduler import Timer
 
+READ_COMMITTED = "read_committed"
+
 
 class Operation:
     """One operation of one client.
@@ -30,3 +32,13 @@ class Operation:
         self.lookups = 0
         self.absences = 0
         self.timer: Timer | None = None
+
+    @property
+    def is_read_committed(self) -> bool:
+        """Whether it was invoked with isolation.level=read_committed."""
+        return self.value.get("isolation_level") == READ_COMMITTED
+
+    def isolation(self, configured: str) -> dict[str, Any]:
+        """Return the invocation's field for the workload's isolation level, or else for the configured one."""
+        is_read_committed = self.data.get("isolation_level", configured) == READ_COMMITTED
+        return {"isolation_level": READ_COMMITTED} if is_read_committed else {}

@@ -6,8 +6,8 @@ retriable error, until `retries` or delivery.timeout.ms are used up (Sender.canR
 An idempotent producer resends the same sequence within the same limits. If a batch stays unacknowledged, the producer
 bumps its epoch and restarts its sequences at 0, so that no later batch depends on that one. Once a batch of the new
 epoch is written, a late copy of the old batch is fenced (KIP-360). If the leader has lost earlier batches, the batch is
-also resent in the next epoch (TransactionManager.canRetry). The exception is a batch with an indeterminate attempt:
-after a power loss the model's log may keep a part of a batch, while Kafka's log drops all of it.
+also resent in the next epoch (TransactionManager.canRetry). Unlike Kafka's, this producer gives up instead if the
+batch has an indeterminate attempt, because a replica that is elected later may hold that copy.
 
 An idempotent producer may have several batches in flight, even to different leaders. A leader refuses a batch if it
 lacks the earlier ones; the batch is resent when these are acknowledged. A leader without any state for the producer

@@ -107,7 +107,7 @@ class DiskFaults:
     def corrupt_record(self, node_id: int, log: str, number: int) -> None:
         """Flip a bit in one record of the log. The random `number` selects the record."""
         file = self.node(node_id).disk.log(log)
-        file.damage(file.start_offset + number % len(file.entries))
+        file.damage(file.start_offset + number % (file.end_offset - file.start_offset))
 
     def repair_last_copies(self, node_id: int) -> None:
         """Undo the corruption of each log whose recovery would now lose committed data.
@@ -121,7 +121,8 @@ class DiskFaults:
 
     def is_damaged_on_others(self, node_id: int, log: str, holders: Iterable[int]) -> bool:
         """Return whether another of the `holders` has a corrupt copy of the log."""
-        return any(other != node_id and self.node(other).disk.log(log).damaged_from is not None for other in holders)
+        copies = (self.node(other).disk.files.get(log) for other in holders if other != node_id)
+        return any(isinstance(copy, LogFile) and copy.damaged_from is not None for copy in copies)
 
     def last_copy_on(self, node_id: int, log: str | None) -> str | None:
         """Return why losing this log (None: the whole disk) could lose committed data; None if other nodes hold it."""

@@ -27,7 +27,6 @@ _KEY_SETTINGS = (
 _UNMODELLED_RISKS: Mapping[str, str] = {
     "enable.auto.commit": "offsets are committed whether or not their records were processed",
     "group.max.size": "a group that is full refuses members",
-    "isolation.level": "transactions",
     "offsets.commit.required.acks": "offsets are acknowledged before they are replicated",
     "remote.log.storage.system.enable": "old records are moved to tiered storage",
     "zookeeper.metadata.migration.enable": "the migration to KRaft",

@@ -11,7 +11,7 @@ failovers.
 from dataclasses import Field, dataclass, field
 from typing import Any
 
-#: The assumed size of a record. Kafka's limits count bytes, and the model counts records.
+#: The assumed size of a simulated record, for Kafka's limits in bytes.
 BYTES_PER_RECORD = 64
 #: Kafka's value for "never": Long.MAX_VALUE.
 NEVER = 2**63 - 1
@@ -197,6 +197,7 @@ class ClientConfig:
     max_poll_interval_us: int = _ms("max.poll.interval.ms", 300_000, 30_000, low=1)
     fetch_max_wait_us: int = _ms("fetch.max.wait.ms", 500, 50)
     max_poll_records: int = _number("max.poll.records", 500, 50, low=1)
+    isolation_level: str = _text("isolation.level", "read_uncommitted")
 
     @property
     def required_acks(self) -> int:

@@ -80,6 +80,11 @@ class LogFile(Generic[V]):
     def append(self, now_us: int, entry: V) -> int:
         """Append one entry and return its offset."""
         offset = self.start_offset + len(self.entries)
+        self._note_write(now_us, offset)
+        self.entries.append(entry)
+        return offset
+
+    def _note_write(self, now_us: int, offset: int) -> None:
         marks = self._marks
         if not marks or now_us - marks[-1][0] > self._dirty_expire_us >> 3:
             marks.append((now_us, offset))
@@ -87,12 +92,13 @@ class LogFile(Generic[V]):
                 self._age(now_us)
         if now_us != self._write_us:
             self._write_us, self._write_offset = now_us, offset
-        self.entries.append(entry)
-        return offset
 
     def truncate_to(self, end_offset: int) -> None:
         """Drop every entry at or above `end_offset`."""
         del self.entries[max(0, end_offset - self.start_offset):]
+        self._note_truncation(end_offset)
+
+    def _note_truncation(self, end_offset: int) -> None:
         self.synced_end_offset = min(self.synced_end_offset, end_offset)
         self._marks = [(time_us, min(end, end_offset)) for time_us, end in self._marks]
         self._truncations += 1
@@ -104,6 +110,9 @@ class LogFile(Generic[V]):
         """Drop every entry below `start_offset`."""
         keep_from = min(start_offset, self.end_offset)
         del self.entries[: max(0, keep_from - self.start_offset)]
+        self._note_start(start_offset)
+
+    def _note_start(self, start_offset: int) -> None:
         self.start_offset = max(self.start_offset, start_offset)
         self.synced_end_offset = max(self.synced_end_offset, self.start_offset)
         if self.damaged_from is not None and self.damaged_from < self.start_offset:
@@ -136,8 +145,8 @@ class LogFile(Generic[V]):
             self.synced_end_offset = end_offset
             return None
         self.truncate_to(survives)
-        self.synced_end_offset = survives
-        return {"from_offset": survives, "end_offset": end_offset}
+        self.synced_end_offset = self.end_offset
+        return {"from_offset": self.end_offset, "end_offset": end_offset}
 
     def tear(self, now_us: int) -> dict[str, Any] | None:
         """Apply a torn write: lose the whole last write, unless it is durable, and keep all earlier writes.
@@ -150,8 +159,8 @@ class LogFile(Generic[V]):
         if survives >= end_offset:
             return None
         self.truncate_to(survives)
-        self.synced_end_offset = survives
-        return {"from_offset": survives, "end_offset": end_offset, "torn": True}
+        self.synced_end_offset = self.end_offset
+        return {"from_offset": self.end_offset, "end_offset": end_offset, "torn": True}
 
     def damage(self, offset: int) -> None:
         """Corrupt the entry at `offset`, which must be in the log."""
@@ -162,11 +171,9 @@ class LogFile(Generic[V]):
         from_offset, end_offset = self.damaged_from, self.end_offset
         if from_offset is None:
             return None
-        lost = {"from_offset": from_offset, "end_offset": end_offset, "damaged": True}
-        if from_offset < self.synced_end_offset:
-            lost["wiped"] = True
+        wiped = {"wiped": True} if from_offset < self.synced_end_offset else {}
         self.truncate_to(from_offset)
-        return lost
+        return {"from_offset": self.end_offset, "end_offset": end_offset, "damaged": True, **wiped}
 
     def _age(self, now_us: int) -> None:
         """Mark entries that are older than `dirty_expire_us` as written back."""
@@ -265,11 +272,11 @@ class Disk:
         #: The stalled fsyncs: (completion time without the stall, schedule function, arguments).
         self._held: list[tuple[int, Callable[..., Timer], tuple[Any, ...]]] = []
 
-    def log(self, name: str) -> LogFile[Any]:
-        """Return the log with this name. Create an empty one if it does not exist."""
+    def log(self, name: str, kind: type[LogFile[Any]] = LogFile) -> LogFile[Any]:
+        """Return the log with this name. Create an empty one of this kind if it does not exist."""
         file = self.files.get(name)
         if file is None:
-            file = self.files[name] = LogFile[Any](self.dirty_expire_us)
+            file = self.files[name] = kind(self.dirty_expire_us)
         assert isinstance(file, LogFile)
         return file
 

@@ -6,23 +6,10 @@ Each request is for one partition. Batching several partitions would not affect 
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from fencepost.model.protocol.records import Payload, RecordBatch
 
-class Record(NamedTuple):
-    """A record in a partition's log.
-
-    value: the unique id of a client's record ("p3-118"), or the data of a record in __consumer_offsets.
-    sequence: the idempotent producer's sequence number, or -1.
-    append_us: the leader's wall-clock time at the append.
-    """
-
-    offset: int
-    leader_epoch: int
-    key: object
-    value: object
-    producer_id: int = -1
-    producer_epoch: int = -1
-    sequence: int = -1
-    append_us: int = 0
+#: The special timestamps of ListOffsets.
+LATEST, EARLIEST, MAX_TIMESTAMP = -1, -2, -3
 
 
 @dataclass(slots=True)
@@ -31,6 +18,9 @@ class ProduceRequest:
 
     acks: 0, 1 or -1 (all).
     base_sequence: the sequence number of the first value, if `producer_id` >= 0.
+    transactional_id: set if the batch is transactional.
+    transaction_version: 2 if the leader adds the partition to the transaction (from version 12 of the request), else 1.
+    payload: a real client's batch. `values` is then empty, unless compaction needs the keys and the tombstones (None).
     """
 
     topic: str
@@ -43,6 +33,9 @@ class ProduceRequest:
     producer_epoch: int = -1
     base_sequence: int = -1
     keys: tuple[object, ...] | None = None
+    transactional_id: str | None = None
+    transaction_version: int = 1
+    payload: Payload | None = None
 
 
 @dataclass(slots=True)
@@ -61,6 +54,8 @@ class FetchRequest:
     replica_epoch: the follower's broker epoch, or -1 if unknown.
     current_leader_epoch: -1 skips the epoch check.
     last_fetched_epoch: -1 if the log is empty or the sender is older than Kafka 2.7.
+    max_bytes: the limit of the response. Its first batch is sent even if that is larger (KIP-74).
+    read_committed: read only below the last stable offset, and list the aborted transactions.
     name: the name of the partition, such as "orders-0".
     """
 
@@ -74,8 +69,9 @@ class FetchRequest:
     last_fetched_epoch: int
     log_start_offset: int
     max_wait_us: int
-    max_records: int
+    max_bytes: int
     principal: str = "User:admin"
+    read_committed: bool = False
     name: str = field(init=False)
 
     def __post_init__(self) -> None:
@@ -84,15 +80,22 @@ class FetchRequest:
 
 @dataclass(slots=True)
 class FetchResponse:
-    """Records, or the diverging (epoch, exclusive end offset), plus the leader's high watermark and log start."""
+    """Whole batches, or the diverging (epoch, exclusive end offset), plus the leader's high watermark and log start.
+
+    batches: the first one may begin below the fetch offset.
+    last_stable_offset: sent to consumers only.
+    aborted: for read_committed, (producer id, first offset) of the aborted transactions that overlap the batches.
+    """
 
     error: str | None
     high_watermark: int = -1
     log_start_offset: int = 0
-    records: tuple[Record, ...] = ()
+    batches: tuple[RecordBatch, ...] = ()
     diverging: tuple[int, int] | None = None
     leader_id: int = -1
     leader_epoch: int = -1
+    last_stable_offset: int = -1
+    aborted: tuple[tuple[int, int], ...] = ()
 
 
 @dataclass(slots=True)
@@ -137,20 +140,30 @@ class OffsetsForLeaderEpochResponse:
 
 @dataclass(slots=True)
 class ListOffsetsRequest:
-    """ListOffsets (2): `timestamp` is -1 for LATEST, -2 for EARLIEST."""
+    """ListOffsets (2): `timestamp` is LATEST, EARLIEST, MAX_TIMESTAMP, or a time in microseconds.
+
+    read_committed: the log ends at the last stable offset, and not at the high watermark.
+    """
 
     topic: str
     partition: int
     timestamp: int
     current_leader_epoch: int = -1
     principal: str = "User:admin"
+    read_committed: bool = False
 
 
 @dataclass(slots=True)
 class ListOffsetsResponse:
+    """A search by time gives the first `batch` that reaches the time, and its base offset; or None and -1.
+
+    Kafka goes on to the first such record. Only the reader of a payload knows the times of its records.
+    """
+
     error: str | None
     offset: int = -1
     leader_epoch: int = -1
+    batch: RecordBatch | None = None
 
 
 @dataclass(slots=True)

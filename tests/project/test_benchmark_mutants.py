@@ -98,8 +98,8 @@ def test_outcomes_are_kept_apart() -> None:
     code = LoadedCode({"log.py": partition_log})
     drops = {(one.function, one.before): one for one in code.mutants() if one.operator == "drop"}
     expected = {
-        drops["append_as_leader", "self._observe_append(records, LEADER)"]: Outcome.CAUGHT,
-        drops["append_as_follower", "self.log.append(record)"]: Outcome.UNKNOWN,
+        drops["append_as_leader", "self._observe_leader_append(batch)"]: Outcome.CAUGHT,
+        drops["append_as_follower", "self._append(batch)"]: Outcome.UNKNOWN,
         drops["complete_waiting", "self._observe('produce-answered', value, leader_epoch=self.leader_epoch)"]:
             Outcome.SURVIVED,
         drops["append_as_leader", "self._flush_if_due()"]: Outcome.UNCHANGED,

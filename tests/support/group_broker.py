@@ -17,7 +17,6 @@ from fencepost.model.kernel.simulation import Physics, Simulation
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.records import TopicRecord
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.data import Record
 from fencepost.model.protocol.group import (
     GroupHeartbeatRequest,
     JoinGroupRequest,
@@ -27,6 +26,7 @@ from fencepost.model.protocol.group import (
     SyncGroupRequest,
     TopicPartition,
 )
+from fencepost.model.protocol.records import Record
 
 #: One partition of __consumer_offsets; two records a step of loading.
 CONFIG = KafkaConfig(
@@ -102,13 +102,13 @@ class FakeCoordinatorLog:
         return base_offset
 
     def read_log(
-        self, topic: str, partition: int, from_offset: int, max_records: int, isolation: str = "log_end",
+        self, topic: str, partition: int, from_offset: int, max_bytes: int, isolation: str = "log_end",
         required_leader_epoch: int | None = None,
     ) -> tuple[str | None, tuple[Record, ...], int]:
         if self.leader_epoch is None or required_leader_epoch not in (None, self.leader_epoch):
             return errors.NOT_LEADER_OR_FOLLOWER, (), -1
         end_offset = len(self.records) if isolation == "log_end" else self.high_watermark
-        return None, tuple(self.records[from_offset:end_offset][:max_records]), end_offset
+        return None, tuple(self.records[from_offset:end_offset][:-(-max_bytes // BYTES_PER_RECORD)]), end_offset
 
     def _expire(self, entry: Any) -> None:
         if entry in self.waiting:

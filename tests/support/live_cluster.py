@@ -74,7 +74,7 @@ class LiveCluster:
         return server.replica_manager.partitions[partition]
 
     def values(self, broker: int) -> list[object]:
-        return [record.value for record in self.replica(broker).log.records()]
+        return [record.value for batch in self.replica(broker).log.batches() for record in batch.records]
 
     def events(self, f: str) -> list[Event]:
         return [event for event in self.recorder.events if event.f == f]

@@ -8,6 +8,8 @@ response), REFUSED (the connection is reset) or DEFAULT. Fetches for the partiti
 from collections.abc import Callable
 from typing import Any
 
+from record_batches import batches_of
+
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
 from fencepost.model.client.client_node import ClientNode
@@ -17,10 +19,11 @@ from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.simulation import Physics, Simulation
 from fencepost.model.protocol import controller, data, group
+from fencepost.model.protocol.records import Record
 
 CLIENTS = 6
 REFUSED, DEFAULT = object(), object()
-RECORDS = (data.Record(0, 3, None, "p1-0"), data.Record(1, 3, None, "p1-1"))
+RECORDS = (Record(0, 3, None, "p1-0"), Record(1, 3, None, "p1-1"))
 
 
 class ScriptedBroker(Node):
@@ -31,7 +34,7 @@ class ScriptedBroker(Node):
         self.answers: dict[type, list[Any]] = {}
         self.leaders: dict[str, tuple[str, list[tuple[int, int]]]] = {
             topic: (f"{topic}@1", [(self.node_id, 3), (self.node_id, 3)]) for topic in ("orders", "clicks")}
-        self.logs: dict[tuple[str, int], tuple[data.Record, ...]] = {("orders", 0): RECORDS}
+        self.logs: dict[tuple[str, int], tuple[Record, ...]] = {("orders", 0): RECORDS}
         self.committed: dict[tuple[str, int], int] = {}
         #: The leader epochs in which committed offsets were read.
         self.read_in: dict[tuple[str, int], int] = {}
@@ -91,7 +94,7 @@ class ScriptedBroker(Node):
         if (request.topic, request.partition) == self.silent_on:
             return None
         log = self.logs.get((request.topic, request.partition), ())
-        return data.FetchResponse(None, len(log), 0, tuple(r for r in log if r.offset >= request.fetch_offset))
+        return data.FetchResponse(None, len(log), 0, batches_of(r for r in log if r.offset >= request.fetch_offset))
 
     def _list_offsets(self, request: data.ListOffsetsRequest) -> data.ListOffsetsResponse:
         log = self.logs.get((request.topic, request.partition), ())

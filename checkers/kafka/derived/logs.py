@@ -12,9 +12,10 @@ from collections.abc import Sequence
 from typing import Any
 
 from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.derived.producer_batches import ProducerBatches
 from fencepost.checkers.kafka.derived.rows import DERIVED_STATE, RowChecker, Rows
 from fencepost.checkers.state.metadata_view import identity
-from fencepost.checkers.state.replica_logs import LogEntry
+from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
 
@@ -25,8 +26,8 @@ GROUP_STATE = Rule(
     "GroupStateMatchesLog", "A coordinator's offsets and stable groups equal a replay of its log.", "manual",
     assumes=())
 
-#: Kafka keeps five batches of each producer. The largest batch of the workload has four records.
-_RETAINED_RECORDS = 20
+#: Kafka keeps five batches of each producer.
+_RETAINED_BATCHES = 5
 _TOMBSTONE = "None"
 
 
@@ -35,13 +36,13 @@ class DerivedFromLogs(RowChecker):
 
     name = "derived-from-logs"
     rules = (LOG_STATE, GROUP_STATE)
-    consumes = frozenset({DERIVED_STATE, "log-append", "log-opened", "log-truncate"})
+    consumes = frozenset({DERIVED_STATE, "log-append", "log-opened", "log-truncate", "producers-expired"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        #: (offset, leader epoch, record) -> (producer id, producer epoch, sequence). The key is not the `LogEntry`,
-        #: because a replica whose log has diverged earlier has another entry for the same record.
-        self._producers: dict[tuple[int, int, str], tuple[int, int, int]] = {}
+        self._batches = ProducerBatches()
+        #: log -> its end offset at an expiry -> the expired producers. A replica that replays its log has them again.
+        self._expired: dict[ReplicaLog, dict[int, list[int]]] = {}
         #: (broker, partition) -> the topic id of the log that it opened last
         self._topic_ids: dict[tuple[int | None, str | None], str] = {}
         #: The index of the last truncation. The report of its log follows at once.
@@ -51,23 +52,26 @@ class DerivedFromLogs(RowChecker):
         value = event.value
         if event.f == "log-append":
             if "producer" in value:
-                producer_id, epoch, first = value["producer"]
-                for sequence, entry in enumerate(self._entries(event)[value["base_offset"]:], first):
-                    self._producers[entry.offset, entry.epoch, entry.record] = (producer_id, epoch, sequence)
+                self._batches.note(event, self._log(event).entries)
+        elif event.f == "producers-expired":
+            log = self._log(event)
+            self._expired.setdefault(log, {}).setdefault(log.end, []).extend(value["producer_ids"])
         elif event.f == "log-opened":
             self._topic_ids[event.node, event.key] = value["topic_id"]
+            self._expired.pop(self._log(event), None)
         elif event.f == "log-truncate":
             self._truncation = event.index
+            self._expired.pop(self._log(event), None)
         elif value["what"] == "log":
-            self._check_log(event, self._entries(event))
+            self._check_log(event, self._log(event))
         elif value["what"] in ("groups", "loaded groups"):
             self._check_groups(event)
 
-    def _entries(self, event: Event) -> list[LogEntry]:
-        return self.state.ledger.of(event).replicas[event.node or 0].entries
+    def _log(self, event: Event) -> ReplicaLog:
+        return self.state.ledger.of(event).replicas[event.node or 0]
 
-    def _check_log(self, event: Event, entries: Sequence[LogEntry]) -> None:
-        value = event.value
+    def _check_log(self, event: Event, log: ReplicaLog) -> None:
+        value, entries = event.value, log.entries
         rows = _epoch_rows(value["epochs"])
         if "checkpoint" in value:
             self.compare(LOG_STATE, event, _epoch_rows(value["checkpoint"]), rows, "the cache that its file must hold")
@@ -75,25 +79,31 @@ class DerivedFromLogs(RowChecker):
         # After a leader has resumed an old epoch, epochs can go back in a log, and Kafka's cache drops entries.
         if rows != expected and not self._has_resumed_epoch(event):
             self.compare(LOG_STATE, event, rows, expected, "the epochs of its records")
-        if "rows" in value:
-            self.compare(LOG_STATE, event, value["rows"], self._replay_producers(entries), "a replay of its log")
+        # A replica may or may not remember the batches that compaction has removed.
+        if "producers" in value and not log.absent:
+            expected = self._replay_producers(event, log)
+            self.compare(LOG_STATE, event, value["producers"], expected, "a replay of its log")
 
     def _has_resumed_epoch(self, event: Event) -> bool:
         starts = self.state.ledger.of(event).starts
         return any(
             start.missing_in_epoch or (start.entries and start.entries[-1].epoch > start.epoch) for start in starts)
 
-    def _replay_producers(self, entries: Sequence[LogEntry]) -> Rows:
+    def _replay_producers(self, event: Event, log: ReplicaLog) -> Rows:
         rows: Rows = {}
-        for entry in entries:
-            producer = self._producers.get((entry.offset, entry.epoch, entry.record))
-            if producer is None:
-                continue
-            producer_id, epoch, sequence = producer
-            name = f"producer/{producer_id}"
-            known_epoch, _, _, retained = rows.get(name, (-1, 0, 0, 0))
-            retained = 1 if epoch > known_epoch else min(retained + 1, _RETAINED_RECORDS)
-            rows[name] = [max(epoch, known_epoch), sequence, entry.offset, retained]
+        expired = self._expired.get(log, {})
+        for entry in log.entries:
+            batch = self._batches.starting_at(event.key, entry)
+            if batch is not None:
+                row = rows.setdefault(f"producer/{batch.producer_id}", [batch.epoch, -1, []])
+                if batch.epoch > row[0]:
+                    row[0], row[2] = batch.epoch, []
+                if batch.marker is not None:
+                    row[1] = batch.marker[1]
+                elif batch.sequence >= 0:
+                    row[2] = [*row[2], [batch.sequence, entry.offset]][-_RETAINED_BATCHES:]
+            for producer_id in expired.get(entry.offset + 1, ()):
+                rows.pop(f"producer/{producer_id}", None)
         return rows
 
     def _check_groups(self, event: Event) -> None:

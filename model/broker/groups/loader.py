@@ -20,7 +20,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, Write
 from fencepost.model.broker.state_rows import coordinator_rows, instance_rows
-from fencepost.model.configuration.modelled import BYTES_PER_RECORD, KafkaConfig
+from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.metadata.image import MetadataImage
@@ -51,7 +51,6 @@ class GroupLoader:
         self._epochs: dict[int, int] = {}
         self._announced: dict[int, int] = {}
         self._stream = node.simulation.streams(f"group threads {node.node_id}")
-        self._load_records = max(1, config.offsets_load_buffer_size // BYTES_PER_RECORD)
 
     # --- PartitionListener ----------------------------------------------------------------------------------------
 
@@ -149,7 +148,8 @@ class GroupLoader:
         if self._shards.get(shard.index) is not shard:
             return
         error, records, end_offset = self._log.read_log(
-            OFFSETS_TOPIC, shard.index, shard.end_offset, self._load_records, required_leader_epoch=shard.epoch)
+            OFFSETS_TOPIC, shard.index, shard.end_offset, self._config.offsets_load_buffer_size,
+            required_leader_epoch=shard.epoch)
         for record in records:
             shard.replay(record.offset, record.key, record.value)
         if error is None and not records:

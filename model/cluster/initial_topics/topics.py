@@ -8,12 +8,14 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from fencepost.model.broker.high_watermark_checkpoint import CHECKPOINT
-from fencepost.model.kernel.disk import Disk, LogFile
+from fencepost.model.broker.storage.batch_file import BatchFile
+from fencepost.model.configuration.modelled import BYTES_PER_RECORD
+from fencepost.model.kernel.disk import Disk
 from fencepost.model.metadata.placement import alternated_over_racks
-from fencepost.model.protocol.data import Record
+from fencepost.model.protocol.records import Record, RecordBatch
 
 LEADER_EPOCH = 0
-_RECORD = Record(0, LEADER_EPOCH, None, "standing")
+_BATCH = RecordBatch(0, 1, LEADER_EPOCH, (Record(0, LEADER_EPOCH, None, "standing"),), BYTES_PER_RECORD)
 
 
 class InitialTopic(NamedTuple):
@@ -62,8 +64,8 @@ def write_logs(disk: Disk, broker_id: int, topics: tuple[InitialTopic, ...]) -> 
         for index, replicas in enumerate(topic.replicas):
             if broker_id in replicas:
                 name = f"{topic.name}-{index}/{topic.topic_id}"
-                log: LogFile[Record] = disk.log(name)
-                log.append(0, _RECORD)
+                log = disk.log(name, BatchFile)
+                log.append(0, _BATCH)
                 log.synced(log.written())
                 disk.cell(f"leader-epoch-checkpoint/{name}", ((LEADER_EPOCH, 0),))
                 high_watermarks[name] = log.end_offset

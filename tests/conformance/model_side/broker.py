@@ -21,7 +21,7 @@ NODE, CLIENT = 1, 2000
 MS, SECOND, HOUR = 1_000, 1_000_000, 3_600_000_000
 #: The time after which all effects of a step have settled.
 REST_US = 100 * MS
-RECORDS = 1_000
+MAX_BYTES = 1_000_000
 
 Facts = tuple[tuple[str, object], ...]
 #: High watermark and log end of orders-0 if broker 1 leads it.
@@ -110,8 +110,6 @@ class ModelBroker:
         self._producers: dict[str, int] = {}
         self._sequences: dict[str, int] = {}
         self._values = 0
-        #: value -> the index of its record within its batch
-        self._places: dict[str, int] = {}
 
     def ask(self, step: Step | DataStep) -> Answer:
         do = getattr(self, f"_{type(step).__name__.lower()}", None)
@@ -144,7 +142,6 @@ class ModelBroker:
             producer_id = self._producers[step.producer]
             sequence = 0 if step.sequence is None else max(0, self._sequences.get(step.producer, 0) + step.sequence)
         values = tuple(f"v{self._values + place}" for place in range(step.count))
-        self._places |= {value: place for place, value in enumerate(values)}
         self._values += step.count
         request = data.ProduceRequest(
             step.topic, 0, values, step.acks, MS, producer_id=producer_id,
@@ -164,12 +161,12 @@ class ModelBroker:
         end = 0 if partition is None else partition.log.end_offset
         offset = max(0, end + step.offset)
         if step.replica >= 0 and offset < end:
-            offset -= self._places[partition.log.read(offset, 1, end)[0].value]
+            offset = partition.log.read(offset, 1, end)[0].base_offset
         topic_id = {"right": known.topic_ids.get(step.topic, "nowhere"), "unknown": "nowhere", "none": None}
         broker_epoch = known.broker_epoch(step.replica, step.broker_epoch) if step.replica >= 0 else -1
         request = data.FetchRequest(
             step.topic, 0, topic_id[step.topic_id], step.replica, broker_epoch, _relative(epoch, step.leader_epoch),
-            offset, _relative(epoch, step.last_epoch), 0, 0, RECORDS)
+            offset, _relative(epoch, step.last_epoch), 0, 0, MAX_BYTES)
         if step.replica >= 0:
             all_of_them = data.FollowerFetchRequest(step.replica, broker_epoch, 0, (request,))
             answer = self._world.ask_node(NODE, all_of_them, step.replica).partitions[0][1]
@@ -177,7 +174,8 @@ class ModelBroker:
             answer = self._world.ask_node(NODE, request)
         if answer.error:
             return answer.error, ()
-        records = tuple((record.offset, record.leader_epoch, record.value) for record in answer.records)
+        records = tuple((record.offset, record.leader_epoch, record.value) for batch in answer.batches
+                        for record in batch.records if record.offset >= offset)
         return None, (("high watermark", answer.high_watermark), ("log start", answer.log_start_offset),
                       ("diverging", answer.diverging), ("records", records))
 

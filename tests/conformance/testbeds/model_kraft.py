@@ -109,8 +109,8 @@ class ModelTestbed:
         return ModelRequest(self.ask(broker, ProduceRequest(topic, 0, (value,), -1, _TIMEOUT_US)), error_of)
 
     def values(self, broker: int, topic: str) -> tuple[str, ...]:
-        response = self.answer(broker, FetchRequest(topic, 0, None, -1, -1, -1, 0, -1, 0, 0, 1_000))
-        return tuple(str(record.value) for record in response.records)
+        response = self.answer(broker, FetchRequest(topic, 0, None, -1, -1, -1, 0, -1, 0, 0, 1_000_000))
+        return tuple(str(record.value) for batch in response.batches for record in batch.records)
 
     def coordinates(self, broker: int) -> bool:
         node = self.cluster.node(broker)

@@ -3,13 +3,14 @@
 from kernel_nodes import two_nodes
 
 from fencepost.model.broker.log_directory import LogDirectory
+from fencepost.model.broker.storage.batch_file import BatchFile
 from fencepost.model.kernel.node import Node
 
 
 def node_with_logs(*names: str) -> Node:
     _, _, node, _ = two_nodes()
     for name in names:
-        node.disk.log(name)
+        node.disk.log(name, BatchFile)
     node.disk.log("__cluster_metadata-0")
     node.disk.cell("leader-epoch-checkpoint/orders-0/a", ())
     return node

@@ -5,9 +5,9 @@ from typing import Any
 import pytest
 from kernel_nodes import two_nodes
 from live_cluster import MS, SECOND, LiveCluster
+from record_batches import batch
 
-from fencepost.model.broker.producer_state import ProducerState
-from fencepost.model.broker.replica_log import UNDEFINED, ReplicaLog
+from fencepost.model.broker.storage.replica_log import UNDEFINED, ReplicaLog
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest
 from fencepost.model.protocol.data import (
@@ -15,12 +15,11 @@ from fencepost.model.protocol.data import (
     ListOffsetsRequest,
     OffsetsForLeaderEpochRequest,
     ProduceRequest,
-    Record,
 )
 
 
 def fetch(epoch: int, offset: int = 0, replica: int = -1, **fields: Any) -> FetchRequest:
-    return FetchRequest("orders", 0, None, replica, -1, epoch, offset, fields.pop("last_epoch", -1), 0, 0, 100)
+    return FetchRequest("orders", 0, None, replica, -1, epoch, offset, fields.pop("last_epoch", -1), 0, 0, 10_000)
 
 
 @pytest.fixture
@@ -156,7 +155,7 @@ def test_consumers_read_below_the_high_watermark_only(live: LiveCluster) -> None
             live.cluster.cut(leader, broker)
     live.produce("b", acks=1)
     answer = live.ask(leader, fetch(-1))
-    assert [record.value for record in answer.records] == ["a"]
+    assert [record.value for each in answer.batches for record in each.records] == ["a"]
     assert live.values(leader) == ["a", "b"]
 
 
@@ -248,7 +247,7 @@ def test_a_fetch_that_diverges_says_where_and_counts_only_with_the_bug() -> None
 def log_of(*epochs: int) -> ReplicaLog:
     log = ReplicaLog(two_nodes()[2], "orders-0/id")
     for offset, epoch in enumerate(epochs):
-        log.append(Record(offset, epoch, None, f"r{offset}"))
+        log.append(batch(offset, f"r{offset}", leader_epoch=epoch))
     return log
 
 
@@ -275,38 +274,22 @@ def test_truncating_takes_epochs_with_it() -> None:
 def test_a_log_that_goes_back_to_older_epochs_keeps_its_cache_ascending() -> None:
     log = log_of(1, 1)
     log.assign_epoch(4, 2)
-    log.append(Record(2, 1, None, "of the leader before"))
+    log.append(batch(2, "of the leader before", leader_epoch=1))
     assert log.epochs == [(1, 2)]
-    log.append(Record(3, 5, None, "of a later one"))
+    log.append(batch(3, "of a later one", leader_epoch=5))
     assert log.epochs == [(1, 2), (5, 3)]
 
 
 def test_an_epoch_that_was_truncated_on_opening_does_not_come_back() -> None:
     node = two_nodes()[2]
     log = ReplicaLog(node, "orders-0/id")
-    log.append(Record(0, 1, None, "r0"))
+    log.append(batch(0, "r0", leader_epoch=1))
     log.assign_epoch(4, 1)
     opened = ReplicaLog(node, "orders-0/id")
     assert opened.epochs == [(1, 0)]
-    opened.append(Record(1, 1, None, "r1"))
-    opened.append(Record(2, 1, None, "r2"))
+    opened.append(batch(1, "r1", leader_epoch=1))
+    opened.append(batch(2, "r2", leader_epoch=1))
     assert ReplicaLog(node, "orders-0/id").epochs == [(1, 0)]
-
-
-def test_a_producer_state_rebuilt_from_the_log_knows_the_same() -> None:
-    records = [Record(offset, 0, None, "v", 7, 0, offset) for offset in range(4)]
-    learnt, rebuilt = ProducerState(), ProducerState()
-    for record in records:
-        learnt.learn(record)
-    rebuilt.rebuild(records)
-    next_batch = ProduceRequest("t", 0, ("x",), -1, 1, "User:x", 7, 0, 4)
-    gap = ProduceRequest("t", 0, ("x",), -1, 1, "User:x", 7, 0, 6)
-    duplicate = ProduceRequest("t", 0, ("x", "y"), -1, 1, "User:x", 7, 0, 2)
-    for state in (learnt, rebuilt):
-        assert state.refusal(next_batch) is None
-        assert state.refusal(gap) == errors.OUT_OF_ORDER_SEQUENCE_NUMBER
-        assert state.duplicate_of(duplicate) == 2
-        assert state.duplicate_of(next_batch) is None
 
 
 @pytest.mark.parametrize(("lag_ms", "in_sync"), [("500", 2), ("3000", 3)])

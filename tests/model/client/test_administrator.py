@@ -3,6 +3,7 @@
 from typing import Any
 
 import pytest
+from record_batches import batches_of
 from scripted_brokers import REFUSED, ScriptedClient
 
 from fencepost.model.client.metadata import UNKNOWN, Metadata
@@ -19,8 +20,8 @@ from fencepost.model.protocol.data import (
     MetadataResponse,
     PartitionMetadata,
     ProduceRequest,
-    Record,
 )
+from fencepost.model.protocol.records import Record
 
 SECOND = 1_000_000
 CREATE = {"f": "create-topic", "key": "new", "partitions": 2, "replication_factor": 3, "configs": {}}
@@ -105,7 +106,7 @@ def test_a_read_without_an_answer_has_failed_and_keeps_the_process() -> None:
 def test_a_final_read_reads_from_the_log_start_to_the_end() -> None:
     setup = ScriptedClient([FINAL_READ])
     setup.broker.logs[("orders", 0)] = tuple(Record(offset, 3, None, f"p1-{offset}") for offset in range(4, 8))
-    setup.broker.answers[FetchRequest] = [FetchResponse(None, 8, 4, setup.broker.logs[("orders", 0)][:3])]
+    setup.broker.answers[FetchRequest] = [FetchResponse(None, 8, 4, batches_of(setup.broker.logs[("orders", 0)][:3]))]
     ok = setup.run_until(SECOND)[-1]
     assert (ok.type, ok.key) == ("ok", "orders-0")
     assert ok.value == {

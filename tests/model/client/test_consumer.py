@@ -14,8 +14,8 @@ from fencepost.model.protocol.data import (
     FetchResponse,
     OffsetsForLeaderEpochRequest,
     OffsetsForLeaderEpochResponse,
-    Record,
 )
+from fencepost.model.protocol.records import Record
 
 SECOND = 1_000_000
 

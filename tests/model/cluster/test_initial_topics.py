@@ -74,7 +74,8 @@ def test_writes_and_new_topics_go_on_from_there(mode):
     (leader, follower) = TOPICS[0].replicas[0]
     response = ask(cluster, leader, ProduceRequest(TOPICS[0].name, 0, ("a",), -1, SECOND))
     assert (response.error, response.base_offset) == (None, 1)
-    values = [record.value for record in replicas(cluster, f"{TOPICS[0].name}-0")[follower].log.records()]
+    log = replicas(cluster, f"{TOPICS[0].name}-0")[follower].log
+    values = [record.value for batch in log.batches() for record in batch.records]
     assert values[1:] == ["a"]
     again = {"name": TOPICS[0].name, "partitions": 1, "replication_factor": 2, "configs": {}}
     assert ask(cluster, 1, AdminRequest("create-topic", again)).error == "TOPIC_ALREADY_EXISTS"

@@ -43,12 +43,21 @@ def test_a_checkpoint_that_lacks_an_epoch_of_the_cache() -> None:
     assert broken(two_epochs(), what="log", epochs=[[0, 0], [1, 2]], checkpoint=[[0, 0]]) == ["LogStateMatchesLog"]
 
 
-@pytest.mark.parametrize(("producer", "is_wrong"), [([0, 1, 1, 2], False), ([0, 2, 2, 3], True)])
-def test_the_producer_state_forgets_truncated_records(producer: list[int], is_wrong: bool) -> None:
+@pytest.mark.parametrize(("producer", "is_wrong"), [([0, -1, [[0, 0]]], False), ([0, -1, [[0, 0], [2, 2]]], True)])
+def test_the_producer_state_forgets_truncated_records(producer: list[Any], is_wrong: bool) -> None:
     history = two_epochs()
     history.truncates(1, 2, epoch=2)
-    found = broken(history, what="log", epochs=[[0, 0]], rows={"producer/7": producer})
+    found = broken(history, what="log", epochs=[[0, 0]], producers={"producer/7": producer})
     assert found == ["LogStateMatchesLog"] * is_wrong
+
+
+@pytest.mark.parametrize("has_expired", [False, True])
+def test_a_replica_forgets_a_producer_only_when_that_expires(has_expired: bool) -> None:
+    history = two_epochs()
+    if has_expired:
+        history.about("producers-expired", 1, {"producer_ids": [7]})
+    found = broken(history, what="log", epochs=[[0, 0], [1, 2]], producers={})
+    assert found == ["LogStateMatchesLog"] * (not has_expired)
 
 
 def offsets_log() -> PartitionHistory:
@@ -89,5 +98,6 @@ def test_a_replica_whose_log_has_diverged_knows_the_producers_of_later_records()
     for epoch, offset, records in ((0, 0, ["a", "x"]), (1, 2, ["c"])):
         history.about("log-append", 2, {"base_offset": offset, "records": records, "role": "follower"},
                       leader_epoch=epoch)
-    history.about("derived-state", 2, {"what": "log", "epochs": [[0, 0], [1, 2]], "rows": {"producer/7": [0, 2, 2, 2]}})
+    producers = {"producer/7": [0, -1, [[0, 0], [2, 2]]]}
+    history.about("derived-state", 2, {"what": "log", "epochs": [[0, 0], [1, 2]], "producers": producers})
     assert broken_rules(history.header, history.events, DerivedFromLogs) == []

@@ -111,6 +111,8 @@ STAYING = {
     "HighWatermarkNeedsMinIsr": replica_history(lambda history: history.reaches(1, 1, 1, (1,)), (1,)),
     "LogStateMatchesLog": replica_history(
         lambda history: history.about("derived-state", 1, {"what": "log", "epochs": []})),
+    "LsoIsRight": replica_history(
+        lambda history: history.about("stable-read", 1, {"high_watermark": 0, "last_stable_offset": 1})),
     "GroupStateMatchesLog": replica_history(
         lambda history: history.about("derived-state", 2, {"what": "groups", "offset": 0, "rows": {"group/g": []}})),
     "DurableBeforePromised": quorum_history(

@@ -1,26 +1,37 @@
-"""One replica's log and its leader epoch cache.
+"""One replica's log, and what is derived from it: the leader epoch cache, the producers and the transactions.
 
 Appends go to the page cache, and are synced only if flush.messages or flush.ms require it; durability comes from
 replication. So a power loss drops the unsynced tail, and a process crash drops nothing. The epoch cache is
 checkpointed, and is truncated to the log end when the log is opened.
 """
 
-
+from fencepost.model.broker.storage.batch_file import BatchFile
+from fencepost.model.broker.storage.producer_state import ProducerState
+from fencepost.model.broker.storage.transaction_index import TransactionIndex
 from fencepost.model.kernel.node import Node
-from fencepost.model.protocol.data import Record
+from fencepost.model.protocol.records import RecordBatch
 
 UNDEFINED = (-1, -1)
 
 
 class ReplicaLog:
-    """A log and its epoch cache [(epoch, start offset)], ascending in both."""
+    """A log and its epoch cache [(epoch, start offset)], ascending in both.
 
-    __slots__ = ("_checkpoint", "_checkpoint_name", "_file", "_node", "epochs", "flushed_us", "name")
+    end_offset: the log end offset (LEO), exclusive.
+    """
+
+    __slots__ = (
+        "_checkpoint", "_checkpoint_name", "_file", "_node", "end_offset", "epochs", "flushed_us", "name", "producers",
+        "transactions",
+    )
 
     def __init__(self, node: Node, name: str) -> None:
         self._node = node
         self.name = name
-        self._file = node.disk.log(name)
+        file = node.disk.log(name, BatchFile)
+        assert isinstance(file, BatchFile)
+        self._file = file
+        self._replay()
         self._checkpoint_name = f"leader-epoch-checkpoint/{name}"
         self._checkpoint = node.disk.cell(self._checkpoint_name, ())
         self.epochs: list[tuple[int, int]] = []
@@ -29,9 +40,9 @@ class ReplicaLog:
         for epoch, start in self._checkpoint.value:
             if start < self.end_offset or (start == self.end_offset == 0):
                 self.epochs.append((epoch, start))
-        for offset, record in enumerate(self._file.entries, start=self._file.start_offset):
-            if not self.epochs or record.leader_epoch > self.epochs[-1][0]:
-                self.epochs.append((record.leader_epoch, offset))
+        for batch in file.entries:
+            if not self.epochs or batch.leader_epoch > self.epochs[-1][0]:
+                self.epochs.append((batch.leader_epoch, batch.base_offset))
         if tuple(self.epochs) != self._checkpoint.value:
             # Removed epochs must not reappear when the log grows again (LogLoader, truncateFromEndAsyncFlush).
             self._write_checkpoint()
@@ -40,12 +51,6 @@ class ReplicaLog:
     def start_offset(self) -> int:
         """The log start offset."""
         return self._file.start_offset
-
-    @property
-    def end_offset(self) -> int:
-        """The log end offset (LEO), exclusive."""
-        file = self._file
-        return file.start_offset + len(file.entries)
 
     @property
     def latest_epoch(self) -> int:
@@ -69,11 +74,28 @@ class ReplicaLog:
         """Return whether the disk refuses writes. The broker then halts soon (LogManager.handleLogDirFailure)."""
         return self._node.disk.write_fails(self.name)
 
-    def append(self, record: Record) -> None:
-        """Append one record, and add its epoch to the cache if the epoch has changed."""
-        if record.leader_epoch != self.latest_epoch:
-            self.assign_epoch(record.leader_epoch, self.end_offset)
-        self._file.append(self._node.now_us, record)
+    def append(self, batch: RecordBatch) -> None:
+        """Append one batch, and add its epoch to the cache if the epoch has changed."""
+        if batch.leader_epoch != self.latest_epoch:
+            self.assign_epoch(batch.leader_epoch, batch.base_offset)
+        self._file.append(self._node.now_us, batch)
+        self.end_offset = batch.end_offset
+        if batch.producer_id >= 0:
+            self._learn(batch)
+
+    def _learn(self, batch: RecordBatch) -> None:
+        self.producers.learn(batch)
+        if batch.is_transactional:
+            self.transactions.learn(batch)
+
+    def _replay(self) -> None:
+        """Derive the producers and transactions from the file. A transaction whose marker is gone is open again."""
+        self.end_offset = self._file.end_offset
+        self.producers = ProducerState()
+        self.transactions = TransactionIndex()
+        for batch in self._file.entries:
+            if batch.producer_id >= 0:
+                self._learn(batch)
 
     @property
     def unflushed(self) -> int:
@@ -99,20 +121,22 @@ class ReplicaLog:
             self._write_checkpoint()
 
     def truncate_to(self, end_offset: int) -> None:
-        """Remove the records from `end_offset` on, and the epochs that start there or later.
+        """Remove the batches that reach beyond `end_offset`, and the epochs that start at the new end or later.
 
         An empty epoch at the log end is removed even if the log is already short enough. Otherwise a leader that does
         not know that epoch would report a divergence for ever.
         """
-        end_offset = min(end_offset, self.end_offset)
         self._file.truncate_to(end_offset)
-        while self.epochs and self.epochs[-1][1] >= end_offset:
+        if end_offset < self.end_offset:
+            self._replay()
+        while self.epochs and self.epochs[-1][1] >= self.end_offset:
             self.epochs.pop()
         self._write_checkpoint()
 
     def reset(self, start_offset: int) -> None:
         """Empty the log and restart it at `start_offset`."""
         self._file.reset(start_offset)
+        self._replay()
         self.epochs.clear()
         self._write_checkpoint()
 
@@ -128,18 +152,30 @@ class ReplicaLog:
 
     # --- reading --------------------------------------------------------------------------------------------------
 
-    def read(self, from_offset: int, limit: int, end_offset: int) -> tuple[Record, ...]:
-        """At most `limit` records from `from_offset` on, below `end_offset`."""
-        begin = from_offset - self._file.start_offset
-        end = min(end_offset - self._file.start_offset, begin + limit)
-        return tuple(self._file.entries[begin:end]) if end > begin else ()
+    def read(self, from_offset: int, max_bytes: int, end_offset: int) -> tuple[RecordBatch, ...]:
+        """Return whole batches below `end_offset`, from the one that holds `from_offset` on.
+
+        They fit into `max_bytes`, except that a limit above 0 always allows the first one.
+        """
+        if from_offset >= end_offset or max_bytes <= 0:
+            return ()
+        batches = self._file.entries
+        begin = end = self._file.index_of(from_offset)
+        while end < len(batches) and batches[end].end_offset <= end_offset:
+            max_bytes -= batches[end].size_bytes
+            if max_bytes < 0 and end > begin:
+                break
+            end += 1
+        return tuple(batches[begin:end])
 
     def intact_end(self, from_offset: int, end_offset: int) -> int:
-        """Return the first corrupt offset that a reader from `from_offset` reaches, or `end_offset` if none."""
-        damaged = self._file.damaged_from
-        return end_offset if damaged is None or from_offset > damaged else min(end_offset, damaged)
+        """Return the start of the corrupt batch that a reader from `from_offset` reaches, or `end_offset` if none."""
+        file = self._file
+        if file.damaged_from is None or file.index_of(from_offset) > file.index_of(file.damaged_from):
+            return end_offset
+        return min(end_offset, file.damaged_from)
 
-    def records(self) -> list[Record]:
+    def batches(self) -> list[RecordBatch]:
         """Everything in the log."""
         return self._file.entries
 

@@ -1,0 +1,47 @@
+"""The file of a partition's log. Its entries are record batches, and its offsets count records.
+
+A batch has one checksum. So a truncation, a power loss or a corruption that hits any of its offsets takes all of them.
+After compaction there can be gaps between batches.
+"""
+
+from bisect import bisect_right
+from operator import attrgetter
+
+from fencepost.model.kernel.disk import LogFile
+from fencepost.model.protocol.records import RecordBatch
+
+_END_OFFSET = attrgetter("end_offset")
+
+
+class BatchFile(LogFile[RecordBatch]):
+    """A log of whole batches, in the order of their offsets."""
+
+    __slots__ = ()
+
+    @property
+    def end_offset(self) -> int:
+        entries = self.entries
+        return entries[-1].end_offset if entries else self.start_offset
+
+    def index_of(self, offset: int) -> int:
+        """Return the index of the batch that holds the offset, or else of the next batch."""
+        return bisect_right(self.entries, offset, key=_END_OFFSET)
+
+    def append(self, now_us: int, entry: RecordBatch) -> int:
+        self._note_write(now_us, self.end_offset)
+        self.entries.append(entry)
+        return entry.base_offset
+
+    def truncate_to(self, end_offset: int) -> None:
+        """Drop every batch that has an offset at or above `end_offset`."""
+        del self.entries[self.index_of(end_offset):]
+        self._note_truncation(self.end_offset)
+
+    def delete_before(self, start_offset: int) -> None:
+        """Drop every batch that lies wholly below `start_offset`."""
+        del self.entries[:self.index_of(start_offset)]
+        self._note_start(start_offset)
+
+    def damage(self, offset: int) -> None:
+        """Corrupt the batch that holds the offset, or else the next batch."""
+        super().damage(self.entries[self.index_of(offset)].base_offset)

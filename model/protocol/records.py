@@ -1,0 +1,84 @@
+"""Record batches: the unit in which a partition's log is written, fetched, truncated and lost.
+
+A simulated client's records are Python values, and each counts as `BYTES_PER_RECORD` bytes. A real client's batch is a
+`Payload`, which brokers store and copy without looking at its records.
+"""
+
+from typing import NamedTuple
+
+#: Sequence numbers wrap around after this one.
+MAX_SEQUENCE = 0x7FFFFFFF
+
+
+class Marker(NamedTuple):
+    """The control record that commits or aborts the open transaction of its producer (EndTransactionMarker)."""
+
+    committed: bool
+    coordinator_epoch: int
+
+    @property
+    def outcome(self) -> str:
+        """COMMIT or ABORT."""
+        return "COMMIT" if self.committed else "ABORT"
+
+
+class Record(NamedTuple):
+    """A record in a partition's log, with the fields of its batch that a reader needs.
+
+    value: the unique id of a client's record ("p3-118"), a coordinator's data, a `Marker`, or None for a tombstone.
+    """
+
+    offset: int
+    leader_epoch: int
+    key: object
+    value: object
+    producer_id: int = -1
+    producer_epoch: int = -1
+    is_transactional: bool = False
+
+
+class Payload(NamedTuple):
+    """A batch as a real client encoded it.
+
+    name: identifies the batch in the history, where its records are `<name>#0`, `<name>#1` and so on.
+    """
+
+    name: str
+    data: bytes
+    record_count: int
+    max_timestamp_us: int
+
+
+class RecordBatch(NamedTuple):
+    """The records of one append. They have the offsets from `base_offset` up to the exclusive `end_offset`.
+
+    records: empty for a payload without keys. Compaction removes records, but keeps the offsets of the batch.
+    base_sequence: the sequence number of the first record; -1 for a plain producer, a coordinator or a marker.
+    is_thinned: compaction has removed some of the records, or all.
+    delete_horizon_us: the wall-clock time after which compaction removes its tombstones or its marker (KIP-534).
+    """
+
+    base_offset: int
+    end_offset: int
+    leader_epoch: int
+    records: tuple[Record, ...]
+    size_bytes: int
+    max_timestamp_us: int = 0
+    producer_id: int = -1
+    producer_epoch: int = -1
+    base_sequence: int = -1
+    is_transactional: bool = False
+    marker: Marker | None = None
+    payload: Payload | None = None
+    is_thinned: bool = False
+    delete_horizon_us: int | None = None
+
+    @property
+    def has_records(self) -> bool:
+        """Whether compaction has left any of its records."""
+        return bool(self.records) or not self.is_thinned
+
+    @property
+    def last_sequence(self) -> int:
+        """The sequence number of the last record that the batch was written with."""
+        return self.base_sequence + self.end_offset - self.base_offset - 1 & MAX_SEQUENCE
