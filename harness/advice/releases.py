@@ -39,7 +39,7 @@ def release_of(mode: str, option: str | None, in_files: str | None) -> Release:
     source = "--kafka-version" if option else "your cluster's description" if in_files else None
     match = re.fullmatch(r"[vV]?(\d{1,2})\.(\d{1,2})(?:[.-][0-9A-Za-z.-]{1,20})?", name)
     if match is None or int(match[1]) > _LATEST_MAJOR:
-        raise InputError(f"{source} {name}: must be a release of Apache Kafka, such as 3.9 or 4.1.0")
+        raise InputError(f"{source} {name}: must be a release of Apache Kafka, such as 3.9 or 4.4.0")
     version = (int(match[1]), int(match[2]))
     if mode == "zk" and version >= _FOUR:
         raise InputError(f"{source} {name}: Kafka 4.0 and later have no ZooKeeper mode; give 3.9 or earlier")

@@ -130,6 +130,7 @@ def read_configuration(options: dict[str, Any], description: Description, mode: 
         if options[name] and not (options["producer_properties"] or options["consumer_properties"]):
             raise InputError(f"--{name.replace('_', '-')}: use it with --producer-properties or --consumer-properties")
     nodes = description.nodes
+    description.release = options.get("kafka_version") or description.release
     configuration = Configuration(
         read(lambda: given_cluster(description, mode, options["brokers"] is not None), GivenCluster())
         if nodes else GivenCluster(),

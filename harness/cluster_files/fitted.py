@@ -32,7 +32,7 @@ def given_cluster(description: Description, mode: str, has_broker_count: bool) -
     nodes = _with_real_offsets_topic(description)
     if description.is_whole:
         nodes = _within_brokers(nodes, description)
-    cluster = read_cluster(nodes, mode)
+    cluster = read_cluster(nodes, mode, description.release)
     given = cluster.given
     if not description.has_node_files:
         given.remarks[:] = [line for line in given.remarks if "so Kafka would not start with it" not in line]

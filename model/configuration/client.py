@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from fencepost.model.configuration.checked import GivenProperties, classify_file
-from fencepost.model.configuration.known import KAFKA_DEFAULT_ORIGIN, definitions
+from fencepost.model.configuration.known import KAFKA_DEFAULT_ORIGIN, RELEASE_OF_MODE, definitions, reading_release
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.settings import Settings
 from fencepost.model.configuration.startup import Refusals, refusals
@@ -20,7 +20,10 @@ def read_client_file(properties: Iterable[Property], scope: str, release: str) -
 
     Raises PropertyError with one line for each reason why this release's client would not start.
     """
-    given = classify_file(properties, scope, release)
+    listed = list(properties)
+    if release != RELEASE_OF_MODE["zk"]:
+        release = reading_release([item.name for item in listed], scope, release)
+    given = classify_file(listed, scope, release)
     check = _producer if scope == "producer" else _consumer
     given.errors += refusals(given, Settings(given, release, scope), (check,))
     if given.errors:

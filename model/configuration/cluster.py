@@ -54,8 +54,8 @@ class GivenCluster:
 _Node = tuple[str, GivenProperties, NodeShape]
 
 
-def read_cluster(files: Sequence[tuple[str, list[Property]]], mode: str) -> GivenCluster:
-    """Read the (file name, properties) pairs as the nodes of one cluster in this mode.
+def read_cluster(files: Sequence[tuple[str, list[Property]]], mode: str, version: str | None = None) -> GivenCluster:
+    """Read the (file name, properties) pairs as the nodes of one cluster in this mode, and of this release if given.
 
     Raises PropertyError with one line for each error in any file.
     """
@@ -63,7 +63,7 @@ def read_cluster(files: Sequence[tuple[str, list[Property]]], mode: str) -> Give
     errors: list[str] = []
     for source, properties in files:
         try:
-            nodes.append((source, *read_server_file(properties, mode)))
+            nodes.append((source, *read_server_file(properties, mode, version)))
         except PropertyError as error:
             errors += error.args
     errors += _duplicate_ids(nodes)

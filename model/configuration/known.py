@@ -11,7 +11,7 @@ Three tables hold the data:
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import Field, dataclass, fields
 from difflib import get_close_matches
 from functools import cache
@@ -24,7 +24,7 @@ from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig, Ol
 from fencepost.model.configuration.properties_file import Property
 
 #: The releases whose properties are known, and the one that each mode follows.
-RELEASES = ("3.9", "4.0", "4.1")
+RELEASES = ("3.9", "4.0", "4.1", "4.2", "4.3", "4.4")
 RELEASE_OF_MODE = {"zk": "3.9", "kraft": "4.0", "migration": "3.9"}
 #: The origin of a value that the user did not set.
 KAFKA_DEFAULT_ORIGIN = "Kafka's defaults"
@@ -106,6 +106,19 @@ def definitions(scope: str, release: str) -> dict[str, Definition]:
     """Return name -> definition for a scope, in one of RELEASES."""
     rows = [row for row in _rows("kafka_properties.tsv") if row[0] == scope and release in row[2].split()]
     return {name: Definition(kind, default, valid) for _, name, _, kind, default, valid in rows}
+
+
+def reading_release(names: Iterable[str], scope: str, least: str, version: str | None = None) -> str:
+    """Return the one of RELEASES as which a file with these names is read, not older than `least`.
+
+    version: the user's, such as "4.4.0". Without it, a name that a later release introduced selects that release.
+    """
+    later = RELEASES[RELEASES.index(least):]
+    if (named := re.match(r"\s*[vV]?(\d{1,2})\.(\d{1,2})\b", version or "", re.ASCII)) is not None:
+        wanted = int(named[1]), int(named[2])
+        return next((one for one in reversed(later) if tuple(map(int, one.split("."))) <= wanted), least)
+    first = {next((one for one in later if name in definitions(scope, one)), least) for name in names}
+    return max(first, key=RELEASES.index, default=least)
 
 
 @cache

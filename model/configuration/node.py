@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from fencepost.model.configuration.checked import GivenProperties, classify_file
-from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE, RELEASES
+from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE, RELEASES, definitions, reading_release
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.settings import Settings, Unreadable
 from fencepost.model.configuration.startup import startup_refusals
@@ -44,17 +44,26 @@ def mode_of(properties: Iterable[Property]) -> str | None:
     return "zk" if values.get("zookeeper.connect") else None
 
 
-def read_server_file(properties: Iterable[Property], mode: str) -> tuple[GivenProperties, NodeShape]:
-    """Read a file like the release that the mode follows. If that rejects a KRaft file, try the other releases.
+def read_server_file(
+    properties: Iterable[Property], mode: str, version: str | None = None
+) -> tuple[GivenProperties, NodeShape]:
+    """Read a file like the release that the mode follows, or a KRaft file like a later one (`reading_release`).
 
-    Raises PropertyError with one line for each reason why the mode's release would not start.
+    If that release rejects a KRaft file, try the others. version: the user's release, if it is known.
+    Raises PropertyError with one line for each reason why the first release would not start.
     """
     listed, followed = list(properties), RELEASE_OF_MODE[mode]
+    if mode == "kraft":
+        followed = reading_release([item.name for item in listed], "broker", followed, version)
     try:
         return read_as(listed, mode, followed)
     except PropertyError as error:
         refused_by_followed = error
+    names = definitions("broker", followed).keys() & {item.name for item in listed}
+    newer = names - definitions("broker", RELEASE_OF_MODE[mode]).keys()
     for release in RELEASES if mode == "kraft" else ():
+        if not newer <= definitions("broker", release).keys():
+            continue  # it would start only because it ignores a part of the file
         with contextlib.suppress(PropertyError):
             given, shape = read_as(listed, mode, release)
             given.remarks += [f"{line} (in Kafka {followed}); Kafka {release} starts with this file"

@@ -7,18 +7,20 @@ file with neither process.roles nor zookeeper.connect, and a controller's file w
 from collections.abc import Callable, Iterable, Iterator
 
 from fencepost.model.configuration.checked import GivenProperties
-from fencepost.model.configuration.known import shown
+from fencepost.model.configuration.known import RELEASES, shown
 from fencepost.model.configuration.listeners import listener_refusals
 from fencepost.model.configuration.settings import Settings, Unreadable
 from fencepost.model.configuration.values import ACL_AUTHORIZERS, whole_number
 
 #: (property, error)
 Refusals = Iterator[tuple[str, str]]
+_STRICT_LISTS = ("log.dirs", "listeners", "group.consumer.assignors")
 
 
 def startup_refusals(given: GivenProperties, release: str) -> list[str]:
     """Return one line for each reason why this release would not start with the file."""
-    return refusals(given, Settings(given, release), (_log, _replication, _groups, _network, _checked_on_use, _node))
+    return refusals(given, Settings(given, release), (
+        _log, _replication, _groups, _group_limits, _lists, _cordoned, _network, _checked_on_use, _node))
 
 
 def refusals(given: GivenProperties, settings: Settings, checks: Iterable[Callable[[Settings], Refusals]]) -> list[str]:
@@ -71,6 +73,8 @@ def _replication(settings: Settings) -> Refusals:
 
 def _order(settings: Settings, low: str, high: str) -> tuple[str, str] | None:
     """Return (property, error) if the value of `low` is above that of `high`, or else None."""
+    if not settings.knows(low) or not settings.knows(high):
+        return None
     lower, higher = settings.number(low), settings.number(high)
     if lower is None or higher is None or lower <= higher:
         return None
@@ -82,13 +86,41 @@ def _order(settings: Settings, low: str, high: str) -> tuple[str, str] | None:
 def _groups(settings: Settings) -> Refusals:
     """Check that the timeouts of consumer, share and streams groups are within their minimum and maximum."""
     for kind in ("consumer", "share", "streams"):
-        for what in ("heartbeat.interval.ms", "session.timeout.ms"):
+        for what in ("heartbeat.interval.ms", "session.timeout.ms", "assignment.interval.ms"):
             low, value, high = (f"group.{kind}.{part}{what}" for part in ("min.", "", "max."))
             for first, second in ((low, value), (value, high), (low, high)):
                 refusal = _order(settings, first, second)
                 if refusal is not None:
                     yield refusal
                     break
+
+
+def _group_limits(settings: Settings) -> Refusals:
+    """Check the limits of share and streams groups that 4.3 and 4.4 have added."""
+    orders = [("group.streams.num.warmup.replicas", "group.streams.max.warmup.replicas"),
+              ("group.streams.min.task.offset.interval.ms", "group.streams.task.offset.interval.ms")]
+    for what in ("delivery.count.limit", "partition.max.record.locks"):
+        orders += [(f"group.share.min.{what}", f"group.share.{what}"),
+                   (f"group.share.{what}", f"group.share.max.{what}")]
+    for low, high in orders:
+        if (refusal := _order(settings, low, high)) is not None:
+            yield refusal
+
+
+def _lists(settings: Settings) -> Refusals:
+    """Check the entries of lists, as Kafka does from 4.2 on (KIP-1161)."""
+    if RELEASES.index(settings.release) < RELEASES.index("4.2"):
+        return
+    for name in _STRICT_LISTS:
+        if settings.is_given(name) and "" in map(str.strip, settings.text(name).split(",")):
+            yield name, "must not be empty or have an empty entry"
+
+
+def _cordoned(settings: Settings) -> Refusals:
+    name = "cordoned.log.dirs"
+    cordoned = settings.list(name) if settings.knows(name) else []
+    if cordoned != ["*"] and not set(cordoned) <= set(settings.list("log.dirs") or settings.list("log.dir")):
+        yield name, "must be * alone, or entries of log.dirs"
 
 
 def _checked_on_use(settings: Settings) -> Refusals:
@@ -139,6 +171,9 @@ def _node(settings: Settings) -> Refusals:
         return
     if len(set(roles)) < len(roles):
         yield "process.roles", "must have each role once"
+    auto_join = "controller.quorum.auto.join.enable"
+    if settings.knows(auto_join) and settings.flag(auto_join) and "controller" not in roles:
+        yield auto_join, "is only for controllers; remove it"
     if not settings.is_given("node.id") and not settings.is_given("broker.id"):
         yield "process.roles", "needs a node.id"
     voters = [entry.partition("@")[0] for entry in settings.list("controller.quorum.voters")]

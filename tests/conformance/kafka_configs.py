@@ -10,7 +10,7 @@ from pathlib import Path
 from fencepost.harness.real.java.distributions import java_command, kafka_artifacts
 
 #: A modelled release, as the table names it -> the version whose jars are read.
-RELEASES = {"3.9": "3.9.1", "4.0": "4.0.0", "4.1": "4.1.0"}
+RELEASES = {"3.9": "3.9.1", "4.0": "4.0.0", "4.1": "4.1.0", "4.2": "4.2.0", "4.3": "4.3.1", "4.4": "4.4.0"}
 TABLE = Path(__file__).parents[2] / "model/configuration/kafka_properties.tsv"
 _PROGRAM = Path(__file__).with_name("KafkaConfigs.java")
 

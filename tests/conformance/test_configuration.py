@@ -43,6 +43,14 @@ LINES = (
     "offsets.topic.compression.codec=4", "max.connections.per.ip.overrides=a",
     "max.connections.per.ip.overrides=a:1,::1:2",
     "sasl.enabled.mechanisms=PLAIN", "control.plane.listener.name=SSL", "reserved.broker.max.id=3",
+    "group.coordinator.append.linger.ms=-1", "num.replica.fetchers=0", "controller.quorum.auto.join.enable=true",
+    "controller.quorum.auto.join.enable=maybe", "process.roles=broker\nnode.id=2\nlisteners=PLAINTEXT://:9092\n"
+    "controller.quorum.auto.join.enable=true", "log.dirs=/a,/a", "log.dirs=/a,,/b", "log.dir=", "listeners=",
+    "advertised.listeners=", "log.cleanup.policy=", "log.cleanup.policy=delete,delete", "cordoned.log.dirs=*",
+    "log.dirs=/a,/b\ncordoned.log.dirs=/b", "log.dirs=/a\ncordoned.log.dirs=/b", "cordoned.log.dirs=*,/a",
+    "group.consumer.assignment.interval.ms=20000", "group.consumer.assignment.interval.ms=0",
+    "group.consumer.assignors=", "early.start.listeners=", "group.share.delivery.count.limit=3\n"
+    "group.share.min.delivery.count.limit=4", "group.streams.num.warmup.replicas=21",
 )
 
 
@@ -69,17 +77,20 @@ def test_no_name_is_unknown_and_no_default_differs(release):
 
 
 @pytest.mark.conformance
-@pytest.mark.parametrize("mode", BASES)
-def test_the_same_files_are_refused(mode, tmp_path):
+@pytest.mark.parametrize(("mode", "release"), [*((mode, RELEASE_OF_MODE[mode]) for mode in BASES), ("kraft", "4.4")])
+def test_the_same_files_are_refused(mode, release, tmp_path):
     files = []
     for index, line in enumerate(LINES):
         files.append(tmp_path / f"{index}.properties")
         files[-1].write_text(f"{BASES[mode]}{line}\n")
-    verdicts = real(RELEASES[RELEASE_OF_MODE[mode]], files)
+    verdicts = real(RELEASES[release], files)
+    different = []
     for line, file, answer in zip(LINES, files, verdicts, strict=True):
         try:
-            read_as(read_properties_file(file), mode, RELEASE_OF_MODE[mode])
+            read_as(read_properties_file(file), mode, release)
             refusal = ""
         except PropertyError as error:
             refusal = str(error)
-        assert (refusal == "") == (answer == "starts"), f"{line}: Kafka: {answer}; Fencepost: {refusal or 'starts'}"
+        if (refusal == "") != (answer == "starts"):
+            different.append(f"{line}: Kafka: {answer}; Fencepost: {refusal or 'starts'}")
+    assert not different, "\n".join(different)

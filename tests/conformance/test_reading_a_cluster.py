@@ -17,7 +17,7 @@ from real_side.node import free_ports, java, node
 from fencepost.harness.real.kafka.connection.connector import send
 from fencepost.histories.errors import InputError
 
-_VERSION = "4.1.0"
+_VERSION = "4.4.0"
 _PASSWORD = "open-sesame"
 _MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 _READ_REQUESTS = {"ApiVersions", "Metadata", "DescribeConfigs", "DescribeQuorum", "SaslHandshake", "SaslAuthenticate"}
@@ -85,7 +85,7 @@ def test_it_reads_the_cluster_with_read_requests_only(addresses, tmp_path, monke
     asked = spec_of("--bootstrap-server", addresses[1], "--command-config", _login(tmp_path, "admin"), each_topic=True)
     shape, properties = asked.spec.shape, asked.spec.properties
     assert (shape.controller_ids(), shape.broker_ids(), shape.racks, asked.release) == (
-        (1,), (1, 2), ("east", "west"), "4.1")
+        (1,), (1, 2), ("east", "west"), "4.4")
     assert [properties[name] for name in ("default.replication.factor", _MINIMUM, "replica.lag.time.max.ms")] == [
         "2", "2", "12000"]
     assert [(topic.name, topic.partitions, topic.replicas, [value for _, value in topic.settings])

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from fencepost.model.configuration.shape import Shape
 
 #: The default release for each mode.
-_RELEASES = {"kraft": "4.1.0", "zk": "3.9.1"}
+_RELEASES = {"kraft": "4.4.0", "zk": "3.9.1"}
 
 
 #: The options for a cluster that Fencepost starts, and those for an existing one.
@@ -145,7 +145,7 @@ def _given_cluster(setup: dict[str, Any], schedule: Path | None) -> "tuple[str, 
         raise InputError(f"--schedule {schedule}: is for --mode {mode}, which is simulated only; use `fencepost run`")
     if mode == "zk":
         setup["mode"] = mode  # stored with the run, because its schedule names no mode
-    return mode, read_cluster(nodes, mode) if nodes else GivenCluster()
+    return mode, read_cluster(nodes, mode, setup["kafka_version"] or _RELEASES[mode]) if nodes else GivenCluster()
 
 
 def _shape(setup: dict[str, Any], cluster: "GivenCluster") -> "Shape":

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from real_side.node import free_ports, node
 
-VERSION = "4.1.0"
+VERSION = "4.4.0"
 PASSWORD, KEY_PASSWORD = "open-sesame", "another-one"
 #: The users besides the super user `admin`. The tests give them their ACLs.
 USERS = ("nobody", "prefixed", "nodelete", "groupless")

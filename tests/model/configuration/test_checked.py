@@ -365,3 +365,19 @@ def test_kafka_defaults_are_kafkas():
 def test_values_are_written_in_kafkas_units():
     assert property_text("controller.quorum.append.linger.ms", 2500) == "2.5"
     assert property_text("controller.quorum.append.linger.ms", 25_000) == "25"
+
+
+@pytest.mark.parametrize(("line", "version", "words"), [
+    ("controller.quorum.auto.join.enable=maybe", None, "must be true or false"),
+    ("group.consumer.assignment.interval.ms=20000", None, "at most group.consumer.max.assignment.interval.ms"),
+    ("cordoned.log.dirs=/elsewhere", "4.4.0", "entries of log.dirs"),
+    ("max.decompressed.message.bytes=0", "4.9", "from 1 to")])
+def test_a_name_of_a_later_release_is_checked_as_that_release_does(line, version, words):
+    with pytest.raises(PropertyError, match=words):
+        read_server_file(parse_properties(f"{COMBINED}\n{line}\n", "f"), "kraft", version)
+
+
+@pytest.mark.parametrize(("version", "is_warned"), [("4.4.0", False), ("4.2", False), ("4.1.0", True), (None, True)])
+def test_a_value_that_later_releases_allow_is_read_without_a_warning_for_them(version, is_warned):
+    properties = parse_properties(f"{COMBINED}\nshare.coordinator.append.linger.ms=-1\n", "f")
+    assert bool(read_server_file(properties, "kraft", version)[0].remarks) == is_warned

@@ -19,7 +19,7 @@ from fencepost.histories.errors import InputError
 
 #: Long enough for a busy machine.
 _PATIENCE_S = 600
-_VERSION = "4.1.0"
+_VERSION = "4.4.0"
 #: Only clients reach the leader, for long enough that some write to it even on a slow machine.
 _CUT_OFF = [{"kind": "cut-roles", "at": "7s", "duration": "15s", "target": "leader orders-0", "others": "brokers"}]
 #: A leader that followers do not reach shrinks the ISR to itself, and dies.
