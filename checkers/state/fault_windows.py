@@ -9,7 +9,7 @@ latency of a slow link, by the delay of an fsync, and by the error of a wall clo
 """
 
 from collections.abc import Iterable, Sequence
-from itertools import combinations
+from itertools import chain, combinations, permutations, repeat
 from typing import Any
 
 from fencepost.checkers.state.voters import VoterSets
@@ -95,14 +95,12 @@ class FaultWindows:
     def healthy_since(self, nodes: Iterable[int]) -> int:
         """Return the time (microseconds) from which the group is healthy. It may be in the future."""
         members = sorted(set(nodes))
-        if any(node in self._down for node in members):
+        if not self._down.keys().isdisjoint(members):
             return FOREVER_US
-        since_us = 0
-        for node in members:
-            since_us = max(since_us, self._started_us.get(node, 0), self._windows.get(node, (0, ""))[0])
-        for pair in combinations(members, 2):
-            for link in (pair, pair[::-1]):
-                since_us = max(since_us, self._windows.get(link, (0, ""))[0])
+        since_us = max(map(self._started_us.get, members, repeat(0)), default=0)
+        for window in map(self._windows.get, chain(members, permutations(members, 2))):
+            if window is not None and window[0] > since_us:
+                since_us = window[0]
         return since_us
 
     def earliest_majority(self, members: Sequence[int], *others: int) -> tuple[int, tuple[int, ...]]:

@@ -49,8 +49,8 @@ class LeaderView:
     def set_isr(self, isr: Sequence[int], maximal: Sequence[int]) -> None:
         """Update both ISRs. A member that has left both loses its exemption."""
         self.isr, self.maximal = tuple(isr), tuple(maximal)
-        for node in [node for node in self.exempt if not self.lists(node)]:
-            del self.exempt[node]
+        if self.exempt:
+            self.exempt = {node: None for node in self.exempt if self.lists(node)}
 
 
 class LeaderStart(NamedTuple):

@@ -41,12 +41,17 @@ class ReplicaState:
         self._hosted: dict[int, dict[str, PartitionLedger]] = {}
         self._incarnations: dict[int, str] = {}
         self._written: dict[tuple[str, str], list[tuple[PartitionLedger, LogEntry]]] = {}
+        self._last_event: Event | None = None
+        self._last_partition: PartitionLedger
         begins_on_zookeeper = header.get("mode") in ("zk", "migration")
         self.bounced_brokers = BouncedBrokers(self.view, self._hosted) if begins_on_zookeeper else None
 
     def of(self, event: Event) -> PartitionLedger:
         """Return the partition of an observation."""
-        return self._partition(event.key or "", ReplicaEvent(event).topic_id)
+        if event is not self._last_event:  # many checkers ask about the same event
+            self._last_partition = self._partition(event.key or "", ReplicaEvent(event).topic_id)
+            self._last_event = event
+        return self._last_partition
 
     def written(self, key: str, record: str) -> list[tuple[PartitionLedger, LogEntry]]:
         """Return every entry that any replica ever wrote for the record, in all partitions with that key."""

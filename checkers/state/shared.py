@@ -1,7 +1,7 @@
 """The state that all checkers share. The suite updates it once for each event, before any checker gets that event."""
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any, NoReturn
 
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.ensemble import Ensemble
@@ -42,14 +42,17 @@ class SharedState:
     def remove(self, part: str, failure: str) -> None:
         """Remove a part that has failed, and the parts that are built on it."""
         for each in (part, *_BUILT_ON.get(part, ())):
-            self._failures.setdefault(each, failure)
-            vars(self).pop(each, None)
+            setattr(self, each, _Removed(f"the shared state ({each}) {self._failures.setdefault(each, failure)}"))
 
-    if not TYPE_CHECKING:
 
-        def __getattr__(self, name):
-            failure = vars(self).get("_failures", {}).get(name)
-            raise AttributeError(name) if failure is None else LookupError(f"the shared state ({name}) {failure}")
+class _Removed:
+    """Stands for a part that has failed. Any use raises LookupError."""
+
+    def __init__(self, message: str) -> None:
+        self._message = message
+
+    def __getattr__(self, _: str) -> NoReturn:
+        raise LookupError(self._message)
 
 
 _PARTS = ("metadata", "voters", "ledger", "faults", "offline", "ensemble")

@@ -1,6 +1,6 @@
 """Runs the checkers of one history together."""
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Any
 
 from fencepost.checkers.core.findings import VALID, Result
@@ -54,6 +54,13 @@ class CheckerSet:
         except Exception as error:  # The policy or a view has failed, so no checker can be trusted to see everything.
             self._failure = self._failure or f"it {_failure_at(event, error)}"
 
+    def feed_all(self, events: Iterable[Event]) -> None:
+        """Pass each of the events as `feed` does."""
+        if len(self._groups) == 1:
+            events = self._groups[0].feed_routed(events, self._policy.consumes)
+        for event in events:
+            self.feed(event)
+
     def violated(self, rules: Collection[str] = ()) -> bool:
         """Whether a checker has reported a violation so far; of one of these rules, if any are named."""
         return any(
@@ -105,6 +112,22 @@ class _Group:
             except Exception as error:  # A broken checker must not hide what the others find.
                 self._fail(owner, _failure_at(event, error))
 
+    def feed_routed(self, events: Iterable[Event], excepted: Collection[str]) -> Iterator[Event]:
+        """The fast path of `feed`, without a view. Yield faults, the `excepted` names and the first of each name."""
+        routes, counts = self._routes[False], self._counts
+        for event in events:
+            name = event.f
+            route = routes.get(name)
+            if route is None or name in excepted or event.type == FAULT:
+                yield event
+                continue
+            counts[name] += 1
+            for owner, call in route:
+                try:
+                    call(event)
+                except Exception as error:  # As above.
+                    self._fail(owner, _failure_at(event, error))
+
     def _route(self, name: str, is_fault: bool) -> _Route:
         checkers = [
             checker for checker in self.active if checker not in self._failures
@@ -118,7 +141,8 @@ class _Group:
             self._state.remove(owner, failure)
         else:
             self._failures.setdefault(owner, f"it {failure}")
-        self._routes = ({}, {})
+        for routes in self._routes:
+            routes.clear()
 
     def finish(self) -> list[Result]:
         results = [self._result(kind) for kind in self._kinds]
@@ -162,8 +186,7 @@ def run_checkers(
 ) -> list[Result]:
     """Check a whole history, and return the result of every checker."""
     suite = CheckerSet(header, checkers)
-    for event in events:
-        suite.feed(event)
+    suite.feed_all(events)
     results = suite.finish()
     suite.release()
     return results

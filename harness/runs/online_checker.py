@@ -39,6 +39,5 @@ class OnlineChecker:
                 self._execution.stop()
 
     def _feed(self) -> None:
-        for event in self._batch:
-            self._checkers.feed(event)
+        self._checkers.feed_all(self._batch)
         self._batch.clear()

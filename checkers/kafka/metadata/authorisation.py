@@ -48,10 +48,12 @@ class AclEnforced(BaseChecker):
         self._offsets: list[int] = []
         self._states: list[dict[Acl, int]] = []
         self._waiting: list[Event] = []
+        #: The decisions that were found correct: (number of ACL changes, resource, principal, operation, allowed).
+        self._correct: set[tuple[int, str, str, str, bool]] = set()
 
     def feed(self, event: Event) -> None:
         if event.f == "authorised":
-            if Authorised(event).metadata_offset <= self._known_end:
+            if event.value["metadata_offset"] <= self._known_end:
                 self._check_decision(event)
             else:
                 self._waiting.append(event)
@@ -93,6 +95,10 @@ class AclEnforced(BaseChecker):
         changes = bisect_left(self._offsets, decision.metadata_offset)
         if changes == 0 or event.key is None:
             return
+        principal, operation, allowed = decision.principal, decision.operation, decision.allowed
+        case = changes, event.key, principal, operation, allowed
+        if case in self._correct:
+            return
         resource_type, _, name = event.key.partition(":")
         acls = {
             acl: index for acl, index in self._states[changes - 1].items()
@@ -100,9 +106,9 @@ class AclEnforced(BaseChecker):
         }
         if not acls:
             return
-        principal, operation, allowed = decision.principal, decision.operation, decision.allowed
         expected, deciding = decide(list(acls), principal, operation)
         if allowed == expected:
+            self._correct.add(case)
             return
         reason = "no ACL allows it"
         if deciding is not None:

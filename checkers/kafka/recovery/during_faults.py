@@ -315,9 +315,10 @@ class DuringFaults(BaseChecker):
         end_offset, high_watermark, _ = self._ends.get(name, (0, 0, 0))
         self._set_pending((COMMIT, name, -1), works and high_watermark < end_offset, event)
         for replica in self._brokers:
-            missing = (works and replica in state.replicas and replica not in state.isr
-                       and self._is_unfenced(replica))
-            self._set_pending((ISR, name, replica), missing, event)
+            if works and replica in state.replicas and replica not in state.isr and self._is_unfenced(replica):
+                self._set_pending((ISR, name, replica), True, event)
+            elif self._pending:
+                self._pending.pop((ISR, name, replica), None)
         if name.startswith(OFFSETS_TOPIC):
             loaded = self._loaded.get(name.partition("/")[0])
             self._set_pending((COORDINATOR, name, -1), works and loaded != (leader, epoch), event)

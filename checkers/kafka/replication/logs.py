@@ -197,7 +197,7 @@ class Replication(BaseChecker):
         for other in partition.replicas.values():
             if other is log or other.high_watermark is None or log.high_watermark is None or partition.forked:
                 continue
-            end = min(log.high_watermark, other.high_watermark, log.end, other.end)
+            end = min(log.high_watermark, other.high_watermark, len(log.entries), len(other.entries))
             if end <= 0 or log.entries[end - 1] is other.entries[end - 1]:
                 continue
             offset = first_difference(log.entries, other.entries)
@@ -236,13 +236,13 @@ class Replication(BaseChecker):
         pending: bool = False,
     ) -> None:
         """Check that a member has the leader's log up to the leader's high watermark."""
-        if member == leader.node or (rule == WEAK and not pending and member not in leader.isr):
+        if member == leader.node or (rule is WEAK and not pending and member not in leader.isr):
             return
-        if self.state.ledger.is_exempt(partition, partition.replica(member)):
-            return
-        ours, theirs = partition.replica(leader.node), partition.replica(member)
-        end = min(leader.high_watermark, ours.end)
+        theirs, ours = partition.replica(member), partition.replica(leader.node)
+        end = min(leader.high_watermark, len(ours.entries))
         if end <= 0 or theirs.holds(ours.entries[end - 1]) or not theirs.hosted:
+            return
+        if self.state.ledger.is_exempt(partition, theirs):
             return
         if theirs.deleted and self._is_replaced(partition, leader):
             return

@@ -133,7 +133,7 @@ class ZooKeeperLog(BaseChecker):
                 event)
 
     def _log(self, node: int) -> _Log:
-        return self._logs.setdefault(node, _Log())
+        return self._logs.get(node) or self._logs.setdefault(node, _Log())
 
     # --- epochs -------------------------------------------------------------------------------------------------------
 
