@@ -54,6 +54,8 @@ class _PartlyRefused(Reply):
     def send(self, response: group.OffsetCommitResponse) -> None:
         super().send(replace(response, refused=self._refused))
 
+_Topics = dict[str, tuple[str, tuple[data.PartitionMetadata, ...]]]
+
 
 class KafkaApis:
     """One broker's replica manager, group coordinator and authoriser, and the listener for their requests.
@@ -68,6 +70,8 @@ class KafkaApis:
         self._node = node
         self._config = config
         self.image = image
+        #: A version of the image, and its topics. Responses share the dict.
+        self._all_topics: tuple[int, _Topics] = -1, {}
         self.authorizer = composer(Authorizer)(node, config, image)
         self.replica_manager = composer(ReplicaManager)(node, config, composer, image, isr_channel)
         self.coordinator = composer(GroupCoordinator)(node, config, self.replica_manager.coordinator_log, image)
@@ -159,16 +163,23 @@ class KafkaApis:
 
     def _handle_metadata(self, request: data.MetadataRequest, reply: Reply) -> None:
         image = self.image
-        names = sorted(image.topics) if request.topics is None else request.topics
-        topics = {
+        if self._all_topics[0] != image.version:
+            self._all_topics = image.version, self._describe_topics()
+        topics = self._all_topics[1]
+        if request.topics is not None:
+            topics = {name: topics[name] for name in request.topics if name in topics}
+        brokers = tuple(sorted(broker.broker_id for broker in image.brokers.values() if not broker.fenced))
+        reply.send(data.MetadataResponse(None, brokers, self.controller_id(), topics, self.metadata_offset()))
+
+    def _describe_topics(self) -> _Topics:
+        image = self.image
+        return {
             name: (image.topics[name], tuple(
                 data.PartitionMetadata(partition.leader, partition.leader_epoch, partition.isr)
                 for partition in image.topic_partitions(image.topics[name])
             ))
-            for name in names if name in image.topics
+            for name in sorted(image.topics)
         }
-        brokers = tuple(sorted(broker.broker_id for broker in image.brokers.values() if not broker.fenced))
-        reply.send(data.MetadataResponse(None, brokers, self.controller_id(), topics, self.metadata_offset()))
 
     def _handle_describe(self, request: data.DescribeRequest, reply: Reply) -> None:
         image = self.image

@@ -15,11 +15,13 @@ UNKNOWN = (-1, -1)
 class Metadata:
     """The cached topics and leaders. max_age_us: metadata.max.age.ms."""
 
-    __slots__ = ("_epochs", "_leaders", "_max_age_us", "_topic_ids", "_updated_us")
+    __slots__ = ("_epochs", "_leaders", "_max_age_us", "_topic_ids", "_topics", "_updated_us")
 
     def __init__(self, max_age_us: int) -> None:
         self._max_age_us = max_age_us
         self._updated_us = 0
+        #: The topics of the last response, while the same response would change nothing.
+        self._topics: object = None
         self._topic_ids: dict[str, str] = {}
         #: topic -> (leader, leader epoch) by partition
         self._leaders: dict[str, list[tuple[int, int]]] = {}
@@ -28,6 +30,10 @@ class Metadata:
 
     def update(self, response: MetadataResponse, now_us: int) -> None:
         """Update the cache from a response that lists all topics."""
+        self._updated_us = now_us
+        if response.topics == self._topics:
+            return
+        self._topics = response.topics
         leaders: dict[str, list[tuple[int, int]]] = {}
         for topic, (topic_id, partitions) in response.topics.items():
             known = self._leaders.get(topic, ()) if self._topic_ids.get(topic) == topic_id else ()
@@ -39,7 +45,6 @@ class Metadata:
             ]
         self._topic_ids = {topic: topic_id for topic, (topic_id, _) in response.topics.items()}
         self._leaders = leaders
-        self._updated_us = now_us
 
     def _is_newest_epoch(self, topic_id: str, index: int, leader_epoch: int) -> bool:
         """Return whether no higher epoch was seen for the partition; if so, remember this one."""
@@ -69,3 +74,4 @@ class Metadata:
         leaders = self._leaders.get(topic, ())
         if partition < len(leaders):
             self._leaders[topic][partition] = UNKNOWN
+            self._topics = None

@@ -8,7 +8,7 @@ A cut affects the messages that would arrive while it lasts. A cut that ends bef
 it.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from itertools import accumulate
 from typing import TYPE_CHECKING
 
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
 #: (source, destination), by node ids.
 Link = tuple[int, int]
+Pair = tuple[tuple[Link, Link], tuple[Callable[[int], int], Callable[[int], int]]]
 
 #: The sender's host aborts the connection after this many retransmissions (tcp_retries2).
 RETRIES = 15
@@ -37,7 +38,7 @@ class Links:
     """
 
     __slots__ = (
-        "_retransmissions_us", "_simulation", "_streams", "_waiting", "cuts", "extra_latency_us", "idle_polls",
+        "_pairs", "_retransmissions_us", "_simulation", "_waiting", "cuts", "extra_latency_us", "idle_polls",
         "jitter_bits", "latency_us", "loss", "physics", "scheduler",
     )
 
@@ -53,7 +54,7 @@ class Links:
         self.cuts: dict[Link, int] = {}
         self.loss: dict[Link, int] = {}
         self.extra_latency_us: dict[Link, int] = {}
-        self._streams: dict[Link, Stream] = {}
+        self._pairs: dict[Link, Pair] = {}
         #: link -> the connections, each with a direction, that wait for its cut to end. Oldest first.
         self._waiting: dict[Link, dict[Transport, int]] = {}
         #: The idle long polls, oldest first.
@@ -125,14 +126,18 @@ class Links:
                 self.cuts[link] = 1
                 self.uncut(*link)
 
-    def travel_us(self, link: Link) -> int:
-        """Return a random latency for a packet that is sent now. `Transport.transmit` has the same sum inline."""
-        return self.latency_us + self.stream(link).bits(self.jitter_bits) + self.extra_latency_us.get(link, 0)
+    def between(self, one: int, other: int) -> Pair:
+        """Return the link from one node to the other and the link back, and the `bits` of their random streams."""
+        pair = self._pairs.get((one, other))
+        if pair is None:
+            there, back = (one, other), (other, one)
+            pair = self._pairs[there] = (there, back), (self._stream(there).bits, self._stream(back).bits)
+        return pair
 
     def loses(self, link: Link) -> bool:
         """Decide randomly whether a packet that arrives now is lost."""
         chance = self.loss.get(link, 0)
-        return chance > 0 and self.stream(link).below(1000) < chance
+        return chance > 0 and self._stream(link).below(1000) < chance
 
     def next_retransmission_us(self, sent_us: int, retries: int) -> int | None:
         """Return the time of the next retransmission of a packet first sent at `sent_us`, or None if none is left."""
@@ -145,9 +150,5 @@ class Links:
         """Return the time at which the sender's host gives up on a packet that never arrives."""
         return sent_us + self._retransmissions_us[retries]
 
-    def stream(self, link: Link) -> Stream:
-        """Return the link's random stream."""
-        stream = self._streams.get(link)
-        if stream is None:
-            stream = self._streams[link] = self._simulation.streams(f"link {link[0]}>{link[1]}")
-        return stream
+    def _stream(self, link: Link) -> Stream:
+        return self._simulation.streams(f"link {link[0]}>{link[1]}")

@@ -28,10 +28,10 @@ class Stream:
         """Return a uniform integer in [0, bound). Raises ValueError unless `bound` is positive."""
         if bound <= 0:
             raise ValueError(f"below({bound}): the bound must be positive")
-        width = bound.bit_length()
-        value = self.bits(width)
+        width, bits = bound.bit_length(), self.bits
+        value = bits(width)
         while value >= bound:
-            value = self.bits(width)
+            value = bits(width)
         return value
 
     def between(self, low: int, high: int) -> int:

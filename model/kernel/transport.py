@@ -53,8 +53,7 @@ class Transport:
         self.client_incarnation = client.incarnation
         self.server = server
         self.server_incarnation = server.incarnation
-        self.routes = (client.node_id, server.node_id), (server.node_id, client.node_id)
-        self._random_bits = links.stream(self.routes[TO_SERVER]).bits, links.stream(self.routes[TO_CLIENT]).bits
+        self.routes, self._random_bits = links.between(client.node_id, server.node_id)
         self.alive = True
         self.lost = False
         self._last_arrival_us = [0, 0]
@@ -94,8 +93,8 @@ class Transport:
                 links.scheduler.schedule(timeout_us, self.connect, retries + 1)
             return
         now_us = links.scheduler.now_us
-        one_way_us = links.travel_us(outbound)
-        round_trip_us = links.travel_us(inbound) + one_way_us
+        one_way_us = self._travel_us(TO_SERVER)
+        round_trip_us = self._travel_us(TO_CLIENT) + one_way_us
         if not server.running:
             self.refuse(round_trip_us)
             return
@@ -108,6 +107,12 @@ class Transport:
                 links.scheduler.schedule(round_trip_us + one_way_us, self._arrive_late, TO_SERVER)
 
     # --- data -----------------------------------------------------------------------------------------------------
+
+    def _travel_us(self, direction: int) -> int:
+        """Return a random latency for a packet that is sent now. `transmit` has the same sum inline."""
+        links = self.links
+        extra_us = links.extra_latency_us.get(self.routes[direction], 0) if links.extra_latency_us else 0
+        return links.latency_us + self._random_bits[direction](links.jitter_bits) + extra_us
 
     def transmit(self, direction: int, item: Item) -> None:
         """Send an item."""
@@ -161,7 +166,7 @@ class Transport:
             wait_us = links.give_up_time_us(since_us, retries) - links.scheduler.now_us
             links.scheduler.schedule(max(0, wait_us), self.abort)
         elif not self.lost:
-            arrival_us = due_us + links.travel_us(self.routes[direction])
+            arrival_us = due_us + self._travel_us(direction)
             self._last_arrival_us[direction] = max(self._last_arrival_us[direction], arrival_us)
             links.scheduler.schedule(arrival_us - links.scheduler.now_us, self._arrive_late, direction)
 

@@ -106,6 +106,7 @@ class MetadataImage:
     offline_replicas: broker -> (topic id, partition) of its replicas in failed log directories.
     next_offset: the offset after the last applied record.
     epoch: the leader epoch of the last applied batch.
+    version: grows with every change of a table, so that readers can cache what they derive.
     track_changes: whether to collect changes for `drain_changes`.
     """
 
@@ -113,7 +114,7 @@ class MetadataImage:
         "brokers", "topics", "topic_names", "partition_counts", "partitions", "configs", "acls", "scalars",
         "offline_replicas")
 
-    __slots__ = (*TABLES, "_changes", "_digest", "_track_changes", "epoch", "next_offset")
+    __slots__ = (*TABLES, "_changes", "_digest", "_track_changes", "epoch", "next_offset", "version")
 
     def __init__(self, track_changes: bool = False) -> None:
         self.brokers: dict[int, BrokerRegistration] = {}
@@ -126,7 +127,7 @@ class MetadataImage:
         self.scalars: dict[str, int] = {}
         self.offline_replicas: dict[int, tuple[tuple[str, int], ...]] = {}
         self.next_offset = 0
-        self.epoch = 0
+        self.epoch = self.version = 0
         self._digest = 0
         self._track_changes = track_changes
         self._changes: list[tuple[str, Any]] = []
@@ -184,6 +185,7 @@ class MetadataImage:
         for table, key, value in entries:
             tables[table][key] = value
         self._digest = entries.digest
+        self.version += 1
         if self._track_changes:
             self._changes += [(table, key) for table, key, _ in entries]
 
@@ -217,6 +219,7 @@ class MetadataImage:
     def _set(self, table: str, key: Any, value: Any, undo: list[Undo] | None) -> None:
         rows = getattr(self, table)
         before = rows.get(key)
+        self.version += 1
         if undo is not None:
             undo.append((table, key, before))
         if before is not None:

@@ -8,14 +8,14 @@ during an fsync, so methods take a continuation, `then`, that runs afterwards.
 small method that returns a decision, so that a known bug can override it.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.raft import Voter, VoterSet
+from fencepost.model.protocol.raft import RaftBatch, Voter, VoterSet
 from fencepost.model.raft.listener import RaftListener
 from fencepost.model.raft.listener_progress import ListenerProgress
 from fencepost.model.raft.metadata_log import MetadataLog
@@ -60,6 +60,8 @@ class ReplicaCore:
     voters: the node ids of `voter_set`, ascending.
     state, epoch, leader_id, voted_id: the in-memory values. A resigned replica is still `leader_id` of its epoch.
     high_watermark: all records below it are known to be committed. None after a restart.
+    may_join: this replica can be added as a voter while it runs. True for controllers of a dynamic quorum.
+    has_moved: the voter set has an outdated address for this replica.
     """
 
     voter_set: VoterSet
@@ -75,6 +77,7 @@ class ReplicaCore:
         self.node_id = node.node_id
         self.membership = membership
         self.own = Voter(node.node_id) if membership is None or membership.own is None else membership.own
+        self.may_join = membership is not None and membership.own is not None
         self.thread = RaftThread(node, self._poll)
         self.log = MetadataLog(node.disk)
         self._initial_voters = (
@@ -126,11 +129,6 @@ class ReplicaCore:
 
     # --- the voters -----------------------------------------------------------------------------------------------
 
-    @property
-    def may_join(self) -> bool:
-        """Whether this replica can be added as a voter while it runs. True for controllers of a dynamic quorum."""
-        return self.membership is not None and self.membership.own is not None
-
     def latest_voter_set(self) -> VoterSet:
         """Return the latest voter set in the log, even if uncommitted (Raft thesis, 4.1), or else the initial one."""
         latest = self.log.voters.latest
@@ -142,6 +140,9 @@ class ReplicaCore:
         self.voters = tuple(self._voters_by_id)
         self.is_voter = self.is_voter_replica(self.node_id, self.own.directory_id)
         self.other_voters = tuple(voter for voter in self.voters if voter != self.node_id)
+        self.has_moved = self.membership is not None and self.is_voter and self.own not in self.voter_set
+        #: Whether changes to the log go into the history: only for voters and replicas that can become voters.
+        self._records_log_events = self.is_voter or self.may_join
 
     def _refresh_voters(self) -> None:
         """Update the voter set after an append or a truncation."""
@@ -163,11 +164,6 @@ class ReplicaCore:
     def _voter(self, node_id: int) -> Voter:
         return self._voters_by_id[node_id]
 
-    @property
-    def has_moved(self) -> bool:
-        """Whether the voter set has an outdated address for this replica."""
-        return self.membership is not None and self.is_voter and self.own not in self.voter_set
-
     def may_be_candidate(self) -> bool:
         """Return whether this replica may start an election: it is a voter, or its removal may be uncommitted.
 
@@ -176,8 +172,8 @@ class ReplicaCore:
         return self.is_voter or self._is_removal_uncommitted()
 
     def _is_removal_uncommitted(self) -> bool:
-        latest, before = self.log.voters.latest, self.log.voters.before_latest
-        return (latest is not None and any(voter[:2] == self.own[:2] for voter in before)
+        latest = self.log.voters.latest
+        return (latest is not None and any(voter[:2] == self.own[:2] for voter in self.log.voters.before_latest)
                 and (self.high_watermark is None or self.high_watermark <= latest.offset))
 
     def _ask_voter(self, voter: Voter, request: Any, callback: Then, *args: Any) -> None:
@@ -349,11 +345,6 @@ class ReplicaCore:
 
     # --- recording the history ------------------------------------------------------------------------------------
 
-    @property
-    def _records_log_events(self) -> bool:
-        """Whether changes to the log go into the history: only for voters and replicas that can become voters."""
-        return self.is_voter or self.may_join
-
     def _observe_voters(self) -> None:
         """Record the voter set in the history. A static quorum does not need this."""
         if self.may_join:
@@ -384,9 +375,10 @@ class ReplicaCore:
             "durable": self._durable_election()}
         self.node.observe("raft-state", value=value, leader_epoch=self.epoch)
 
-    def _observe_append(self, base_offset: int, entries: list[list[Any]]) -> None:
+    def _observe_append(self, batches: Sequence[RaftBatch]) -> None:
         if self._records_log_events:
-            value = {"base_offset": base_offset, "end_offset": self.log.end_offset, "entries": entries}
+            entries = [[base_offset, epoch, digest, len(records)] for base_offset, epoch, records, digest in batches]
+            value = {"base_offset": batches[0].base_offset, "end_offset": self.log.end_offset, "entries": entries}
             self.node.observe("raft-append", value=value, leader_epoch=self.epoch)
 
     def _observe_truncation(self, old_end_offset: int) -> None:

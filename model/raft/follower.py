@@ -55,8 +55,8 @@ class FollowerRole(ReplicaCore):
         cancel(self._fetch_timer)
 
     def _fetch(self) -> None:
-        """Send the next fetch, if this state fetches and no fetch is in flight."""
-        if self._fetching != READY or self.state not in (FOLLOWER, UNATTACHED):
+        """Send the next fetch, if this state fetches. No fetch may be in flight."""
+        if self.state not in (FOLLOWER, UNATTACHED):
             return
         destination = self._fetch_destination()
         if destination is None:
@@ -78,7 +78,8 @@ class FollowerRole(ReplicaCore):
                 self.node_id, self.epoch, self.log.end_offset, self.log.last_epoch, config.raft_max_fetch_wait_us,
                 self.own.directory_id,
             )
-            self._observe_acknowledgement(request.fetch_offset)
+            if self._records_log_events:
+                self._observe_acknowledgement(request.fetch_offset)
             if self._has_fetched and destination == self.leader_id and not self.has_moved:
                 on_idle_end = self._on_idle_end
         self.node.request(
@@ -88,8 +89,8 @@ class FollowerRole(ReplicaCore):
 
     def _observe_acknowledgement(self, fetch_offset: int) -> None:
         """Record what a voter's fetch acknowledges: once in each epoch, and whenever that is not durable."""
-        synced_end_offset = self.log.synced_end_offset
-        if (fetch_offset > synced_end_offset or self._acknowledged_epoch != self.epoch) and self._records_log_events:
+        synced_end_offset = self.log.file.synced_end_offset
+        if fetch_offset > synced_end_offset or self._acknowledged_epoch != self.epoch:
             self._acknowledged_epoch = self.epoch
             self.node.observe_promise("fetch offset", fetch_offset, synced_end_offset)
 
@@ -175,13 +176,10 @@ class FollowerRole(ReplicaCore):
         self._finish_fetch(None)
 
     def _append_fetched(self, response: RaftFetchResponse) -> None:
-        base_offset = self.log.end_offset
-        entries: list[list[Any]] = []
         for batch in response.batches:
             if not self._append(batch):
                 return
-            entries.append([batch.base_offset, batch.epoch, batch.digest, len(batch.records)])
-        self._observe_append(base_offset, entries)
+        self._observe_append(response.batches)
         self._refresh_voters()
         self.node.at_point("raft.appended")
         if self.must_sync_before_next_fetch():

@@ -219,7 +219,7 @@ class LeaderRole(ElectionRole):
         if voter == self.node_id or not self.is_voter_replica(voter, directory_id):
             return
         leader.fetched[voter] = True
-        now_us = self.node.now_us
+        now_us = self.node.scheduler.now_us
         if len(leader.fetched) >= self.required_fetchers():
             self._reset_check_quorum(0 if at_us is None else now_us - at_us)
         last_us = leader.observed_us.get(voter)
@@ -281,11 +281,9 @@ class LeaderRole(ElectionRole):
         pending, self._leader.pending = self._leader.pending, []
         if not pending:
             return
-        entries: list[list[Any]] = []
         for batch in pending:
             self.log.append(self.node.now_us, batch)
-            entries.append([batch.base_offset, batch.epoch, batch.digest, len(batch.records)])
-        self._observe_append(pending[0].base_offset, entries)
+        self._observe_append(pending)
         self._refresh_voters()
         self.node.at_point("raft.leader-appended")
         self._complete_parked()
@@ -411,7 +409,10 @@ class LeaderRole(ElectionRole):
             self._advance_high_watermark()
 
     def _read(self, request: RaftFetchRequest) -> tuple[RaftBatch, ...]:
-        return self.log.read(request.fetch_offset, self.log.end_offset, self.config.raft_max_fetch_records)
+        end_offset = self.log.end_offset
+        if request.fetch_offset >= end_offset:
+            return ()
+        return self.log.read(request.fetch_offset, end_offset, self.config.raft_max_fetch_records)
 
     def _complete_parked(self) -> None:
         """Respond to all parked fetches, because the log has grown."""

@@ -88,10 +88,10 @@ class MetadataLog:
         limit = min(end_offset, from_offset + max_records)
         while from_offset < limit:
             batch = entries[from_offset - start_offset]
-            if batch.end_offset > end_offset:
+            from_offset = batch.base_offset + len(batch.records)
+            if from_offset > end_offset:
                 break
             batches.append(batch)
-            from_offset = batch.end_offset
         return tuple(batches)
 
     def end_offset_for_epoch(self, epoch: int) -> EpochEnd:
@@ -113,13 +113,12 @@ class MetadataLog:
         Return (None, None) if it is. Otherwise return (diverging epoch and end offset, None), or (None, snapshot id) if
         the other log must start from a snapshot.
         """
-        if offset == 0 and self.start_offset == 0:
+        start_offset = self.file.start_offset
+        if offset == start_offset == 0:
             return None, None
         earliest = self.snapshots.earliest_id
         if earliest is not None and (
-            offset < self.start_offset
-            or (offset == self.start_offset and epoch != earliest.epoch)
-            or epoch < earliest.epoch
+            offset < start_offset or (offset == start_offset and epoch != earliest.epoch) or epoch < earliest.epoch
         ):
             return None, self.snapshots.latest_id
         found, end_offset = self.end_offset_for_epoch(epoch)

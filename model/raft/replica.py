@@ -30,7 +30,7 @@ from fencepost.model.protocol.raft import (
     VoteRequest,
 )
 from fencepost.model.raft.core import CANDIDATE, FOLLOWER, LEADER, RESIGNED
-from fencepost.model.raft.follower import FollowerRole
+from fencepost.model.raft.follower import READY, FollowerRole
 from fencepost.model.raft.leader import NotLeaderError
 from fencepost.model.raft.snapshots import Snapshot
 from fencepost.model.raft.thread import Deadline
@@ -127,7 +127,8 @@ class RaftReplica(VoterChanges, FollowerRole):
     def _poll(self) -> None:
         if self._shutting_down and self.state == LEADER:
             self._resign()
-        self._fetch()
+        if self._fetching == READY and self.state != LEADER:
+            self._fetch()
         if self._on_shut_down is not None and self._may_stop():
             callback, args = self._on_shut_down
             self._on_shut_down = None

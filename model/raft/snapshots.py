@@ -24,9 +24,9 @@ class Snapshot:
 
 
 class SnapshotStore:
-    """The durable snapshots of one replica, the earliest first."""
+    """The durable snapshots of one replica. `earliest_id` and `latest_id` are None if there is none."""
 
-    __slots__ = ("_disk", "_snapshots")
+    __slots__ = ("_disk", "_snapshots", "earliest_id", "latest_id")
 
     def __init__(self, disk: Disk) -> None:
         self._disk = disk
@@ -37,14 +37,11 @@ class SnapshotStore:
             elif name.startswith(DIRECTORY) and name.endswith(SUFFIX):
                 snapshot: Snapshot = disk.cell(name, None).value
                 self._snapshots[snapshot.snapshot_id] = snapshot
+        self._update_ids()
 
-    @property
-    def earliest_id(self) -> SnapshotId | None:
-        return min(self._snapshots, default=None)
-
-    @property
-    def latest_id(self) -> SnapshotId | None:
-        return max(self._snapshots, default=None)
+    def _update_ids(self) -> None:
+        self.earliest_id = min(self._snapshots, default=None)
+        self.latest_id = max(self._snapshots, default=None)
 
     def __contains__(self, snapshot_id: SnapshotId) -> bool:
         return snapshot_id in self._snapshots
@@ -63,6 +60,7 @@ class SnapshotStore:
         self.discard(snapshot)
         self._disk.cell(file_name(snapshot.snapshot_id), snapshot)
         self._snapshots[snapshot.snapshot_id] = snapshot
+        self._update_ids()
 
     def discard(self, snapshot: Snapshot) -> None:
         """Delete the `.part` file."""
@@ -77,6 +75,7 @@ class SnapshotStore:
         for other in [other for other in self._snapshots if other < snapshot_id]:
             del self._snapshots[other]
             self._disk.delete(file_name(other))
+        self._update_ids()
 
 
 def file_name(snapshot_id: SnapshotId) -> str:

@@ -85,8 +85,9 @@ class Deadline:
     def reset(self, delay_us: int) -> None:
         """Expire `delay_us` from now. This replaces the previous deadline."""
         node = self._thread.node
-        self._due_us = node.wall_us + delay_us
-        if self._timer is None or self._timer[TIME_US] > node.now_us + delay_us:
+        time_us = node.scheduler.now_us + delay_us
+        self._due_us = time_us + node.wall_offset_us
+        if self._timer is None or self._timer[TIME_US] > time_us:
             self.rearm()
 
     def clear(self) -> None:

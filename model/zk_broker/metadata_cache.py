@@ -70,6 +70,7 @@ class MetadataCache(MetadataImage):
     def _set(self, table: str, key: Any, value: Any, undo: list[Undo] | None) -> None:
         """Set a row, without the digest and the change tracking that only a KRaft image needs."""
         rows = getattr(self, table)
+        self.version += 1
         if value is None:
             rows.pop(key, None)
         else:

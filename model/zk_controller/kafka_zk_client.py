@@ -13,6 +13,7 @@ Not modelled: authentication.
 
 from collections import deque
 from collections.abc import Callable, Sequence
+from itertools import repeat
 from typing import Any, NamedTuple, Protocol
 
 from fencepost.model.kernel.node import Node
@@ -161,7 +162,7 @@ class KafkaZkClient:
     ) -> None:
         """Send the operations, and call `callback([an ZkOutcome for each], *context)` exactly once."""
         batch = ZkBatch(operations, callback, context)
-        self._waiting.extend((batch, index) for index in range(len(operations)))
+        self._waiting.extend(zip(repeat(batch), range(len(operations))))
         self._send_on()
 
     def _send_on(self) -> None:
@@ -203,7 +204,8 @@ class KafkaZkClient:
         if result.error == zk.CONNECTIONLOSS:
             batch.lost.append(index)
         self._complete(batch, index, result)
-        self._send_on()
+        if self._waiting:
+            self._send_on()
 
     def _complete(self, batch: ZkBatch, index: int, result: zk.ZkResult) -> None:
         """Record a result. After the last one, resend the lost operations or complete the batch."""

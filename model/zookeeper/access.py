@@ -28,12 +28,10 @@ def fix_up_acls(acls: Acls, identities: tuple[Identity, ...]) -> Acls | None:
 
 def is_allowed(acls: Acls, permission: int, identities: tuple[Identity, ...]) -> bool:
     """Return whether a client with these identities has the permission. An empty ACL allows everything."""
-    if not acls:
-        return True
-    return any(
-        acl.permissions & permission
-        and ((acl.scheme == WORLD and acl.id == ANYONE) or (acl.scheme, acl.id) in identities)
-        for acl in acls)
+    for permissions, scheme, id_ in acls:
+        if permissions & permission and ((scheme == WORLD and id_ == ANYONE) or (scheme, id_) in identities):
+            return True
+    return not acls
 
 
 def visible_acls(acls: Acls, identities: tuple[Identity, ...]) -> Acls | None:

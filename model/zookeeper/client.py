@@ -11,6 +11,7 @@ refuses the connection.
 
 from collections import deque
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol
 
 from fencepost.model.kernel.connection import Connection
@@ -80,7 +81,8 @@ class SessionListener(Protocol):
         """Called when a watch fires. A watch fires only once."""
 
 
-class _Packet(NamedTuple):
+@dataclass(slots=True)
+class _Packet:
     """A request and its callback."""
 
     request: ClientRequest
@@ -227,15 +229,16 @@ class ZooKeeperClient:
 
     def multi(self, operations: tuple[MultiPart, ...], callback: Callback, *context: Any) -> None:
         """Apply all operations atomically, or none of them."""
-        parts = tuple(part._replace(path=self._path(part.path)) for part in operations)
-        self._submit(MultiOp(parts), callback, context)
+        if self.chroot:
+            operations = tuple(part._replace(path=self._path(part.path)) for part in operations)
+        self._submit(MultiOp(operations), callback, context)
 
     def sync(self, path: str, callback: Callback, *context: Any) -> None:
         """Make the server catch up with the leader before it serves the next request."""
         self._submit(SyncOp(self._path(path)), callback, context)
 
     def _path(self, path: str) -> str:
-        return in_chroot(self.chroot, path)
+        return in_chroot(self.chroot, path) if self.chroot else path
 
     def _submit(self, operation: Operation, callback: Callback, context: tuple[Any, ...]) -> None:
         if self.state in (EXPIRED, CLOSED):

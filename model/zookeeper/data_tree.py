@@ -38,6 +38,7 @@ from fencepost.model.zookeeper.transactions import (
 )
 
 _DIGEST_MODULUS = 1 << 64
+_SUCCESS = ZkResult()
 
 
 class Znode(NamedTuple):
@@ -115,10 +116,9 @@ class DataTree:
     def stat(self, path: str, node: Znode) -> Stat:
         """Return the znode's stat, as clients see it."""
         count = len(self._children.get(path, ()))
-        length = 0 if node.data is None else len(node.data) if isinstance(node.data, str) else len(repr(node.data))
-        return Stat(
-            node.czxid, node.mzxid, node.pzxid, node.version, 2 * node.cversion - count, node.aversion, node.owner,
-            length, count)
+        data, _, czxid, mzxid, pzxid, version, cversion, aversion, owner, digest = node
+        length = 0 if data is None else len(data) if isinstance(data, str) else _length_of(data, digest)
+        return Stat(czxid, mzxid, pzxid, version, 2 * cversion - count, aversion, owner, length, count)
 
     @property
     def size(self) -> int:
@@ -193,13 +193,12 @@ class DataTree:
             for path in body.paths:
                 self._delete(zxid, path, events)
             self.sessions.pop(session_id, None)
-        return ZkResult()
+        return _SUCCESS
 
     def _create(self, zxid: int, session_id: int, body: CreateTxn, events: list[WatchEvent]) -> ZkResult:
         path, parent_path = body.path, parent_of(body.path)
         owner = session_id if body.ephemeral else 0
-        parent = self._nodes[parent_path]
-        self._replace(parent_path, parent, parent._replace(cversion=body.parent_cversion, pzxid=zxid))
+        self._note_child_change(parent_path, zxid, body.parent_cversion)
         self._children.setdefault(parent_path, {})[name_of(path)] = None
         node = self._put(path, body.data, body.acl, zxid, zxid, zxid, 0, 0, 0, owner)
         if owner:
@@ -215,8 +214,7 @@ class DataTree:
         del siblings[name_of(path)]
         if not siblings:
             del self._children[parent_path]
-        parent = self._nodes[parent_path]
-        self._replace(parent_path, parent, parent._replace(pzxid=zxid))
+        self._note_child_change(parent_path, zxid, self._nodes[parent_path].cversion)
         if node.owner:
             owned = self._ephemerals[node.owner]
             del owned[path]
@@ -224,36 +222,46 @@ class DataTree:
                 del self._ephemerals[node.owner]
         events += (WatchEvent(DELETED, path), WatchEvent(CHILD, parent_path))
 
+    def _note_child_change(self, path: str, zxid: int, cversion: int) -> None:
+        data, acl, czxid, mzxid, _, version, _, aversion, owner, _ = self._nodes[path]
+        self._put(path, data, acl, czxid, mzxid, zxid, version, cversion, aversion, owner)
+
     def _set_data(self, zxid: int, body: SetDataTxn, events: list[WatchEvent]) -> ZkResult:
-        node = self._nodes[body.path]
-        node = self._replace(body.path, node, node._replace(data=body.data, version=body.version, mzxid=zxid))
-        events.append(WatchEvent(CHANGED, body.path))
-        return ZkResult(stat=self.stat(body.path, node))
+        path, data, version = body
+        _, acl, czxid, _, pzxid, _, cversion, aversion, owner, _ = self._nodes[path]
+        node = self._put(path, data, acl, czxid, zxid, pzxid, version, cversion, aversion, owner)
+        events.append(WatchEvent(CHANGED, path))
+        return ZkResult(stat=self.stat(path, node))
 
     def _set_acl(self, body: SetAclTxn) -> ZkResult:
-        node = self._nodes[body.path]
-        node = self._replace(body.path, node, node._replace(acl=body.acl, aversion=body.version))
+        node = self._put(body.path, *self._nodes[body.path]._replace(acl=body.acl, aversion=body.version)[:-1])
         return ZkResult(stat=self.stat(body.path, node))
 
     def _multi(self, zxid: int, session_id: int, body: MultiTxn, events: list[WatchEvent]) -> ZkResult:
-        results = tuple(self._apply(zxid, session_id, part, events) for part in body.parts)
-        error = next((result.error for result in results if result.error is not None), None)
-        return ZkResult(error, results=results)
+        results, error = [], None
+        for part in body.parts:
+            result = self._apply(zxid, session_id, part, events)
+            results.append(result)
+            error = error or result.error
+        return ZkResult(error, results=tuple(results))
 
     def _put(self, path: str, *content: Any) -> Znode:
-        node = Znode._make((*content, _digest_of(path, content)))
-        self._nodes[path] = node
-        self._digest = (self._digest + node.digest) % _DIGEST_MODULUS
+        """Create or replace a znode. content: its fields without the digest."""
+        old = self._nodes.get(path)
+        node = self._nodes[path] = tuple.__new__(Znode, (*content, _digest_of(path, content)))
+        self._digest = (self._digest + node.digest - (0 if old is None else old.digest)) % _DIGEST_MODULUS
         return node
-
-    def _replace(self, path: str, old: Znode, new: Znode) -> Znode:
-        self._digest = (self._digest - old.digest) % _DIGEST_MODULUS
-        return self._put(path, *new[:-1])
 
 
 @lru_cache(maxsize=256)  # every server applies the same transactions
 def _digest_of(path: str, content: tuple[Any, ...]) -> int:
     return int.from_bytes(hashlib.blake2b(repr((path, content)).encode(), digest_size=8).digest(), "big")
+
+
+@lru_cache(maxsize=256)
+def _length_of(data: Any, digest: int) -> int:
+    """The znode's digest is part of the cache key, because equal tuples of different types differ in length."""
+    return len(repr(data))
 
 
 def _checksum(paths: Iterable[str]) -> str:

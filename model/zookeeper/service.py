@@ -204,7 +204,8 @@ class ClientService:
         if connection is None or self.upstream is None:
             return
         self.upstream.touch(connection.session_id, connection.timeout_us)
-        self._work_queue.spend(self._work_us(request.operation), self._take_request, connection, request)
+        work_us = self._work_us(request.operation) if self._read_work_us or self._child_work_us else 0
+        self._work_queue.spend(work_us, self._take_request, connection, request)
 
     def _work_us(self, operation: Operation) -> int:
         """Return this server's work time for a request. The time of a write is spent on the leader."""

@@ -95,7 +95,7 @@ Body = (
 
 def kind_of(body: Body) -> str:
     """Return the kind's name in histories, such as Create or Multi. Every failed write is an Error."""
-    if isinstance(body, MultiTxn) and any(isinstance(part, ErrorTxn) for part in body.parts):
+    if isinstance(body, MultiTxn) and ErrorTxn in map(type, body.parts):
         return ErrorTxn.__name__.removesuffix("Txn")
     return type(body).__name__.removesuffix("Txn")
 
