@@ -98,7 +98,8 @@ class FaultWindows:
         if not self._down.keys().isdisjoint(members):
             return FOREVER_US
         since_us = max(map(self._started_us.get, members, repeat(0)), default=0)
-        for window in map(self._windows.get, chain(members, permutations(members, 2))):
+        places: Iterable[Place] = chain(members, permutations(members, 2))
+        for window in map(self._windows.get, places):
             if window is not None and window[0] > since_us:
                 since_us = window[0]
         return since_us

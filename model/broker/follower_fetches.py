@@ -142,7 +142,7 @@ class FollowerFetches:
                 answers.append((part, FetchResponse(error)))
                 urgent = True
                 continue
-            if partition.is_idle(part) and not self._has_new_high_watermark(partition, part, reply):
+            if partition.is_idle(part, reply.connection):
                 if count:
                     partition.note_fetch(part)
                 continue
@@ -165,8 +165,7 @@ class FollowerFetches:
     def _has_new_high_watermark(partition: Partition, part: FetchRequest, reply: Reply) -> bool:
         """Return whether the current high watermark has not been sent to the follower on this connection."""
         follower = partition.followers.get(part.replica_id)
-        return follower is None or follower.last_sent is None or (
-            follower.last_sent[0] is not reply.connection or follower.last_sent[1] != partition.high_watermark)
+        return follower is None or follower.last_sent != (reply.connection, partition.high_watermark)
 
     def _expire(self, replica_id: int) -> None:
         parked = self._parked.pop(replica_id, None)

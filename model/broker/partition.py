@@ -138,8 +138,8 @@ class Partition(PartitionLog):
             error = errors.UNKNOWN_LEADER_EPOCH if has_epoch else errors.NOT_LEADER_OR_FOLLOWER
         return error
 
-    def is_idle(self, request: FetchRequest) -> bool:
-        """Return whether a follower's fetch is valid, finds no records and commits nothing.
+    def is_idle(self, request: FetchRequest, connection: object) -> bool:
+        """Return whether a follower's fetch is valid, commits nothing, and finds nothing new for this connection.
 
         Most fetches are like this, and this fast path avoids building a response.
         """
@@ -148,7 +148,8 @@ class Partition(PartitionLog):
             request.fetch_offset == log.end_offset == self.high_watermark
             and request.current_leader_epoch == self.leader_epoch and self.role == LEADER
             and (request.last_fetched_epoch == log.latest_epoch or self.divergence(request) is None)
-            and request.topic_id == self.topic_id and request.replica_id in self.followers
+            and request.topic_id == self.topic_id and (follower := self.followers.get(request.replica_id)) is not None
+            and follower.last_sent == (connection, self.high_watermark)
             and not self._manager.image.is_stale_incarnation(request.replica_id, request.replica_epoch))
 
     def fetch(self, request: FetchRequest, count: bool = True) -> FetchResponse:
@@ -221,8 +222,10 @@ class Partition(PartitionLog):
         follower = self.followers.get(replica)
         if follower is not None:
             wall_us = at_us + self._node.wall_offset_us
-            follower.last_fetch_us = max(follower.last_fetch_us, wall_us)
-            follower.last_caught_up_us = max(follower.last_caught_up_us, wall_us)
+            if wall_us > follower.last_fetch_us:
+                follower.last_fetch_us = wall_us
+            if wall_us > follower.last_caught_up_us:
+                follower.last_caught_up_us = wall_us
 
     def note_fetch(self, request: FetchRequest) -> None:
         """Update the follower's state from its fetch. This may expand the ISR and advance the high watermark."""
@@ -238,7 +241,8 @@ class Partition(PartitionLog):
                 "local_broker_epoch": registered.broker_epoch}, broker_epoch=request.replica_epoch)
         now_us = self._node.wall_us
         if request.fetch_offset >= end_offset:
-            follower.last_caught_up_us = max(follower.last_caught_up_us, now_us)
+            if now_us > follower.last_caught_up_us:  # hot path, and max() is slow
+                follower.last_caught_up_us = now_us
         elif request.fetch_offset >= follower.last_fetch_leader_end_offset:
             follower.last_caught_up_us = max(follower.last_caught_up_us, follower.last_fetch_us)
         has_progressed = request.fetch_offset != follower.end_offset

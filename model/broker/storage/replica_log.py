@@ -17,12 +17,13 @@ UNDEFINED = (-1, -1)
 class ReplicaLog:
     """A log and its epoch cache [(epoch, start offset)], ascending in both.
 
-    end_offset: the log end offset (LEO), exclusive.
+    start_offset, end_offset: the log start offset, and the log end offset (LEO), exclusive.
+    latest_epoch: the newest epoch in the cache, -1 for an empty one.
     """
 
     __slots__ = (
-        "_checkpoint", "_checkpoint_name", "_file", "_node", "end_offset", "epochs", "flushed_us", "name", "producers",
-        "transactions",
+        "_checkpoint", "_checkpoint_name", "_file", "_node", "end_offset", "epochs", "flushed_us", "latest_epoch",
+        "name", "producers", "start_offset", "transactions",
     )
 
     def __init__(self, node: Node, name: str) -> None:
@@ -43,19 +44,10 @@ class ReplicaLog:
         for batch in file.entries:
             if not self.epochs or batch.leader_epoch > self.epochs[-1][0]:
                 self.epochs.append((batch.leader_epoch, batch.base_offset))
+        self._note_latest_epoch()
         if tuple(self.epochs) != self._checkpoint.value:
             # Removed epochs must not reappear when the log grows again (LogLoader, truncateFromEndAsyncFlush).
             self._write_checkpoint()
-
-    @property
-    def start_offset(self) -> int:
-        """The log start offset."""
-        return self._file.start_offset
-
-    @property
-    def latest_epoch(self) -> int:
-        """The newest epoch in the cache, -1 for an empty one."""
-        return self.epochs[-1][0] if self.epochs else -1
 
     @property
     def start_epoch(self) -> int:
@@ -90,7 +82,7 @@ class ReplicaLog:
 
     def _replay(self) -> None:
         """Derive the producers and transactions from the file. A transaction whose marker is gone is open again."""
-        self.end_offset = self._file.end_offset
+        self.start_offset, self.end_offset = self._file.start_offset, self._file.end_offset
         self.producers = ProducerState()
         self.transactions = TransactionIndex()
         for batch in self._file.entries:
@@ -145,8 +137,12 @@ class ReplicaLog:
         self._node.disk.delete(self.name)
         self._node.disk.delete(self._checkpoint_name)
 
+    def _note_latest_epoch(self) -> None:
+        self.latest_epoch = self.epochs[-1][0] if self.epochs else -1
+
     def _write_checkpoint(self) -> None:
-        """Write and sync the epoch checkpoint."""
+        """Write and sync the epoch checkpoint. Every change of the cache ends here."""
+        self._note_latest_epoch()
         self._checkpoint.write(tuple(self.epochs))
         self._node.disk.sync_now(self._checkpoint)
 
