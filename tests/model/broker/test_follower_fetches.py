@@ -25,6 +25,9 @@ class _Reply:
     def send(self, response: Any) -> None:
         self.answers.append(response)
 
+    def discard(self) -> None:
+        """Send nothing."""
+
 
 def _answered_after(second: _Reply) -> _Reply:
     """Send two fetches, let both time out, and return the first."""
