@@ -46,7 +46,7 @@ SECTIONS: dict[str, dict[str, Observation]] = {
         "derived-state": Observation(
             "A node reported a cache or index.",
             value="what, rows: name→value, source, offset, topic_id, epochs, checkpoint, producers, transactions, "
-            "sessions", key="partition",
+            "sessions, unsettled", key="partition",
             details="source has the rows of a scan."),
         "promise": Observation(
             "A node sent a vote, epoch, acknowledgement or producer id.", value="what, promised, durable",

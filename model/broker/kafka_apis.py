@@ -7,13 +7,15 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.broker.authorizer import Authorizer
 from fencepost.model.broker.controller_channel import RequestChannel
 from fencepost.model.broker.groups.coordinator import GroupCoordinator
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.broker.producer_ids import ProducerIdManager
 from fencepost.model.broker.replica_manager import ReplicaManager
+from fencepost.model.broker.transactions.apis import TransactionApis
+from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
@@ -58,7 +60,7 @@ _Topics = dict[str, tuple[str, tuple[data.PartitionMetadata, ...]]]
 
 
 class KafkaApis:
-    """One broker's replica manager, group coordinator and authoriser, and the listener for their requests.
+    """One broker's replica manager, coordinators and authoriser, and the listener for their requests.
 
     isr_channel, producer_id_channel: the channels for AlterPartition and AllocateProducerIds.
     """
@@ -77,7 +79,13 @@ class KafkaApis:
         self.coordinator = composer(GroupCoordinator)(node, config, self.replica_manager.coordinator_log, image)
         self.replica_manager.partition_listeners.append(self.coordinator)
         self.producer_ids = ProducerIdManager(node, producer_id_channel)
-        self._creating_offsets_topic = False
+        self.transactions = composer(TransactionCoordinator)(
+            node, config, self.replica_manager.coordinator_log, image, self.producer_ids)
+        self.replica_manager.partition_listeners.append(self.transactions)
+        self.replica_manager.marker_requests.writers[OFFSETS_TOPIC] = self.coordinator.write_marker
+        self._transaction_apis = TransactionApis(self.authorizer, image, self.transactions, self.coordinator)
+        #: The internal topics whose creation this broker has requested and is waiting for.
+        self._creating: list[str] = []
         self._requests: dict[type, Callable[[Any, Reply], None]] = {}
 
     # --- what differs by mode -----------------------------------------------------------------------------------------
@@ -97,10 +105,11 @@ class KafkaApis:
     # --- the listener ---------------------------------------------------------------------------------------------
 
     def observe_derived_state(self) -> None:
-        """Record the derived state of all replicas and of the group coordinator."""
+        """Record the derived state of all replicas and of both coordinators."""
         for partition in self.replica_manager.partitions.values():
             partition.observe_derived_state(partition.role == LEADER)
         self.coordinator.observe_derived_state()
+        self.transactions.observe_derived_state()
 
     def open_listener(self) -> None:
         """Start serving clients and other brokers."""
@@ -126,6 +135,7 @@ class KafkaApis:
             consumer_group.ListGroupsRequest: self._handle_list_groups,
             consumer_group.DescribeGroupRequest: self._handle_describe_group,
             AdminRequest: self._handle_admin,
+            **self._transaction_apis.handlers(),
         }
         self._node.handlers.update(self._requests)
 
@@ -135,7 +145,10 @@ class KafkaApis:
             self._node.handlers.pop(request, None)
 
     def _handle_produce(self, request: data.ProduceRequest, reply: Reply) -> None:
-        if self.authorizer.authorise(request.principal, "WRITE", "topic", request.topic):
+        transactional_id = request.transactional_id
+        if transactional_id is not None and not self._transaction_apis.may_write(request.principal, transactional_id):
+            reply.send(data.ProduceResponse(errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED))
+        elif self.authorizer.authorise(request.principal, "WRITE", "topic", request.topic):
             self.replica_manager.produce_requests.handle(request, reply)
         else:
             reply.send(data.ProduceResponse(errors.TOPIC_AUTHORIZATION_FAILED))
@@ -153,8 +166,10 @@ class KafkaApis:
             reply.send(data.ListOffsetsResponse(errors.TOPIC_AUTHORIZATION_FAILED))
 
     def _handle_init_producer_id(self, request: data.InitProducerIdRequest, reply: Reply) -> None:
-        """Give an id to a principal with IDEMPOTENT_WRITE, or with WRITE on any topic (KIP-679)."""
-        if self.authorizer.authorise(request.principal, "IDEMPOTENT_WRITE", "cluster", CLUSTER_NAME) or any(
+        """Without a transactional id, the principal needs IDEMPOTENT_WRITE, or WRITE on any topic (KIP-679)."""
+        if request.transactional_id is not None:
+            self._transaction_apis.handle_init_producer_id(request, reply)
+        elif self.authorizer.authorise(request.principal, "IDEMPOTENT_WRITE", "cluster", CLUSTER_NAME) or any(
             self.authorizer.authorise(request.principal, "WRITE", "topic", topic) for topic in self.image.topics
         ):
             self.producer_ids.next_producer_id(reply)
@@ -203,7 +218,12 @@ class KafkaApis:
         return self.authorizer.authorise(principal, "READ", "group", group_id)
 
     def _handle_find_coordinator(self, request: group.FindCoordinatorRequest, reply: Reply) -> None:
-        if not self.authorizer.authorise(request.principal, "DESCRIBE", "group", request.group):
+        if request.for_transactions:
+            response = self._transaction_apis.find_coordinator(request)
+            if response is None:
+                self._create_transactions_topic()
+            reply.send(response or group.FindCoordinatorResponse(errors.COORDINATOR_NOT_AVAILABLE))
+        elif not self.authorizer.authorise(request.principal, "DESCRIBE", "group", request.group):
             reply.send(group.FindCoordinatorResponse(errors.GROUP_AUTHORIZATION_FAILED))
         elif OFFSETS_TOPIC not in self.image.topics:
             self._create_offsets_topic()
@@ -301,18 +321,29 @@ class KafkaApis:
 
     def _create_offsets_topic(self) -> None:
         """Auto-create __consumer_offsets, as the first FindCoordinator does."""
-        if self._creating_offsets_topic:
-            return
-        self._creating_offsets_topic = True
-        arguments = {
-            "name": OFFSETS_TOPIC, "partitions": self._config.offsets_topic_num_partitions,
-            "replication_factor": self._config.offsets_topic_replication_factor,
-            "configs": {"cleanup.policy": "compact"},
-        }
-        self.administer(AdminRequest("create-topic", arguments), self._on_offsets_topic)
+        config = self._config
+        self._create_internal_topic(
+            OFFSETS_TOPIC, config.offsets_topic_num_partitions, config.offsets_topic_replication_factor, {})
 
-    def _on_offsets_topic(self, response: AdminResponse | None) -> None:
-        self._creating_offsets_topic = False
+    def _create_transactions_topic(self) -> None:
+        """Auto-create __transaction_state, as the first FindCoordinator for a transactional id does."""
+        config = self._config
+        self._create_internal_topic(
+            TRANSACTIONS_TOPIC, config.transaction_state_log_num_partitions,
+            config.transaction_state_log_replication_factor, {
+                "min.insync.replicas": str(config.transaction_state_log_min_isr),
+                "unclean.leader.election.enable": "false"})
+
+    def _create_internal_topic(self, name: str, partitions: int, replicas: int, configs: dict[str, str]) -> None:
+        if name not in self._creating:
+            self._creating.append(name)
+            arguments = {
+                "name": name, "partitions": partitions, "replication_factor": replicas,
+                "configs": {"cleanup.policy": "compact", **configs}}
+            self.administer(AdminRequest("create-topic", arguments), self._on_internal_topic, name)
+
+    def _on_internal_topic(self, response: AdminResponse | None, name: str) -> None:
+        self._creating.remove(name)
 
     # --- administration -------------------------------------------------------------------------------------------
 

@@ -20,17 +20,23 @@ class ProducerIdManager:
         self.broker_epoch = -1
 
     def next_producer_id(self, reply: Reply) -> None:
-        """Answer an InitProducerId request."""
+        """Answer an InitProducerId request without a transactional id."""
         if self._next_id < self._end_id:
-            response = InitProducerIdResponse(None, self._next_id, 0)
-            reply.send(response)
-            self._observe("producer id", response.producer_id, 1)
+            reply.send(InitProducerIdResponse(None, self._next_id, 0))
+        else:
+            reply.send(InitProducerIdResponse(errors.COORDINATOR_LOAD_IN_PROGRESS))
+        self.take()
+
+    def take(self) -> int:
+        """Use up the next id and return it. Without one, ask for a block and return -1."""
+        if self._next_id < self._end_id:
+            self._observe("producer id", self._next_id, 1)
             self._next_id += 1
-            return
-        reply.send(InitProducerIdResponse(errors.COORDINATOR_LOAD_IN_PROGRESS))
+            return self._next_id - 1
         if not self._asking:
             self._asking = True
             self._channel.send(AllocateProducerIdsRequest(self._node.node_id, self.broker_epoch), self._on_block)
+        return -1
 
     def _on_block(self, response: AllocateProducerIdsResponse | None) -> None:
         self._asking = False

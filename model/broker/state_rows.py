@@ -16,6 +16,8 @@ def coordinator_rows(shard: GroupPartition, is_just_loaded: bool) -> dict[str, A
     rows: dict[str, Any] = {}
     for table, offsets in (("latest offset", shard.latest), ("stable offset", shard.stable)):
         rows.update((f"{table}/{OffsetKey(*place)}", str(value)) for place, value in offsets.items())
+    for producer_id, pending in shard.pending.items():
+        rows.update((f"pending offset/{key}/{producer_id}", str(value)) for key, (_, value) in pending.items())
     for name, group in shard.groups.items():
         if group.state == STABLE or (is_just_loaded and group.generation):
             rows[f"group/{escaped(name)}"] = [group.generation, sorted(map(escaped, group.members))]

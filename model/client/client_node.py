@@ -24,7 +24,9 @@ from fencepost.model.client.log_reader import LogReader
 from fencepost.model.client.metadata import Metadata
 from fencepost.model.client.operation import Operation
 from fencepost.model.client.producer import Producer
+from fencepost.model.client.transactions.producer import TransactionalProducer
 from fencepost.model.configuration.modelled import ClientConfig
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.long_poll import OnIdleEnd
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
@@ -44,6 +46,7 @@ class ClientNode(Node):
     clients: the number of clients. After an `info`, the process id grows by this number.
     principal, administrator: the principals for reads and writes, and for admin requests.
     producer_config: the settings of its producer.
+    composer: adds the run's known bugs to its components.
     busy_until_us: the application starts no operation before this time.
     """
 
@@ -60,6 +63,7 @@ class ClientNode(Node):
         self.administrator = "User:admin"
         self.stream = simulation.streams(f"client {index}")
         self.busy_until_us = 0
+        self.composer = Composer()
         self._recorder = recorder
         self._clients = clients
         self._operations: Sequence[dict[str, Any]] = ()
@@ -67,6 +71,7 @@ class ClientNode(Node):
         self._open: Operation | None = None
         self._alarm: Timer | None = None
         self._produced = 0
+        self._transactional_producers = 0
 
     def load(self, operations: Sequence[dict[str, Any]]) -> None:
         """Set the operations to run, sorted by time."""
@@ -131,6 +136,13 @@ class ClientNode(Node):
 
     def make_consumer(self) -> Consumer:
         return Consumer(self)
+
+    def transactional_producer(self, transactional_id: str, timeout_us: int | None = None) -> TransactionalProducer:
+        """Return a new producer with connections of its own. The default timeout is transaction.timeout.ms."""
+        self._transactional_producers += 1
+        return self.composer(TransactionalProducer)(
+            self, f"transactions {self._transactional_producers}", transactional_id,
+            timeout_us or self.producer_config.transaction_timeout_us)
 
     def on_stop(self, how: str) -> None:
         """Abandon the open operation."""

@@ -31,6 +31,8 @@ class KRaftCluster(SimulatedCluster):
         super().__init__(seed, shape, config, client_config, physics, recorder)
         self.controllers = shape.controller_ids()
         self._composer = composer
+        for client in self.clients:
+            client.composer = composer
         #: The controllers in the properties files. The list grows if the quorum is dynamic.
         self._configured: Sequence[int] = list(self.controllers) if config.quorum_dynamic else self.controllers
         self.nodes: dict[int, KafkaNode] = {

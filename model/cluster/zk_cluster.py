@@ -38,6 +38,8 @@ class ZkCluster(SimulatedCluster):
         super().__init__(seed, shape, config, client_config, physics, recorder)
         self.zookeepers = shape.zookeeper_ids()
         self._composer = composer
+        for client in self.clients:
+            client.composer = composer
         self.ensemble: dict[int, ZooKeeperServer] = {
             node_id: ZooKeeperServer(node_id, self.simulation, self.network, zookeeper, composer, self.zookeepers)
             for node_id in self.zookeepers

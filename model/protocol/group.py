@@ -178,7 +178,10 @@ class OffsetCommitResponse:
 
 @dataclass(slots=True)
 class OffsetFetchRequest:
-    """OffsetFetch (9). `partitions` None asks for all. A consumer group checks the member, if one is named."""
+    """OffsetFetch (9). `partitions` None asks for all. A consumer group checks the member, if one is named.
+
+    confirm_leadership: not in Kafka. With `require_stable`, a deposed coordinator does not answer from its old state.
+    """
 
     group: str
     partitions: tuple[TopicPartition, ...] | None
@@ -186,6 +189,7 @@ class OffsetFetchRequest:
     principal: str = "User:admin"
     member_id: str | None = None
     member_epoch: int = -1
+    confirm_leadership: bool = False
 
 
 @dataclass(slots=True)

@@ -111,6 +111,7 @@ class TxnOffsetCommitRequest:
 
     generation: the group's generation, or the member epoch in the consumer protocol (KIP-848).
     offsets: entries of ((topic, partition), offset, leader epoch or -1).
+    metadata, owned_only: as in OffsetCommitRequest.
     """
 
     transactional_id: str
@@ -123,6 +124,8 @@ class TxnOffsetCommitRequest:
     instance_id: str | None = None
     transaction_version: int = 1
     principal: str = "User:admin"
+    metadata: dict[TopicPartition, str] = field(default_factory=dict)
+    owned_only: bool = False
 
 
 @dataclass(slots=True)

@@ -82,7 +82,7 @@ class FakeCoordinatorLog:
 
     def append_records(
         self, topic: str, partition: int, records: list[KeyValue], required_leader_epoch: int | None, timeout_us: int,
-        callback: Callable[..., None], *context: Any,
+        callback: Callable[..., None], *context: Any, transaction: None = None,
     ) -> int:
         refusal = self.refuses
         if self.leader_epoch is None or required_leader_epoch not in (None, self.leader_epoch):

@@ -6,6 +6,8 @@ The replay uses the ledger, which knows each replica's records from its appends,
 starts at offset 9. The next follower that asks where epoch 3 ends would keep two wrong records.
 
 *GroupStateMatchesLog.* Example: a coordinator loads a group twice and keeps a member of the older record.
+
+*TxnStateMatchesLog.* Example: the record of a decision lacks the next producer id, so a failover would forget that id.
 """
 
 from collections.abc import Sequence
@@ -25,6 +27,9 @@ LOG_STATE = Rule(
 GROUP_STATE = Rule(
     "GroupStateMatchesLog", "A coordinator's offsets and stable groups equal a replay of its log.", "manual",
     assumes=())
+TRANSACTION_STATE = Rule(
+    "TxnStateMatchesLog", "A transaction coordinator's state of an id equals the id's last record.", "KIP-98",
+    assumes=())
 
 #: Kafka keeps five batches of each producer.
 _RETAINED_BATCHES = 5
@@ -35,7 +40,7 @@ class DerivedFromLogs(RowChecker):
     """Each report costs one pass over the replica's log."""
 
     name = "derived-from-logs"
-    rules = (LOG_STATE, GROUP_STATE)
+    rules = (LOG_STATE, GROUP_STATE, TRANSACTION_STATE)
     consumes = frozenset({DERIVED_STATE, "log-append", "log-opened", "log-truncate", "producers-expired"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
@@ -66,6 +71,8 @@ class DerivedFromLogs(RowChecker):
             self._check_log(event, self._log(event))
         elif value["what"] in ("groups", "loaded groups"):
             self._check_groups(event)
+        elif value["what"] == "transactions":
+            self._check_transactions(event)
 
     def _log(self, event: Event) -> ReplicaLog:
         return self.state.ledger.of(event).replicas[event.node or 0]
@@ -106,12 +113,52 @@ class DerivedFromLogs(RowChecker):
                 rows.pop(f"producer/{producer_id}", None)
         return rows
 
-    def _check_groups(self, event: Event) -> None:
+    def _coordinator_log(self, event: Event) -> ReplicaLog:
         topic_id = self._topic_ids[event.node, event.key]
-        log = self.state.ledger.partitions[identity(event.key or "", topic_id)].replicas[event.node or 0]
+        return self.state.ledger.partitions[identity(event.key or "", topic_id)].replicas[event.node or 0]
+
+    def _check_transactions(self, event: Event) -> None:
+        """An id whose last append is pending or has failed may differ, because memory changes after the commit."""
+        log = self._coordinator_log(event)
+        last = dict(entry.record.partition("=")[::2] for entry in log.entries)
+        expected = {
+            f"transaction/{name}": value for name, value in last.items()
+            if value != _TOMBSTONE and name not in event.value["unsettled"]}
+        if not log.deleted:
+            self.compare(TRANSACTION_STATE, event, event.value["rows"], expected, "the last records in its log")
+
+    def _replay_offsets(self, event: Event, entries: Sequence[LogEntry]) -> Rows:
+        """Replay the offsets. Those of a transaction count from its COMMIT marker, unless a later record has won."""
+        rows: Rows = {}
+        record_offsets: dict[str, int] = {}
+        pending: dict[tuple[int, str], tuple[int, str]] = {}
+        producer_id, batch_end = -1, 0
+        for entry in entries:
+            key, _, value = entry.record.partition("=")
+            batch = self._batches.starting_at(event.key, entry)
+            if batch is not None:
+                producer_id, batch_end = batch.producer_id, entry.offset + batch.size
+            taken = {key: (entry.offset, value)} if "/" in key else {}
+            if batch is not None and batch.marker is not None:
+                ended = {place[1]: pending.pop(place) for place in list(pending) if place[0] == producer_id}
+                taken = ended if batch.marker[0] == "COMMIT" else {}
+            elif entry.offset < batch_end:
+                pending[producer_id, key], taken = (entry.offset, value), {}
+            elif value == _TOMBSTONE:
+                pending = {place: offset for place, offset in pending.items() if place[1] != key}
+            for name, (record_offset, text) in taken.items():
+                if record_offset >= record_offsets.get(name, -1):
+                    record_offsets[name], rows[f"latest offset/{name}"] = record_offset, text
+                    if entry.offset < event.value["offset"]:
+                        rows[f"stable offset/{name}"] = text
+        rows.update((f"pending offset/{name}/{owner}", text) for (owner, name), (_, text) in pending.items())
+        return {name: text for name, text in rows.items() if text != _TOMBSTONE}
+
+    def _check_groups(self, event: Event) -> None:
+        log = self._coordinator_log(event)
         if log.deleted:
             return  # The coordinator may not know yet that its log is gone.
-        rows, expected = event.value["rows"], _replay_groups(log.entries, event.value["offset"])
+        rows, expected = event.value["rows"], self._replay_offsets(event, log.entries) | _replay_groups(log.entries)
         if event.value["what"] == "groups":
             expected = {name: row for name, row in expected.items() if name in rows or " offset/" in name}
         self.compare(GROUP_STATE, event, rows, expected, "a replay of its log")
@@ -137,22 +184,18 @@ def _replay_epochs(entries: Sequence[LogEntry], cached: Sequence[Sequence[int]])
     return _epoch_rows(epochs)
 
 
-def _replay_groups(entries: Sequence[LogEntry], high_watermark: int) -> Rows:
-    """Replay __consumer_offsets. Its records are `group/partition=offset(...)` and `group=g3[member:a-0+a-1,...]`."""
+def _replay_groups(entries: Sequence[LogEntry]) -> Rows:
+    """Replay the groups. Their records are `group=g3[member:a-0+a-1,...]`; an offset's is `group/partition=...`."""
     rows: Rows = {}
     groups: dict[str, str] = {}
     for entry in entries:
-        key, _, value = entry.record.partition("=")
-        if "/" not in key:
+        key, is_keyed, value = entry.record.partition("=")
+        if is_keyed and "/" not in key:
             groups[key] = value
-            continue
-        rows[f"latest offset/{key}"] = value
-        if entry.offset < high_watermark:
-            rows[f"stable offset/{key}"] = value
     for group, value in groups.items():
         if value != _TOMBSTONE:
             generation, _, members = value[1:-1].partition("[")
             assignments = dict(member.rsplit(":", 1) for member in members.split(",") if member)
             rows[f"group/{group}"] = [int(generation), sorted(assignments)]
             rows.update((f"assignment/{group}/{member}", assigned) for member, assigned in assignments.items())
-    return {name: value for name, value in rows.items() if value != _TOMBSTONE}
+    return rows

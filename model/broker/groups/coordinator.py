@@ -10,9 +10,9 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.groups.classic.membership import GroupMembership
 from fencepost.model.broker.groups.classic.state import Group, Member
-from fencepost.model.broker.groups.deletion import GroupDeletion
 from fencepost.model.broker.groups.description import described_group, listed_group
 from fencepost.model.broker.groups.partition import GroupPartition
+from fencepost.model.broker.groups.transactional_offsets import TransactionalOffsets
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
@@ -38,7 +38,7 @@ from fencepost.model.protocol.group import (
 )
 
 
-class GroupCoordinator(GroupDeletion):
+class GroupCoordinator(TransactionalOffsets):
     """All groups that one broker coordinates. `image` is the broker's live image."""
 
     def __init__(

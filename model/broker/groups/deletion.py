@@ -31,7 +31,7 @@ class GroupDeletion(OffsetExpiry):
             reply.send(DeletionResponse(errors.GROUP_SUBSCRIBED_TO_TOPIC))
             return
         keys = [OffsetKey(request.group, partition) for partition in request.partitions]
-        keys = [key for key in keys if key in shard.latest]
+        keys = [key for key in keys if key in shard.latest or shard.is_pending(key)]
         if keys:
             self._delete(shard, keys, "offsets", reply)
         else:
@@ -46,7 +46,7 @@ class GroupDeletion(OffsetExpiry):
         if group.state != EMPTY:
             reply.send(DeletionResponse(errors.NON_EMPTY_GROUP))
             return
-        offsets = [OffsetKey(*place) for place in shard.latest if place[0] == request.group]
+        offsets = [key for key in shard.offset_keys() if key.group == request.group]
         if not self._delete(shard, [*offsets, GroupKey(request.group)], "group", reply).refused:
             group.state = DEAD
             del shard.groups[request.group]

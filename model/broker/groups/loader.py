@@ -17,7 +17,7 @@ from collections.abc import Callable
 from typing import Any
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
-from fencepost.model.broker.coordinator_log import CoordinatorLog
+from fencepost.model.broker.coordinator_log import CoordinatorLog, TransactionalWrite
 from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, Write
 from fencepost.model.broker.state_rows import coordinator_rows, instance_rows
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -25,6 +25,7 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol import errors
+from fencepost.model.protocol.records import Record
 
 #: A background thread is busy for one event in BUSY_ONE_IN, for at most BUSY_US.
 BUSY_ONE_IN = 4
@@ -32,6 +33,8 @@ BUSY_US = 1_000_000
 
 #: Append errors that the client sees as NOT_COORDINATOR. All others become COORDINATOR_NOT_AVAILABLE.
 _NOT_COORDINATOR = (errors.NOT_LEADER_OR_FOLLOWER, errors.KAFKA_STORAGE_ERROR)
+#: The partition's checks of a transactional append. The client gets these errors unchanged.
+_PRODUCER_ERRORS = (errors.INVALID_PRODUCER_EPOCH, errors.INVALID_TXN_STATE)
 #: Errors that mean that leadership was lost after the append, so the outcome of the write is unknown.
 _ROLE_LOST = (errors.NOT_LEADER_OR_FOLLOWER, errors.UNKNOWN_TOPIC_OR_PARTITION)
 
@@ -151,7 +154,7 @@ class GroupLoader:
             OFFSETS_TOPIC, shard.index, shard.end_offset, self._config.offsets_load_buffer_size,
             required_leader_epoch=shard.epoch)
         for record in records:
-            shard.replay(record.offset, record.key, record.value)
+            self.replay(shard, record)
         if error is None and not records:
             shard.end_offset = end_offset
         if self.is_loaded(shard.end_offset, end_offset, error):
@@ -160,6 +163,10 @@ class GroupLoader:
             self._unload(shard)
         else:
             self._load_later(shard)
+
+    def replay(self, shard: GroupPartition, record: Record) -> None:
+        """Apply a record that the load has read."""
+        shard.replay(record.offset, record.key, record.value)
 
     def _serve(self, shard: GroupPartition, log_end_offset: int) -> None:
         shard.loaded = True
@@ -185,12 +192,14 @@ class GroupLoader:
 
     # --- appending ------------------------------------------------------------------------------------------------
 
-    def append(self, shard: GroupPartition, records: list[KeyValue]) -> Write:
+    def append(
+        self, shard: GroupPartition, records: list[KeyValue], transaction: TransactionalWrite | None = None
+    ) -> Write:
         """Append with acks=all in the coordinator's epoch; offsets take effect at once."""
         write = Write()
         write.base_offset = self._log.append_records(
             OFFSETS_TOPIC, shard.index, records, shard.epoch, self._config.offsets_commit_timeout_us, self._on_appended,
-            shard, write)
+            shard, write, transaction=transaction)
         if not write.refused:
             write.end_offset = shard.end_offset = write.base_offset + len(records)
             if not write.settled:
@@ -208,8 +217,8 @@ class GroupLoader:
     def _settle_write(shard: GroupPartition, write: Write, error: str | None) -> None:
         if write in shard.writes:
             shard.writes.remove(write)
-        if error is None:
-            write.settle(None)
+        if error is None or error in _PRODUCER_ERRORS:
+            write.settle(error)
         else:
             write.settle(errors.NOT_COORDINATOR if error in _NOT_COORDINATOR else errors.COORDINATOR_NOT_AVAILABLE)
 

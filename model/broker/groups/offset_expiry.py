@@ -46,8 +46,8 @@ class OffsetExpiry(GroupOffsets):
 
     def _has_expired(self, shard: GroupPartition, key: OffsetKey) -> bool:
         commit = shard.latest[key]
-        if shard.stable.get(key) is not commit:
-            return False  # not committed yet
+        if shard.stable.get(key) is not commit or shard.is_pending(key):
+            return False  # not committed yet, or in a transaction (KAFKA-19163)
         since_us = self.unused_since_us(shard.groups[key.group], key.partition[0], commit)
         if since_us is None:
             return False

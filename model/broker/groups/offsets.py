@@ -4,7 +4,10 @@ A commit is appended with acks=all and answered when it is committed. A fetch wi
 on, and waits until the high watermark covers what it saw. Other fetches read only committed offsets. After the append,
 an error is indeterminate: the record is in the log and the offset is in memory.
 
-Not modelled: transactional commits, offset.metadata.max.bytes.
+A deposed coordinator with no write in progress answers from its old state, as in Kafka. A fetch can ask it to commit a
+record first, which only the real coordinator can do.
+
+Not modelled: offset.metadata.max.bytes.
 """
 
 from collections.abc import Sequence
@@ -23,6 +26,7 @@ from fencepost.model.protocol.group import (
     OffsetCommitResponse,
     OffsetFetchRequest,
     OffsetFetchResponse,
+    TopicPartition,
     partition_name,
 )
 
@@ -89,32 +93,42 @@ class GroupOffsets(GroupLoader):
     def _refuse_commit(
         self, shard: GroupPartition, group: Group | None, request: OffsetCommitRequest, reply: Reply, error: str
     ) -> None:
-        self._node.observe(
-            "offset-commit-refused", key=request.group, error=error,
-            value={"member": request.member_id, "instance": request.instance_id}, generation=request.generation,
-            current_generation=-1 if group is None else group.generation, coordinator_epoch=shard.epoch)
+        self.observe_refusal(shard, group, request, error)
         if group is not None:
             observe_unfenced(
                 self._node, group, "OffsetCommit", request.member_id, request.instance_id, error, reply)
         reply.send(OffsetCommitResponse(error, shard.epoch))
 
-    def _append_commit(
-        self, shard: GroupPartition, group: Group, request: OffsetCommitRequest, reply: Reply
+    def observe_refusal(
+        self, shard: GroupPartition, group: Group | None, request: OffsetCommitRequest, error: str
     ) -> None:
+        """Record that the group has refused a commit."""
+        self._node.observe(
+            "offset-commit-refused", key=request.group, error=error,
+            value={"member": request.member_id, "instance": request.instance_id}, generation=request.generation,
+            current_generation=-1 if group is None else group.generation, coordinator_epoch=shard.epoch)
+
+    def commit_records(self, request: OffsetCommitRequest) -> list[KeyValue]:
+        """Return the records for the offsets of a commit."""
         now_us = self._node.wall_us
         expire_us = None if request.retention_us is None else now_us + request.retention_us
-        records: list[KeyValue] = [
+        return [
             (OffsetKey(request.group, partition), OffsetValue(
                 offset, leader_epoch, request.member_id, request.generation, now_us, expire_us,
                 request.metadata.get(partition, "")))
             for partition, offset, leader_epoch in request.offsets]
+
+    def _append_commit(
+        self, shard: GroupPartition, group: Group, request: OffsetCommitRequest, reply: Reply
+    ) -> None:
+        records = self.commit_records(request)
         if not records:
             reply.send(OffsetCommitResponse(None, shard.epoch))
             return
         write = self.append(shard, records)
         if not write.refused:
             self._take_offsets(shard, write, records)
-            self._observe_commit(shard, group, request, write)
+            self.observe_commit("offset-commit-accepted", shard, group, request, write)
             self._node.at_point("coordinator.commit-appended")
         write.then(self._answer_commit, shard, shard.epoch, write, reply)
 
@@ -125,7 +139,10 @@ class GroupOffsets(GroupLoader):
                 shard.take_offset(write.base_offset + index, key, value if isinstance(value, OffsetValue) else None)
         shard.settle(shard.high_watermark)
 
-    def _observe_commit(self, shard: GroupPartition, group: Group, request: OffsetCommitRequest, write: Write) -> None:
+    def observe_commit(
+        self, f: str, shard: GroupPartition, group: Group, request: OffsetCommitRequest, write: Write, **more: object
+    ) -> None:
+        """Record the observation `f` for an appended commit, with `more` in its value."""
         instance = request.instance_id
         value = {
             "member": request.member_id, "instance": instance,
@@ -133,10 +150,10 @@ class GroupOffsets(GroupLoader):
             "offsets": {partition_name(partition): offset for partition, offset, _ in request.offsets},
             "record_offsets": {
                 partition_name(entry[0]): write.base_offset + index for index, entry in enumerate(request.offsets)},
-            "partition": f"{OFFSETS_TOPIC}-{shard.index}",
+            "partition": f"{OFFSETS_TOPIC}-{shard.index}", **more,
         }
         self._node.observe(
-            "offset-commit-accepted", key=request.group, value=value, generation=request.generation,
+            f, key=request.group, value=value, generation=request.generation,
             current_generation=group.generation, coordinator_epoch=shard.epoch)
 
     @staticmethod
@@ -158,17 +175,32 @@ class GroupOffsets(GroupLoader):
         partitions = request.partitions
         if partitions is None:
             partitions = tuple(sorted(partition for group_id, partition in offsets if group_id == request.group))
-        found = [(partition, offsets.get((request.group, partition))) for partition in partitions]
+        unstable = self.pending_partitions(shard, request.group, partitions) if request.require_stable else ()
+        found = [(one, None if one in unstable else offsets.get((request.group, one))) for one in partitions]
         response = OffsetFetchResponse(
-            None, tuple((partition, -1 if value is None else value.offset) for partition, value in found), shard.epoch,
-            tuple(-1 if value is None else value.leader_epoch for _, value in found),
-            metadata=tuple("" if value is None else value.metadata for _, value in found))
+            errors.UNSTABLE_OFFSET_COMMIT if unstable else None,
+            tuple((partition, -1 if value is None else value.offset) for partition, value in found), shard.epoch,
+            tuple(-1 if value is None else value.leader_epoch for _, value in found), unstable,
+            tuple("" if value is None else value.metadata for _, value in found))
+        if request.confirm_leadership and not unstable and not self.begin_confirmation(shard):
+            reply.send(OffsetFetchResponse(errors.COORDINATOR_NOT_AVAILABLE, (), shard.epoch))
+            return
         if request.require_stable and self.is_unstable(shard):
             timeout_us = self._config.offsets_commit_timeout_us
             timer = self._node.schedule(timeout_us, self._expire_fetch, shard, reply)
             shard.fetches.append(WaitingFetch(shard.end_offset, reply, response, timer))
         else:
             reply.send(response)
+
+    def pending_partitions(
+        self, shard: GroupPartition, group_id: str, partitions: Sequence[TopicPartition]
+    ) -> tuple[TopicPartition, ...]:
+        """Return those of the partitions for which an open transaction has an offset of the group (KAFKA-9346)."""
+        return tuple(one for one in partitions if shard.is_pending(OffsetKey(group_id, one))) if shard.pending else ()
+
+    def begin_confirmation(self, shard: GroupPartition) -> bool:
+        """Append a record without effect, for which a stable fetch then waits. Return False if the log refuses it."""
+        return not self.append(shard, [(GroupKey(""), None)]).refused
 
     def is_unstable(self, shard: GroupPartition) -> bool:
         """Return whether some written or loaded records are not committed yet."""
@@ -193,7 +225,7 @@ class GroupOffsets(GroupLoader):
     def on_topic_deleted(self, topic: str) -> None:
         """Write tombstones for the offsets of a deleted topic in the loaded partitions, without waiting for them."""
         for shard in list(self._shards.values()):
-            keys = [OffsetKey(group, partition) for group, partition in shard.latest if partition[0] == topic]
+            keys = [key for key in shard.offset_keys() if key.partition[0] == topic]
             if shard.loaded and keys:
                 self.observe_deletion(shard, keys, self.append_tombstones(shard, keys), "topic")
 

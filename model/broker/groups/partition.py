@@ -75,8 +75,8 @@ class GroupPartition:
     """
 
     __slots__ = (
-        "end_offset", "epoch", "fetches", "groups", "high_watermark", "index", "latest", "loaded", "stable",
-        "unsettled", "writes",
+        "end_offset", "epoch", "fetches", "groups", "high_watermark", "index", "latest", "loaded", "pending",
+        "record_offsets", "stable", "unsettled", "writes",
     )
 
     def __init__(self, index: int, epoch: int) -> None:
@@ -88,6 +88,10 @@ class GroupPartition:
         self.groups: dict[str, Group] = {}
         self.latest: Offsets = {}
         self.stable: Offsets = {}
+        #: Where the record of each offset in `latest` is in the log.
+        self.record_offsets: dict[OffsetKey, int] = {}
+        #: producer id -> the offsets in its open transaction, each with the offset of its record
+        self.pending: dict[int, dict[OffsetKey, tuple[int, OffsetValue]]] = {}
         #: What is in `latest` and not yet in `stable`: (record offset, key, commit or None), in the log's order.
         self.unsettled: deque[tuple[int, tuple[str, TopicPartition], OffsetValue | None]] = deque()
         self.writes: list[Write] = []
@@ -112,14 +116,26 @@ class GroupPartition:
         self.end_offset = record_offset + 1
 
     def take_offset(self, record_offset: int, key: OffsetKey, value: OffsetValue | None) -> None:
-        """Apply a commit, or a tombstone (None), to `latest`."""
+        """Apply a commit, or a tombstone (None), to `latest`. A tombstone also removes pending offsets."""
         place = (key.group, key.partition)
+        self.record_offsets[key] = record_offset
         if value is None:
             self.latest.pop(place, None)
+            for offsets in self.pending.values():
+                offsets.pop(key, None)
         else:
             self.group(key.group)
             self.latest[place] = value
         self.unsettled.append((record_offset, place, value))
+
+    def is_pending(self, key: OffsetKey) -> bool:
+        """Return whether an open transaction has an offset for the key."""
+        return any(key in offsets for offsets in self.pending.values())
+
+    def offset_keys(self) -> list[OffsetKey]:
+        """Return the keys that have a committed or a pending offset."""
+        pending = [key for offsets in self.pending.values() for key in offsets]
+        return list(dict.fromkeys([*(OffsetKey(*place) for place in self.latest), *pending]))
 
     def settle(self, high_watermark: int) -> None:
         """Apply the records below the high watermark to `stable`."""

@@ -8,12 +8,13 @@ import pytest
 from fencepost import model
 from fencepost.nemesis.core.failpoints import PARTITION_POINTS, POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS, points_of
 
-_NAME = re.compile(r'"((?:raft|controller|broker|coordinator|zookeeper|consumer|migration)\.[a-z]+(?:-[a-z]+)*)"')
+_NAME = re.compile(
+    r'"((?:raft|controller|broker|coordinator|transaction|zookeeper|consumer|migration)\.[a-z]+(?:-[a-z]+)*)"')
 #: The packages that only one mode uses.
 _MODE_OF = {"raft": "kraft", "controller": "kraft", "zookeeper": "zk", "zk_controller": "zk", "zk_client": "zk",
             "migration": "migration"}
 #: Kafka properties whose names look like failpoints.
-_NO_POINTS = ("broker.id", "broker.rack", "zookeeper.connect")
+_NO_POINTS = ("broker.id", "broker.rack", "transaction.version", "zookeeper.connect")
 SEEDS = range(60)
 
 

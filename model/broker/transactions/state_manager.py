@@ -1,0 +1,247 @@
+"""Loads, unloads and appends to the partitions of __transaction_state (TransactionStateManager).
+
+Every new leader epoch loads the partition again, up to the log end. The ids are served when the high watermark has
+reached that offset. Kafka does not wait for that, and so can act on a decision that a later leader lacks.
+
+Memory changes after a record is committed. A failed append leaves the old state in memory, although its record may stay
+in the log and count after the next load.
+
+A coordinator that has been replaced may not know it. So before it gives a final answer from memory, such as
+PRODUCER_FENCED, it commits a record without effect. Kafka answers at once.
+
+Not modelled: the delay of Kafka's scheduler thread before a load, and a load that ends early with an exception.
+"""
+
+from collections.abc import Callable
+from typing import Any
+
+from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC, group_partition
+from fencepost.model.broker.coordinator_log import CoordinatorLog
+from fencepost.model.broker.transactions.state import DEAD, Transaction, TransactionShard, TxnKey, TxnValue
+from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.node import Node
+from fencepost.model.metadata.image import MetadataImage
+from fencepost.model.protocol import errors
+from fencepost.model.protocol.group import partition_name
+
+#: The answers that depend on the state of an id, and that a client does not retry.
+_FINAL = (None, errors.PRODUCER_FENCED, errors.INVALID_PRODUCER_ID_MAPPING, errors.INVALID_TXN_STATE)
+
+
+def _coordinator_error(error: str) -> str:
+    """Return the error that a client gets for a failed append."""
+    has_moved = error in (errors.NOT_LEADER_OR_FOLLOWER, errors.KAFKA_STORAGE_ERROR)
+    return errors.NOT_COORDINATOR if has_moved else errors.COORDINATOR_NOT_AVAILABLE
+
+
+class TransactionStateManager:
+    """The partitions of __transaction_state that one broker leads; a listener of the replica manager."""
+
+    def __init__(self, node: Node, config: KafkaConfig, log: CoordinatorLog, image: MetadataImage) -> None:
+        self._node = node
+        self._config = config
+        self._log = log
+        self._image = image
+        self._shards: dict[int, TransactionShard] = {}
+
+    # --- checks that model/bugs overrides -------------------------------------------------------------------------
+
+    def is_replicated(self, shard: TransactionShard, high_watermark: int) -> bool:
+        """Return whether everything that the load has read is committed, so that no later leader can lack it."""
+        return high_watermark >= shard.loaded_offset
+
+    def must_confirm_leadership(self) -> bool:
+        """Return whether a final answer from memory waits for proof that no other broker has become the coordinator."""
+        return True
+
+    def stored(self, value: TxnValue) -> TxnValue:
+        """Return what a record holds of a state: all of it (KAFKA-20310, KAFKA-20357)."""
+        return value
+
+    def on_failed_append(self, transaction: Transaction) -> None:
+        """End the pending change, so that the id accepts another one (KAFKA-5351, KAFKA-7519)."""
+        transaction.pending = None
+
+    # --- PartitionListener ----------------------------------------------------------------------------------------
+
+    def on_become_leader(self, topic: str, partition: int, leader_epoch: int) -> None:
+        if topic == TRANSACTIONS_TOPIC:
+            self._unload(partition, True)
+            shard = self._shards[partition] = TransactionShard(partition, leader_epoch)
+            self._node.at_point("transaction.loading")
+            self._load_later(shard)
+
+    def on_resign(self, topic: str, partition: int, leader_epoch: int | None) -> None:
+        if topic == TRANSACTIONS_TOPIC:
+            self._unload(partition, leader_epoch is not None)
+
+    def on_high_watermark(self, topic: str, partition: int, leader_epoch: int, high_watermark: int) -> None:
+        if topic == TRANSACTIONS_TOPIC:
+            shard = self._shards.get(partition)
+            if shard is not None and shard.is_read and not shard.is_loaded:
+                self._node.schedule(0, self._serve_if_replicated, shard)
+
+    # --- loading --------------------------------------------------------------------------------------------------
+
+    def _unload(self, partition: int, has_log: bool) -> None:
+        shard = self._shards.pop(partition, None)
+        if shard is not None:
+            if has_log:
+                self._observe_state(shard)
+            shard.is_dropped = True
+            self.on_unloaded(shard)
+            self._observe("txn-coordinator-unloaded", shard)
+
+    def _load_later(self, shard: TransactionShard) -> None:
+        """Schedule the next step of the load after the time of a disk read."""
+        simulation = self._node.simulation
+        stream = simulation.streams(f"transaction loads {self._node.node_id}")
+        physics = simulation.physics
+        self._node.schedule(physics.sample_us(physics.fsync_latency_us, stream), self._load, shard)
+
+    def _load(self, shard: TransactionShard) -> None:
+        if shard.is_dropped:
+            return
+        error, records, end_offset = self._log.read_log(
+            TRANSACTIONS_TOPIC, shard.index, shard.loaded_offset, self._config.transaction_state_log_load_buffer_size,
+            required_leader_epoch=shard.epoch)
+        if error is not None:
+            return
+        for record in records:
+            assert isinstance(record.key, TxnKey)
+            name = record.key.transactional_id
+            if isinstance(record.value, TxnValue):
+                shard.transactions[name] = Transaction(shard, name, record.value, True)
+            else:
+                shard.transactions.pop(name, None)
+        shard.loaded_offset = records[-1].offset + 1 if records else end_offset
+        if shard.loaded_offset < end_offset:
+            self._load_later(shard)
+        else:
+            shard.is_read = True
+            self._serve_if_replicated(shard)
+
+    def _serve_if_replicated(self, shard: TransactionShard) -> None:
+        if shard.is_dropped or shard.is_loaded:
+            return
+        committed = self._log.read_log(TRANSACTIONS_TOPIC, shard.index, shard.loaded_offset, 0, "high_watermark")[2]
+        if self.is_replicated(shard, committed):
+            shard.is_loaded = True
+            self._observe(
+                "txn-coordinator-loaded", shard,
+                {"loaded_to": shard.loaded_offset, "log_end_offset": shard.loaded_offset})
+            self._observe_state(shard)
+            self.on_loaded(shard)
+            self._node.at_point("transaction.loaded")
+
+    def on_loaded(self, shard: TransactionShard) -> None:
+        """Hook: the partition is now served."""
+
+    def on_unloaded(self, shard: TransactionShard) -> None:
+        """Hook: the partition is no longer served in the shard's epoch."""
+
+    # --- looking up -----------------------------------------------------------------------------------------------
+
+    def partition_of(self, transactional_id: str) -> int:
+        """Return the partition of __transaction_state that an id belongs to."""
+        count = self._image.partition_counts.get(self._image.topics.get(TRANSACTIONS_TOPIC, ""), 0)
+        return group_partition(transactional_id, count or self._config.transaction_state_log_num_partitions)
+
+    def loaded_shard_of(self, transactional_id: str) -> TransactionShard | str:
+        """Return the id's partition if it is served here, else the error."""
+        shard = self._shards.get(self.partition_of(transactional_id))
+        if shard is None:
+            return errors.NOT_COORDINATOR
+        return shard if shard.is_loaded else errors.COORDINATOR_LOAD_IN_PROGRESS
+
+    def served(self) -> list[Transaction]:
+        """Return the ids of all loaded partitions."""
+        return [one for shard in self._shards.values() if shard.is_loaded for one in shard.transactions.values()]
+
+    @property
+    def is_loading(self) -> bool:
+        """Whether some partition is not served yet."""
+        return not all(shard.is_loaded for shard in self._shards.values())
+
+    # --- appending ------------------------------------------------------------------------------------------------
+
+    def append(
+        self, transaction: Transaction, value: TxnValue, why: str, callback: Callable[..., None], *context: Any
+    ) -> None:
+        """Mark the change as pending and write it; a tombstone if its state is Dead.
+
+        `callback(error, transaction, *context)` follows once, and without an error the change is then in memory.
+        why: the cause, for the history.
+        """
+        shard, is_tombstone = transaction.shard, value.state == DEAD
+        transaction.pending = value.state
+        offset = self._log.append_records(
+            TRANSACTIONS_TOPIC, shard.index,
+            [(TxnKey(transaction.transactional_id), None if is_tombstone else self.stored(value))], shard.epoch,
+            self._config.request_timeout_us if is_tombstone else value.timeout_us, self._on_appended, transaction,
+            value, callback, context)
+        if offset < 0:
+            return
+        transaction.is_last_record = False
+        self._node.observe(
+            "txn-state-written", key=transaction.transactional_id, value={
+                "state": value.state, "partitions": [partition_name(one) for one in value.partitions], "why": why,
+                "timeout_us": value.timeout_us, "partition": f"{TRANSACTIONS_TOPIC}-{shard.index}",
+                "record_offset": offset},
+            producer_id=value.producer_id, producer_epoch=value.producer_epoch, coordinator_epoch=shard.epoch,
+            transaction_version=value.transaction_version)
+
+    def _on_appended(self, error: str | None, base_offset: int, *change: Any) -> None:
+        """Finish in an event of its own, because the log may call this before `append` has recorded the write."""
+        self._node.schedule(0, self._finish, error, *change)
+
+    def _finish(
+        self, error: str | None, transaction: Transaction, value: TxnValue, callback: Callable[..., None],
+        context: tuple[Any, ...],
+    ) -> None:
+        shard = transaction.shard
+        if error is not None:
+            error = _coordinator_error(error)
+            self.on_failed_append(transaction)
+        elif shard.is_dropped:
+            successor = self.loaded_shard_of(transaction.transactional_id)
+            error = successor if isinstance(successor, str) else errors.NOT_COORDINATOR
+        else:
+            transaction.value, transaction.pending = value, None
+            transaction.is_last_record, transaction.has_failed_fence = True, False
+            if value.state == DEAD:
+                del shard.transactions[transaction.transactional_id]
+        callback(error, transaction, *context)
+
+    def answer_from_memory(self, transactional_id: str, response: Any, reply: Reply) -> None:
+        """Send a response that no append has confirmed. A retriable error needs no confirmation."""
+        shard = self.loaded_shard_of(transactional_id)
+        if response.error not in _FINAL or isinstance(shard, str) or not self.must_confirm_leadership():
+            reply.send(response)
+        else:
+            self._log.append_records(
+                TRANSACTIONS_TOPIC, shard.index, [(TxnKey(""), None)], shard.epoch, self._config.request_timeout_us,
+                self._on_confirmed, response, reply)
+
+    @staticmethod
+    def _on_confirmed(error: str | None, base_offset: int, response: Any, reply: Reply) -> None:
+        reply.send(response if error is None else type(response)(_coordinator_error(error)))
+
+    # --- recording the history ------------------------------------------------------------------------------------
+
+    def observe_derived_state(self) -> None:
+        """Record the ids of all served partitions."""
+        for shard in self._shards.values():
+            self._observe_state(shard)
+
+    def _observe_state(self, shard: TransactionShard) -> None:
+        """Record the state of each id. `unsettled` has the ids whose last append is pending or has failed."""
+        if shard.is_loaded:
+            ids = [(str(TxnKey(name)), one) for name, one in shard.transactions.items()]
+            self._observe("derived-state", shard, {
+                "what": "transactions", "unsettled": [name for name, one in ids if not one.is_last_record],
+                "rows": {f"transaction/{name}": str(one.value) for name, one in ids if one.is_last_record}})
+
+    def _observe(self, f: str, shard: TransactionShard, value: dict[str, Any] | None = None) -> None:
+        self._node.observe(f, key=f"{TRANSACTIONS_TOPIC}-{shard.index}", value=value, coordinator_epoch=shard.epoch)
