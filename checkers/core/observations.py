@@ -6,6 +6,7 @@ a required field that the event lacks raises AttributeError, so the verdict is U
 
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
+from types import MappingProxyType
 from typing import Any, ClassVar
 
 from fencepost.histories.event import Event
@@ -13,6 +14,8 @@ from fencepost.histories.event import Event
 METADATA_LOG = "__cluster_metadata-0"
 #: The `acks` of a produce request that waits for every in-sync replica.
 ACKS_ALL = -1
+#: The error of a transaction that its application chose to abort.
+ABORTED_ON_PURPOSE = "ABORTED"
 #: The stores of consumer offsets.
 KAFKA, ZOOKEEPER = "kafka", "zookeeper"
 #: The operations that read a group's committed offsets.
@@ -188,6 +191,42 @@ def records_read(event: Event) -> Mapping[str, Sequence[tuple[int, str]]]:
     """Return partition -> (offset, record) pairs for the `ok` of a `poll` or a `final-read`."""
     records = event.value["records"]
     return records if isinstance(records, dict) else {event.key or "": records}
+
+
+def polls_of(event: Event) -> Sequence[Mapping[str, Sequence[tuple[int, str]]]]:
+    """Return the records of each poll in the completion of a `txn`, a `poll` or a `final-read`."""
+    if event.f == "txn":
+        return Txn(event).polls
+    return [records_read(event)] if "records" in (event.value or {}) else []
+
+
+def is_read_committed(event: Event) -> bool:
+    """Whether an operation reads at the isolation level read_committed."""
+    return (event.value or {}).get("isolation_level") == "read_committed"
+
+
+def has_transactions(header: Mapping[str, Any]) -> bool:
+    """Whether the header announces that clients use transactions."""
+    return bool(header.get("transactions")) or header.get("workload") == "transactions"
+
+
+class Txn(Reader):
+    """The completion of a `txn`. sends: (partition, record, offset) each. unsent: the records that the client refused.
+
+    inputs: output record -> (partition, offset) of its input. end_us: when the application first asked to end it.
+    """
+
+    producer: str
+    sends: Sequence[tuple[str, str, int | None]]
+    unsent: Sequence[str] = ()
+    polls: Sequence[Mapping[str, Sequence[tuple[int, str]]]] = ()
+    offsets: Mapping[str, int] = MappingProxyType({})
+    inputs: Mapping[str, tuple[str, int]] = MappingProxyType({})
+    group: str | None = None
+    transform: bool = False
+    end: str | None = None
+    end_us: int | None = None
+    fatal: bool = False
 
 
 class OffsetCommit(Reader):

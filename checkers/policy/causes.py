@@ -28,6 +28,8 @@ REPLACED_LEADER = Reason(
     "replaced-leader", "ZooKeeper mode: a restarted broker obeyed a deposed controller and led a past epoch.", True)
 RETRY_DUPLICATE = Reason(
     "duplicate-without-idempotence", "A producer without idempotence sent a batch again.", True)
+READ_UNCOMMITTED = Reason("read-uncommitted", "A pipeline at `read_uncommitted` processed an aborted record.", True)
+LOST_WITH_LOG = Reason("lost-with-log", "One of a transaction's logs had an expected loss.")
 UNCLEAN_ELECTION = Reason("unclean-election-asked-for", "An administrator requested an unclean election.")
 QUORUM_WIPED = Reason("quorum-lost-its-disks", "So many voters lost their disks that a majority lacks the metadata.")
 WIPED_DISK = Reason("wiped-disk", "A voter or ZooKeeper server lost a vote, an epoch or its log with its disk.")
@@ -38,7 +40,7 @@ CATASTROPHE = Reason("beyond-what-is-promised", "A catastrophic fault had destro
 
 REASONS = (
     LAST_REPLICA, LAST_KNOWN_LEADER, UNSEEN_BOUNCE, REPLACED_LEADER, RETRY_DUPLICATE, UNCLEAN_ELECTION, QUORUM_WIPED,
-    WIPED_DISK, MAJORITY_LOST, NODE_MISSING, UNREGISTERED, CATASTROPHE)
+    WIPED_DISK, MAJORITY_LOST, NODE_MISSING, UNREGISTERED, CATASTROPHE, READ_UNCOMMITTED, LOST_WITH_LOG)
 
 
 class Cause(NamedTuple):

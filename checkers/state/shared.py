@@ -9,6 +9,8 @@ from fencepost.checkers.state.fault_windows import FaultWindows
 from fencepost.checkers.state.ledger import Ledger
 from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.checkers.state.offline_replicas import OfflineReplicas
+from fencepost.checkers.state.transaction_logs import TransactionLogs
+from fencepost.checkers.state.transactions import Transactions
 from fencepost.checkers.state.voters import VoterSets
 from fencepost.histories.event import Event
 
@@ -19,6 +21,7 @@ class SharedState:
     metadata: the committed brokers, topics and partitions. voters: the voters of the metadata quorum.
     ledger: the replicas' logs, and the committed and lost records. faults: since when no fault affects a node.
     offline: the replicas in failed log directories. ensemble: ZooKeeper's leader and sessions.
+    transactions: what clients saw of them. transaction_logs: their records, markers and states in the logs.
 
     A part that fails on an event is removed. Each checker that reads it afterwards fails too, and so ends as UNKNOWN.
     """
@@ -31,6 +34,8 @@ class SharedState:
         self.faults = FaultWindows(self.voters)
         self.offline = OfflineReplicas()
         self.ensemble = Ensemble()
+        self.transactions = Transactions(header)
+        self.transaction_logs = TransactionLogs(header, self.ledger)
         self._failures: dict[str, str] = {}
 
     def updates(self, name: str, is_fault: bool) -> list[tuple[str, Callable[[Event], object]]]:
@@ -55,6 +60,6 @@ class _Removed:
         raise LookupError(self._message)
 
 
-_PARTS = ("metadata", "voters", "ledger", "faults", "offline", "ensemble")
+_PARTS = ("metadata", "voters", "ledger", "faults", "offline", "ensemble", "transactions", "transaction_logs")
 _TAKE_FAULTS = ("faults", "offline")
-_BUILT_ON = {"metadata": ("ledger",), "voters": ("faults",)}
+_BUILT_ON = {"metadata": ("ledger", "transaction_logs"), "ledger": ("transaction_logs",), "voters": ("faults",)}

@@ -58,6 +58,13 @@ from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
 from fencepost.checkers.kafka.stability.disruptions import Disruptions
 from fencepost.checkers.kafka.stability.timeouts import Timeouts
+from fencepost.checkers.kafka.transactions.exactly_once import ExactlyOnce
+from fencepost.checkers.kafka.transactions.fencing import ReplacedProducers
+from fencepost.checkers.kafka.transactions.markers import Markers
+from fencepost.checkers.kafka.transactions.offsets import TransactionalOffsets
+from fencepost.checkers.kafka.transactions.progress import TransactionProgress
+from fencepost.checkers.kafka.transactions.reads import TransactionReads
+from fencepost.checkers.kafka.transactions.timeouts import TransactionTimeouts
 from fencepost.checkers.kafka.zookeeper.client_locks import ClientLocks
 from fencepost.checkers.kafka.zookeeper.client_losses import ClientLosses
 from fencepost.checkers.kafka.zookeeper.client_reads import ClientReads
@@ -76,6 +83,8 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     DenialEnforced, CommittedRecords, MinIsr, ConsistentRead, Replication, IsrMembership, CommittedOffsets, ClientLogs,
     ProducerOrder, ConfiguredAcks, Duplicates, Commitment, ClientOffsets, OffsetOwners,
     MetadataEntries, OffsetDeletions, LatestOffsets,
+    TransactionReads, ExactlyOnce, ReplacedProducers, TransactionProgress,
+    Markers, TransactionalOffsets, TransactionTimeouts,
     Refusals, ReadLogs, KeptWrites, ReportedLeaders, ReportedEpochs, Services, StaleRequests,
     ClientMetadata, InvalidRequestRefused, DuringFaults, DuringMigration, Liveness, ZkLiveness, UnfinishedWork,
     ZkRegistration, EligibleMembers, ZooKeeperLog, ZooKeeperSessions,

@@ -17,6 +17,7 @@ _HEADER = """\
 - `times_divided_by`: the factor by which the times in `properties` and `timing` were shortened.
 - `consumer_config`: the properties of consumers before Kafka 0.9.
 - `producer_properties`: `acks`, if configured.
+- `transactions`: true if clients use them.
 - `observations`: those that can occur. A checker applies only if its inputs are among them.
 - `excuses`: whether expected losses are tolerated.
 - `recovery_us`: the time limits for the recovery of connections, quorum, brokers, replicas, groups and clients.

@@ -42,8 +42,8 @@ OPERATIONS: dict[str, str] = {
     "init-transactions": "Key: transactional id. {producer: a unique name, timeout_us}. {fatal} as in txn.",
     "txn": (
         "Key: transactional id. {producer, group, isolation_level, transform}. Every completion adds {sends: "
-        "[[partition,id,offset]], polls: [records], offsets, inputs: id→[partition,offset], end: commit/abort, end_us, "
-        "fatal} (producer_id, producer_epoch, transaction_version). `ok` means committed."),
+        "[[partition,id,offset]], unsent, polls: [records], offsets, inputs: id→[partition,offset], "
+        "end: commit/abort, end_us, fatal} (producer_id, producer_epoch, transaction_version). `ok` means committed."),
 }
 
 #: The operations of ZooKeeper's own clients, in histories of the mode `zookeeper`. The key is the znode. The epochs of

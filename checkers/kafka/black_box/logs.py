@@ -18,6 +18,7 @@ Records sent with acks=1 count only if the user configured the producers that wa
 permits the loss, if there is one. Losses after an unclean election that an administrator requested are expected.
 
 Topics that a client asked to delete are not checked. The order of a partition that has lost records is not checked.
+Markers leave gaps in a partition that transactions write to; the rules of transactions check its order.
 """
 
 from itertools import pairwise
@@ -25,7 +26,7 @@ from typing import Any
 
 from fencepost.checkers.anomalies.logs import analyse
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import Epochs, records_read
+from fencepost.checkers.core.observations import ACKS_ALL, Epochs, Txn, records_read
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.black_box.settings import setting_that_permits_loss
 from fencepost.checkers.kafka.checker import BaseChecker, Target
@@ -33,8 +34,10 @@ from fencepost.checkers.kafka.clients.log_operations import (
     Produce,
     acknowledged_offset,
     append_of,
+    by_isolation_level,
     explain_failure,
     poll_call,
+    polls_in,
 )
 from fencepost.checkers.kafka.clients.logs import ANOMALIES, DUPLICATE, LINEARIZABLE
 from fencepost.checkers.kafka.replication.committed_records import ACKED
@@ -58,13 +61,15 @@ _LOG = Log()
 class _Partition:
     """The operations on one partition. final: the last successful final read."""
 
-    __slots__ = ("final", "produces", "reads")
+    __slots__ = ("final", "produces", "reads", "transactional")
 
     def __init__(self) -> None:
         self.produces: dict[str, Produce] = {}
         #: (invocation, completion, [[offset, record], ...])
         self.reads: list[tuple[Event, Event, list[Any]]] = []
         self.final: tuple[Event, Event] | None = None
+        #: The records that transactions sent.
+        self.transactional: set[str] = set()
 
 
 class ReadLogs(BaseChecker):
@@ -73,7 +78,7 @@ class ReadLogs(BaseChecker):
     name = "read-logs"
     rules = (ACKED, LINEARIZABLE, *ANOMALIES.values(), REFUSED)
     targets = (Target.REAL_KAFKA,)
-    consumes = frozenset({"produce", "poll", "final-read", "delete-topic", "elect-leader", "leader-seen"})
+    consumes = frozenset({"produce", "poll", "final-read", "txn", "delete-topic", "elect-leader", "leader-seen"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -112,6 +117,11 @@ class ReadLogs(BaseChecker):
     def _complete(self, invocation: Event, event: Event) -> None:
         if event.f == "produce":
             self._partition(event.key).produces[invocation.value["records"][0]].completion = event
+        elif event.f == "txn":
+            for key, record, _ in Txn(event).sends:
+                self._partition(key).transactional.add(record)
+            for poll in polls_in(invocation, event):
+                self._complete(*poll)
         elif event.f == "delete-topic" and event.type != FAIL:
             self._deleted[event.key or ""] = None
         elif event.f == "elect-leader" and event.type != FAIL and invocation.value.get("election_type") == "unclean":
@@ -156,7 +166,7 @@ class ReadLogs(BaseChecker):
         for record, (offset, read) in first_read.items():
             produce = partition.produces.get(record)
             if produce is None:
-                foreign += 1
+                foreign += record not in partition.transactional
             elif (answer := produce.completion) is not None and answer.type == FAIL:
                 self.report(
                     REFUSED, f"Record {record} was refused with {answer.error} at {seconds(answer.time_us)}, but at "
@@ -217,11 +227,14 @@ class ReadLogs(BaseChecker):
             f"Record {record}, acknowledged with acks={'all' if acks < 0 else acks} at offset {offset} of {key} at "
             f"{seconds(answer.time_us)}, is lost. The final read {there}{more}{since}.")
         others = [event.index for event in (answer, before, after) if event is not None]
+        self.report(ACKED, words, final, others, None if after is None else after.node, key,
+                    cause=self._cause(key, acks))
+
+    def _cause(self, key: str, acks: int) -> Cause:
         asked = self._unclean.get(key)
-        cause = Cause(setting=setting_that_permits_loss(self.header, acks))
         if asked is not None:
-            cause = Cause(causes.UNCLEAN_ELECTION, events=(asked.index,))
-        self.report(ACKED, words, final, others, None if after is None else after.node, key, cause=cause)
+            return Cause(causes.UNCLEAN_ELECTION, events=(asked.index,))
+        return Cause(setting=setting_that_permits_loss(self.header, acks))
 
     def _leaders_around(self, key: str, answer: Event) -> tuple[Event | None, Event | None]:
         """Return the reports of the leader at the time of an acknowledgement, and of the next leader."""
@@ -236,6 +249,10 @@ class ReadLogs(BaseChecker):
     def _check_log(self, key: str, partition: _Partition, reading: Event, final: Event) -> None:
         """Check that one append-only log explains all operations from the log start offset on."""
         assert self._last is not None
+        if partition.transactional:
+            self._check_offsets(key, partition)
+            self._check_polls(key, partition)
+            return
         records, start = final.value["records"], final.value["log_start_offset"]
         offsets = [start - 1, *(offset for offset, _ in records)]
         jumps = sum(after != before + 1 for before, after in pairwise(offsets))
@@ -247,6 +264,23 @@ class ReadLogs(BaseChecker):
         if not jumps and all(record in partition.produces for _, record in records):
             self._check_order(key, partition, records, start, self._last)
         self._check_polls(key, partition)
+
+    def _check_offsets(self, key: str, partition: _Partition) -> None:
+        """Check that all reads agree on the record at each offset, and with the acknowledgements of plain records."""
+        known: dict[int | None, tuple[str, Event]] = {
+            _offset(produce, record): (record, produce.acknowledged)
+            for record, produce in partition.produces.items() if produce.acknowledged is not None}
+        for _, completion, records in partition.reads:
+            for offset, record in records:
+                other, shown = known.setdefault(offset, (record, completion))
+                if other != record:
+                    self._report_two_records(key, offset, (other, shown), (record, completion))
+                    return
+
+    def _report_two_records(self, key: str, offset: int, *seen: tuple[str, Event]) -> None:
+        words = ", but ".join(f"{record} at {seconds(event.time_us)}" for record, event in seen)
+        self.report(LINEARIZABLE, f"At offset {offset} of {key}, clients saw {words}", seen[-1][1],
+                    (seen[0][1].index,), key=key, cause=self._cause(key, ACKS_ALL))
 
     def _check_order(self, key: str, partition: _Partition, records: list[Any], start: int, end: Event) -> None:
         # The model's log begins at offset 0, so placeholders stand for the records below the log start offset.
@@ -285,9 +319,9 @@ class ReadLogs(BaseChecker):
 
     def _check_polls(self, key: str, partition: _Partition) -> None:
         completions = {invocation.index: completion for invocation, completion, _ in partition.reads}
-        calls = [poll_call(invocation, completion, {key: records}) for invocation, completion, records
-                 in partition.reads if records]
-        for anomaly in analyse(calls, final_polls=False).anomalies:
+        levels = [[poll_call(invocation, completion, {key: records}) for invocation, completion, records in reads
+                   if records] for reads in by_isolation_level(partition.reads)]
+        for anomaly in (each for calls in levels for each in analyse(calls, final_polls=False).anomalies):
             rule = ANOMALIES.get(anomaly.kind)
             if rule is None or anomaly.allowed is not None:
                 continue

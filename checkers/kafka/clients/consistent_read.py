@@ -9,14 +9,14 @@ An empty poll proves nothing. Records whose loss is already recorded are not req
 
 from typing import Any
 
-from fencepost.checkers.core.observations import FinalRead
+from fencepost.checkers.core.observations import FinalRead, polls_of
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import OK, Event
+from fencepost.histories.event import INVOKE, OK, Event
 
 CONSISTENT = Rule(
     "ConsistentRead", "A record that a consumer has read stays at its offset.",
@@ -30,7 +30,7 @@ class ConsistentRead(BaseChecker):
     name = "consistent-read"
     rules = (CONSISTENT,)
     needs = frozenset({"log-append", "leader-start", "metadata-applied"})
-    consumes = frozenset({"poll", "final-read", "leader-start"})
+    consumes = frozenset({"poll", "final-read", "txn", "leader-start"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -42,9 +42,10 @@ class ConsistentRead(BaseChecker):
     def feed(self, event: Event) -> None:
         if event.f == "leader-start":
             self._leader_start(event)
-        elif event.type == OK and event.f == "poll":
-            for key, records in ((event.value or {}).get("records") or {}).items():
-                self._read(key, None, records, event)
+        elif event.type != INVOKE and event.f != "final-read":
+            for poll in polls_of(event):
+                for key, records in poll.items():
+                    self._read(key, None, records, event)
         elif event.type == OK and event.f == "final-read":
             read = FinalRead(event)
             self._read(event.key or "", read.topic_id, read.records or (), event)

@@ -5,11 +5,13 @@ the request, unless a later leader committed them. Example: a new leader respond
 its predecessor had committed 9 records.
 
 The response names no topic id, so the lower bound is not checked after a topic was created again. It is not checked
-either after a loss of records, or after a leader restarted within its epoch, which happens only in ZooKeeper mode.
+either after a loss of records, or after a leader restarted within its epoch, which happens only in ZooKeeper mode. At
+read_committed the response is the last stable offset, which `LsoIsRight` checks.
 """
 
 from typing import Any
 
+from fencepost.checkers.core.observations import is_read_committed
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.partition_ledger import PartitionLedger
@@ -52,7 +54,7 @@ class LatestOffsets(BaseChecker):
         if offset > highest:
             self.report(RULE, f"{words}, but no high watermark was above {highest}", event)
         partitions = [partition for partition in self.state.ledger.partitions.values() if partition.key == event.key]
-        if len(partitions) == 1 and _is_intact(partitions[0]):
+        if len(partitions) == 1 and _is_intact(partitions[0]) and not is_read_committed(event):
             for mark in partitions[0].marks:
                 if mark.event < invoked and mark.epoch <= epoch and offset < mark.end:
                     self.report(

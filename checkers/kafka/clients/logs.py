@@ -12,7 +12,8 @@ offset 9. A produce of "p2-4" starts afterwards and is acknowledged at offset 8.
 An empty poll, a failed poll, and a successful produce with acks=0 or acks=1 prove nothing. The cluster's log resolves
 an indeterminate produce: its record was appended if it is committed. A note counts these records. Records whose loss is
 already recorded are not required. The partitions of a deleted topic are checked with the records that they had. A
-forked partition (see `PartitionLedger`) is no longer one log, and is not checked.
+forked partition (see `PartitionLedger`) is no longer one log, and is not checked. Markers and the records of
+transactions only take up their offsets here.
 """
 
 from typing import Any
@@ -26,8 +27,10 @@ from fencepost.checkers.kafka.clients.log_operations import (
     Produce,
     acknowledged_offset,
     append_of,
+    by_isolation_level,
     explain_failure,
     poll_call,
+    polls_in,
 )
 from fencepost.checkers.linearizability import Counterexample
 from fencepost.checkers.linearizability.check import linearizable
@@ -65,7 +68,7 @@ class ClientLogs(BaseChecker):
     name = "client-logs"
     rules = (LINEARIZABLE, POLL_SKIP, POLL_ORDER, DUPLICATE)
     needs = frozenset({"log-append", "leader-start", "high-watermark", "metadata-applied"})
-    consumes = frozenset({"produce", "poll", "final-read"})
+    consumes = frozenset({"produce", "poll", "final-read", "txn"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -89,7 +92,9 @@ class ClientLogs(BaseChecker):
             self._open[process] = event
         else:
             invocation = self._open.pop(process, None)
-            if invocation is not None and event.type == OK and (event.value or {}).get("records"):
+            if invocation is not None and event.f == "txn":
+                self._reads += polls_in(invocation, event)
+            elif invocation is not None and event.type == OK and (event.value or {}).get("records"):
                 self._reads.append((invocation, event))
 
     def _produce(self, process: int, event: Event) -> None:
@@ -110,7 +115,8 @@ class ClientLogs(BaseChecker):
                 self.notes.append(
                     f"the cluster's log has {count(resolved, 'record')} without an acks=all acknowledgement "
                     "(indeterminate, acks=0 or acks=1); such records count as appended")
-            self._check_anomalies()
+            for reads in by_isolation_level(self._reads):
+                self._check_anomalies(reads)
         return super().finish()
 
     # --- one log --------------------------------------------------------------------------------------------------
@@ -151,13 +157,16 @@ class ClientLogs(BaseChecker):
     ) -> int:
         """Check one partition. Return the number of appends that only the cluster's log confirms."""
         committed = partition.committed
-        if partition.forked or not committed or committed[0].record not in self._produces:
+        if partition.forked or not any(entry.record in self._produces for entry in committed):
             return 0
         operations, resolved = [], 0
         for entry in committed:
             produce = self._produces.get(entry.record)
             if produce is None:
-                return 0
+                if entry not in self.state.transaction_logs.appended:
+                    return 0
+                operations.append(Operation(0, end.time_us, "append", entry.record, entry.offset, None))
+                continue
             completion = produce.acknowledged
             if completion is None or acknowledged_offset(completion, entry.record) != entry.offset:
                 resolved += 1
@@ -196,16 +205,16 @@ class ClientLogs(BaseChecker):
 
     def _events(self, operation: Operation, first_reads: dict[tuple[int, str], tuple[Event, Event]]) -> list[int]:
         if operation.f == "append":
-            produce = self._produces[operation.argument]
-            found: list[Event | None] = [produce.invocation, produce.completion]
+            produce = self._produces.get(operation.argument)
+            found: list[Event | None] = [] if produce is None else [produce.invocation, produce.completion]
         else:
             found = list(first_reads.get((operation.argument, operation.result), ()))
         return [event.index for event in found if event is not None]
 
     # --- anomalies ------------------------------------------------------------------------------------------------
 
-    def _check_anomalies(self) -> None:
-        calls, events = self._calls()
+    def _check_anomalies(self, reads: list[tuple[Event, Event]]) -> None:
+        calls, events = self._calls(reads)
         for anomaly in analyse(calls, final_polls=False).anomalies:
             rule = ANOMALIES.get(anomaly.kind)
             if rule is None or anomaly.allowed is not None:
@@ -219,13 +228,13 @@ class ClientLogs(BaseChecker):
         # The field is required here: a default would hide duplicates.
         return record in self._produces and bool(self._produces[record].invocation.value["idempotent"])
 
-    def _calls(self) -> tuple[list[Call], dict[int, Event]]:
+    def _calls(self, reads: list[tuple[Event, Event]]) -> tuple[list[Call], dict[int, Event]]:
         """Convert the reads into polls. Also return each read's completion, by the index of its invocation.
 
         A poll ends before its first lost record. Leaving out only that record would look like a skipped offset.
         """
         calls, events = [], {}
-        for invocation, completion in self._reads:
+        for invocation, completion in reads:
             polled: dict[str, list[list[Any]]] = {}
             for key, records in records_read(completion).items():
                 for offset, record in records:

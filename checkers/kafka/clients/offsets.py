@@ -15,7 +15,8 @@ out. If it was accepted, it may or may not be visible. A note counts both cases.
 
 An offset may disappear with a tombstone, or if a client asked to delete its topic. A fetch without requireStable
 may be stale until the high watermark covers what the coordinator loaded. Offsets in ZooKeeper are not checked here, and
-neither is an epoch in which the group's partition was loaded more than once.
+neither is an epoch in which the group's partition was loaded more than once. `StableOffsetFetch` checks the offsets
+that transactions commit.
 """
 
 from collections.abc import Mapping
@@ -109,7 +110,7 @@ class ClientOffsets(BaseChecker):
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded", "group-generation"})
     consumes = frozenset({
         "offset-commit-accepted", "coordinator-loaded", "group-generation", "commit-offsets", "delete-topic",
-        "offset-expired", "offset-deleted", *OFFSET_FETCHES})
+        "offset-expired", "offset-deleted", "txn-offsets-accepted", *OFFSET_FETCHES})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -123,6 +124,7 @@ class ClientOffsets(BaseChecker):
         self._tombstones: dict[tuple[str, int], list[Event]] = {}
         self._loads: dict[tuple[str, int], int] = {}
         self._partition_of: dict[str, str] = {}
+        self._transactional: set[tuple[str, str]] = set()
         self._unknown = 0
         self._last: Event | None = None
 
@@ -147,6 +149,8 @@ class ClientOffsets(BaseChecker):
             self._loads[key, epoch] = self._loads.get((key, epoch), 0) + 1
         elif event.f == "group-generation":
             self._joins.setdefault((key, epoch), []).append(event)
+        elif event.f == "txn-offsets-accepted":
+            self._transactional.update((key, partition) for partition in OffsetCommitAccepted(event).offsets)
         elif event.f in ("offset-expired", "offset-deleted"):
             if event.error is None:
                 self._tombstones.setdefault((key, epoch), []).append(event)
@@ -192,6 +196,8 @@ class ClientOffsets(BaseChecker):
         commits = list(self._accepted.get((group, epoch), {}).values())
         fetches = _settled(fetches, commits)
         for partition in dict.fromkeys(name for _, event in fetches for name in OffsetFetch(event).offsets_in(KAFKA)):
+            if (group, partition) in self._transactional:
+                continue
             operations = [*_commits(commits, partition), *_fetches(fetches, partition)]
             operations += [
                 Operation(event.time_us, None, "forget", None, None, event.process)

@@ -14,6 +14,7 @@ Exemptions:
 - A fetch without requireStable, until the high watermark covers what the coordinator loaded.
 - The offsets of a topic whose deletion a client requested, in a history from before `offset-deleted`.
 - A commit whose record was lost in an expected loss.
+- The offsets of a transaction count as indeterminate commits. `StableOffsetFetch` says when they must be visible.
 
 For offsets in ZooKeeper (before Kafka 0.9), the commit's zxid replaces the record's offset, and the server's last zxid
 replaces the coordinator epoch. A server may lag, but it must return what it has applied. Example: the commit of offset
@@ -91,7 +92,7 @@ class CommittedOffsets(Generations):
     consumes = frozenset({
         "offset-commit-accepted", "coordinator-loaded", "high-watermark", "group-generation", "group-assignment",
         "group-member-removed", "node-started", "commit-offsets", "fetch-offsets", "final-offsets", "offset-expired",
-        "offset-deleted",
+        "offset-deleted", "txn-offsets-accepted",
     })
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
@@ -115,6 +116,7 @@ class CommittedOffsets(Generations):
             "high-watermark": self._high_watermark, "group-generation": self._generation,
             "group-assignment": self._assignment, "group-member-removed": self._member_removed,
             "node-started": self._started, "offset-expired": self._tombstone, "offset-deleted": self._tombstone,
+            "txn-offsets-accepted": self._accepted,
         }
 
     def feed(self, event: Event) -> None:

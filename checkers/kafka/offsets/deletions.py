@@ -74,7 +74,8 @@ class OffsetDeletions(BaseChecker):
     name = "offset-deletions"
     rules = (STAYS_DELETED, REQUESTED)
     needs = frozenset({"offset-commit-accepted", "offset-deleted", "coordinator-loaded"})
-    consumes = frozenset({*needs, "offset-expired", "replica-stopped", *OFFSET_FETCHES, *OFFSET_DELETIONS})
+    consumes = frozenset({
+        *needs, "txn-offsets-accepted", "offset-expired", "replica-stopped", *OFFSET_FETCHES, *OFFSET_DELETIONS})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -92,7 +93,7 @@ class OffsetDeletions(BaseChecker):
     def feed(self, event: Event) -> None:
         if event.process is not None:
             self._on_operation(event, event.process)
-        elif event.f == "offset-commit-accepted":
+        elif event.f in ("offset-commit-accepted", "txn-offsets-accepted"):
             for partition in OffsetCommitAccepted(event).record_offsets or ():
                 self._commits.setdefault((event.key or "", partition), []).append(event)
         elif event.f == "coordinator-loaded":

@@ -20,7 +20,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import FinalRead
+from fencepost.checkers.core.observations import FinalRead, is_read_committed
 from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.ledger import Ledger, RecordLoss
@@ -103,6 +103,9 @@ class CommittedRecords(BaseChecker):
         end, start = max(records), read.log_start_offset or 0
         for acknowledged in partition.acknowledged.values():
             offset = acknowledged.offset
+            appended = self.state.transaction_logs.appended.get(acknowledged.entry) if acknowledged.entry else None
+            if appended is not None and (appended.verdict is not None or is_read_committed(event)):
+                continue  # No read returns a marker, and the rules of transactions cover read_committed.
             if start <= offset <= end and records.get(offset) != acknowledged.record:
                 found = records.get(offset, "no record")
                 self._lost(partition, acknowledged, event,

@@ -10,6 +10,7 @@ If only some kinds of operation never succeeded, they are listed in the notes.
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import has_transactions
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, OK, Event
@@ -56,6 +57,8 @@ class ServedClients(BaseChecker):
                 most = max(errors, key=lambda error: errors[error], default=_NO_RESPONSE)
                 self.notes.append(f"{f} never succeeded in {count(tried, 'attempt')}, so it was not tested; the most "
                                   f"common result was {most}")
+        if "txn" in self._tried and not has_transactions(self.header):
+            self.gap('the history has transactions, but they were not checked: its header lacks "transactions": true')
         if not self._done:
             self.gaps += self.notes
         return super().finish()

@@ -44,14 +44,15 @@ def test_only_the_rules_of_both_kinds_of_log_share_a_name():
 
 @pytest.mark.parametrize("mode", [*KAFKA_MODES, ENSEMBLE])
 def test_each_rule_of_a_mode_has_a_checker_in_that_mode(mode):
-    suites = [CheckerSet({**NODES, "mode": mode, **target}) for target in ({}, {"target": "kafka"})]
+    suites = [CheckerSet({**NODES, "mode": mode, "transactions": True, **target})
+              for target in ({}, {"target": "kafka"})]
     checked = {rule for suite in suites for checker in suite.checkers for rule in checker.rules}
     assert [rule.name for rule in RULES if mode in rule.modes and rule not in checked] == []
 
 
 @pytest.mark.parametrize("mode", [*KAFKA_MODES, ENSEMBLE])
 def test_results_have_unique_names_and_checkers_consume_known_events(mode):
-    suite = CheckerSet({**NODES, "mode": mode})
+    suite = CheckerSet({**NODES, "mode": mode, "transactions": True})
     known = {*OBSERVATIONS, *OPERATIONS, *ENSEMBLE_OPERATIONS, *MARKS, *KINDS}
     unknown = [(checker.name, name) for checker in suite.checkers for name in sorted(checker.consumes or ())
                if name not in known]

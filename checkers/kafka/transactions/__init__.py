@@ -1,0 +1,5 @@
+"""Transactions.
+
+Kafka does not promise the following, so none of it is a violation: isolation of writes, that a commit is visible at
+once or in all partitions together, or that an abort rewinds the consumer.
+"""

@@ -1,0 +1,136 @@
+"""ExactlyOnceTransform: checks a consume-transform-produce pipeline, using only what the clients saw.
+
+Each worker writes one output for each input, and commits the outputs and the input offsets in one transaction. Example
+of a violation: worker A polls offset 7 of orders-0 and pauses. The group gives the partition to B, which commits an
+output for offset 7. Then A commits its output too.
+
+The rule needs workers that read at read_committed, commit offsets only in transactions, and go back to the committed
+offsets after an abort. At read_uncommitted a worker also transforms aborted inputs; that is an expected outcome.
+"""
+
+from typing import NamedTuple
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import is_read_committed
+from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.kafka.checker import Target
+from fencepost.checkers.kafka.transactions.base import TransactionChecker
+from fencepost.checkers.policy import causes
+from fencepost.checkers.policy.causes import Cause
+from fencepost.checkers.state.transactions import Call, FinalReadCommitted, Read, Transaction
+from fencepost.histories.event import FAIL
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+
+EXACTLY_ONCE = Rule(
+    "ExactlyOnceTransform", "Each input below a pipeline's committed offset has exactly one committed output, and no "
+    "other has any.", "KIP-447", assumes=INTACT_RECORDS)
+
+
+class _Output(NamedTuple):
+    """An output that was read at read_committed."""
+
+    record: str
+    writer: Transaction
+    read: Read
+
+
+class ExactlyOnce(TransactionChecker):
+    """Checks each group of workers at the end of the history."""
+
+    name = "exactly-once"
+    rules = (EXACTLY_ONCE,)
+    targets = (Target.SIMULATION, Target.REAL_KAFKA)
+    consumes = frozenset({"txn", "final-read", "final-offsets"})
+
+    def finish(self) -> Result:
+        history = self.state.transactions
+        visible = history.visible()
+        groups: dict[str, list[Transaction]] = {}
+        for transaction in history.all:
+            if transaction.did.transform:
+                groups.setdefault(transaction.did.group or "", []).append(transaction)
+        checked = sum(self._check_group(group, transactions, visible) for group, transactions in groups.items())
+        if checked:
+            return super().finish()
+        if groups and self.is_real:
+            self.gap("no output of the pipeline was read at read_committed, so exactly-once processing was not tested")
+        return self.not_applicable()
+
+    def _check_group(self, group: str, transactions: list[Transaction], visible: dict[str, Read]) -> int:
+        """Return the number of inputs with an output."""
+        outputs: dict[tuple[str, int], list[_Output]] = {}
+        for transaction in transactions:
+            for record, (partition, offset) in transaction.did.inputs.items():
+                if record in visible:
+                    outputs.setdefault((partition, offset), []).append(_Output(record, transaction, visible[record]))
+        for (partition, offset), (first, *others) in outputs.items():
+            if others:
+                self.report(
+                    EXACTLY_ONCE, f"Group {group} processed offset {offset} of {partition} more than once: the "
+                    f"{first.writer} committed the output {first.record}, and the {others[0].writer} committed "
+                    f"{others[0].record}", others[0].read.event, (*first.writer.events, *others[0].writer.events),
+                    key=partition, cause=self._cause(partition, first.writer, others[0].writer))
+        self._check_aborted_inputs(group, outputs)
+        final = self.state.transactions.final_offsets.get(group)
+        if final is not None and self._is_settled(group, transactions, final):
+            for partition, offset in final.completion.value["offsets"].items():
+                self._check_partition(group, partition, max(offset, 0), transactions, outputs, final)
+        elif self.is_real and outputs:
+            self.gap(f"the offsets and the outputs of group {group} were not all read after its last transaction")
+        return len(outputs)
+
+    def _cause(self, partition: str, *transactions: Transaction) -> Cause:
+        written = [each for transaction in transactions for each in transaction.partitions]
+        return self.cause_in([partition, OFFSETS_TOPIC, *written], [each.id for each in transactions])
+
+    def _is_settled(self, group: str, transactions: list[Transaction], offsets: Call) -> bool:
+        """Whether the final reads show all outputs of the group, and began after its last transaction."""
+        history = self.state.transactions
+        finals = [history.final_reads.get(partition) for each in transactions for partition in each.partitions]
+        began = min([offsets.invocation.index, *(final.call.invocation.index for final in finals if final)])
+        return (all(final is not None and final.start == 0 and final.stable >= final.end for final in finals)
+                and all(each.completion.index < began or not each.did.sends for each in transactions)
+                and all(invocation.value.get("group") != group for invocation in history.open))
+
+    def _check_partition(
+        self, group: str, partition: str, committed: int, transactions: list[Transaction],
+        outputs: dict[tuple[str, int], list[_Output]], final: Call,
+    ) -> None:
+        ahead = [(offset, found[0]) for (key, offset), found in outputs.items()
+                 if key == partition and offset >= committed]
+        for offset, output in ahead[:1]:
+            self.report(
+                EXACTLY_ONCE, f"The {output.writer} committed the output {output.record} for offset {offset} of "
+                f"{partition}, but the final offset of group {group} is {committed}. The next worker will process that "
+                "input again", final.completion, output.writer.events, key=partition,
+                cause=self._cause(partition, output.writer))
+        inputs: FinalReadCommitted | None = self.state.transactions.final_reads.get(partition)
+        if inputs is None:
+            if self.is_real and committed:
+                self.gap(f"the input {partition} was not read back at read_committed")
+            return
+        skipped = [(offset, record) for record, offset in inputs.offsets.items()
+                   if offset < committed and (partition, offset) not in outputs]
+        for offset, record in skipped[:1]:
+            passing = [each for each in transactions if each.did.offsets.get(partition, 0) > offset]
+            writer = self.state.transactions.writers.get(record)
+            self.report(
+                EXACTLY_ONCE, f"The final offset of group {group} for {partition} is {committed}, but {record} at "
+                f"offset {offset} has no committed output" + (f", like {len(skipped) - 1} more" if skipped[1:] else ""),
+                final.completion, [index for each in passing[:3] for index in each.events], key=partition,
+                cause=self._cause(partition, *passing, *(() if writer is None else (writer,))))
+
+    def _check_aborted_inputs(self, group: str, outputs: dict[tuple[str, int], list[_Output]]) -> None:
+        """Report the first aborted input that a worker at read_uncommitted transformed. `reads` reports the others."""
+        for (partition, offset), (output, *_) in outputs.items():
+            if is_read_committed(output.writer.invocation):
+                continue
+            polled = [dict(poll.get(partition, ())).get(offset, "") for poll in output.writer.did.polls]
+            writer = next(filter(None, map(self.state.transactions.writers.get, polled)), None)
+            if writer is not None and writer.completion.type == FAIL:
+                self.report(
+                    EXACTLY_ONCE, f"Group {group} committed the output {output.record} for offset {offset} of "
+                    f"{partition}, which belongs to the aborted {writer}. Set isolation.level=read_committed",
+                    output.read.event, (*writer.events, *output.writer.events), key=partition,
+                    cause=Cause(causes.READ_UNCOMMITTED))
+                return

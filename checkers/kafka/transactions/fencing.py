@@ -1,0 +1,53 @@
+"""ProducerFencing, as far as clients can see it: a producer commits nothing once its successor is initialised.
+
+Example of a violation: producer A has the id "billing". Producer B initialises that id from 5.0 s to 5.1 s. A calls
+commit at 5.3 s, and succeeds. A commit that A called before 5.1 s may succeed, because it may have been decided first.
+"""
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.kafka.checker import Target
+from fencepost.checkers.kafka.transactions.base import FENCING, TransactionChecker
+from fencepost.checkers.state.transactions import Call, Transaction
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import OK
+
+
+class ReplacedProducers(TransactionChecker):
+    """Checks at the end of the history."""
+
+    name = "replaced-producers"
+    rules = (FENCING,)
+    targets = (Target.SIMULATION, Target.REAL_KAFKA)
+    consumes = frozenset({"txn", "init-transactions"})
+
+    def finish(self) -> Result:
+        history = self.state.transactions
+        visible, successors = history.visible(), self._successors()
+        replaced = [(each, successor) for each in history.all
+                    if (successor := successors.get((each.id, each.did.producer))) is not None
+                    and successor.completion.time_us < each.ending_us]
+        for transaction, successor in replaced:
+            did = transaction.did
+            if (transaction.completion.type == OK and (did.sends or did.offsets)) or any(
+                    record in visible for _, record, _ in did.sends):
+                self._report(transaction, successor)
+        return super().finish() if replaced else self.not_applicable()
+
+    def _successors(self) -> dict[tuple[str, str], Call]:
+        """Return, for each (id, producer), the first initialisation of that id that began after its own had ended."""
+        calls = self.state.transactions.initialised
+        found: dict[tuple[str, str], Call] = {}
+        for place, own in enumerate(calls):
+            later = next((other for other in calls[place + 1:] if other.completion.key == own.completion.key
+                          and other.invocation.index > own.completion.index), None)
+            if later is not None:
+                found[own.completion.key or "", own.invocation.value["producer"]] = later
+        return found
+
+    def _report(self, transaction: Transaction, successor: Call) -> None:
+        self.report(
+            FENCING, f"Producer {successor.invocation.value['producer']} had initialised {transaction.id} by "
+            f"{seconds(successor.completion.time_us)}, which must fence producer {transaction.did.producer}. But that "
+            f"producer's transaction was still open at {seconds(transaction.ending_us)}, and committed",
+            transaction.completion, (transaction.invocation.index, successor.completion.index),
+            cause=self.cause_of(transaction))

@@ -1,0 +1,262 @@
+"""Checks the markers in the logs against the decisions of coordinators and the transactions of clients.
+
+Examples of violations:
+
+- DecisionIsFinal: a leader appends COMMIT while PrepareCommit is only in the coordinator's own log; or the coordinator
+  writes CompleteCommit before orders-0 has replicated its marker.
+- MarkerEndsItsOwnTxn: a delayed copy of a marker arrives after the producer's next transaction has written a record.
+- ProducerFencing: a leader appends a batch of producer epoch 3 after a marker of epoch 4.
+- ProducerOrder: a leader appends a transaction's second batch without its first.
+- NoPrecommittedRead: a poll returns a record whose COMMIT marker no high watermark has covered.
+- TxnAtomicity: the records of one transaction end with COMMIT, and its offsets with ABORT.
+
+A partition may forget a producer after producer.id.expiration.ms, and then accepts any epoch.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import OffsetCommitAccepted, is_read_committed, polls_of
+from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.kafka.clients.producer_order import ORDER
+from fencepost.checkers.kafka.transactions.base import ATOMICITY, FENCING, PRECOMMITTED, TransactionChecker
+from fencepost.checkers.kafka.transactions.clocks import ClockError
+from fencepost.checkers.policy.causes import Cause
+from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.transaction_logs import (
+    COMMIT,
+    COMPLETED,
+    PREPARED,
+    Appended,
+    State,
+    is_transactional_append,
+)
+from fencepost.checkers.state.transactions import Transaction
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import FAIL, INVOKE, OK, Event
+
+DECISION = Rule(
+    "DecisionIsFinal", "Markers follow a replicated decision, which is complete only when all of them are replicated.",
+    "KIP-98", assumes=INTACT_RECORDS)
+OWN = Rule(
+    "MarkerEndsItsOwnTxn", "A marker ends no records of another transaction.", "KIP-890", assumes=INTACT_RECORDS)
+
+
+class Markers(TransactionChecker):
+    """Checks each append and each read when it happens, and each transaction at the end of the history."""
+
+    name = "transaction-markers"
+    rules = (DECISION, OWN, FENCING, ORDER, PRECOMMITTED, ATOMICITY)
+    needs = frozenset({"txn-state-written"})
+    consumes = ClockError.CONSUMES | {"log-append", "txn-state-written", "txn-offsets-accepted", "txn", "poll"}
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        self._clocks = ClockError()
+        self._expiration_us = (header.get("timing") or {}).get("producer_id_expiration_us", 1 << 62)
+        #: (transactional id, offsets) -> the last record of each commit of these offsets
+        self._offsets: dict[tuple[str, str], list[Appended]] = {}
+
+    def feed(self, event: Event) -> None:
+        if event.f == "log-append":
+            if is_transactional_append(event):
+                self._check_append(self.state.transaction_logs.of(event)[0])
+        elif event.f == "txn-state-written":
+            self._check_state(self.state.transaction_logs.states[event.key or ""][-1])
+        elif event.f == "txn-offsets-accepted":
+            self._note_offsets(event)
+        elif event.f in ClockError.CONSUMES:
+            self._clocks.take(event)
+        elif event.type != INVOKE and is_read_committed(event):
+            self._check_reads(event)
+
+    def _cause(self, *written: Appended) -> Cause:
+        ids = self.state.transaction_logs.ids
+        return self.cause_in(
+            [each.partition.key for each in written], [ids.get(each.producer_id, "") for each in written])
+
+    # --- appends --------------------------------------------------------------------------------------------------
+
+    def _check_append(self, new: Appended) -> None:
+        what = "records" if new.verdict is None else f"the marker {new.verdict}"
+        words = (f"At {seconds(new.event.time_us)} broker {new.event.node} appended {what} of producer "
+                 f"{new.producer_id} in epoch {new.producer_epoch} to {new.partition.key}")
+        previous = new.previous
+        if previous is not None and (previous.verdict is None or (
+                new.event.time_us - previous.event.time_us + self._clocks.bound_us < self._expiration_us)):
+            self._check_epochs(new, previous, words)
+        if new.verdict is not None:
+            self._check_marker(new, words)
+
+    def _check_epochs(self, new: Appended, previous: Appended, words: str) -> None:
+        if new.producer_epoch < previous.producer_epoch:
+            self.report(FENCING, f"{words}, although offset {previous.entry.offset} has the newer epoch "
+                        f"{previous.producer_epoch}", new.event, (previous.event.index,), cause=self._cause(new))
+        marker = previous if previous.verdict is not None else None
+        if new.verdict is not None and marker is not None and new.coordinator_epoch < marker.coordinator_epoch:
+            self.report(
+                FENCING, f"{words}. It came from the coordinator of epoch {new.coordinator_epoch}, although the "
+                f"marker at offset {marker.entry.offset} has epoch {marker.coordinator_epoch}", new.event,
+                (marker.event.index,), cause=self._cause(new))
+
+    def _check_marker(self, marker: Appended, words: str) -> None:
+        logs, key = self.state.transaction_logs, marker.partition.key
+        states = logs.states.get(logs.ids.get(marker.producer_id, ""), [])
+        decisions = [
+            state for state in states if PREPARED.get(state.name) == marker.verdict and key in state.partitions
+            and (state.producer_id, state.producer_epoch) == (marker.producer_id, marker.producer_epoch)]
+        replicated = [state for state in decisions if state.replicated is not None]
+        records = marker.open_records()
+        if replicated and records:
+            completed = next((state for state in states if state.name in COMPLETED
+                              and replicated[-1].event.index < state.event.index < records[0].event.index), None)
+            if completed is None:
+                return
+            if decisions[-1].event.index < completed.event.index:
+                self.report(
+                    OWN, f"{words}. Its transaction was complete at {seconds(completed.event.time_us)}, so it ended "
+                    f"the next one, with {records[0].entry.record} at offset {records[0].entry.offset}", marker.event,
+                    (completed.event.index, records[0].event.index), cause=self._cause(marker))
+                return
+        elif replicated:
+            return
+        why = (f"{decisions[-1].name} at offset {decisions[-1].entry.offset} of {decisions[-1].partition.key} was not "
+               "replicated, so another coordinator may decide otherwise" if decisions else
+               "no coordinator had written this decision")
+        self.report(DECISION, f"{words}, but {why}", marker.event, [state.event.index for state in decisions[-1:]],
+                    cause=self._cause(marker))
+
+    def _check_state(self, state: State) -> None:
+        decision, key = state.previous, state.event.key or ""
+        if state.name not in COMPLETED or decision is None or decision.name == state.name:
+            return
+        words = f"At {seconds(state.event.time_us)} broker {state.event.node} wrote {state.name} for {key}"
+        if PREPARED.get(decision.name) != COMPLETED[state.name]:
+            self.report(DECISION, f"{words}, but the state before it is {decision.name}", state.event,
+                        (decision.event.index,), cause=self.cause_in((), [key]))
+            return
+        marked = {each.partition.key for each in self.state.transaction_logs.appended.values()
+                  if each.producer_id == decision.producer_id and each.verdict == COMPLETED[state.name]
+                  and each.producer_epoch == decision.producer_epoch and each.replicated is not None
+                  and each.event.index > _first_copy(decision).event.index}
+        deletions = self.state.ledger.requests.deletions
+        for partition in decision.partitions:
+            if partition not in marked and not deletions(partition.rpartition("-")[0]):
+                self.report(DECISION, f"{words}, but {partition} had not replicated its marker", state.event,
+                            (decision.event.index,), cause=self.cause_in([partition], [key]))
+
+    def _note_offsets(self, event: Event) -> None:
+        accepted, logs = OffsetCommitAccepted(event), self.state.transaction_logs
+        entries = self.state.ledger.named[accepted.partition].replica(event.node or 0).entries
+        record = logs.appended[entries[max((accepted.record_offsets or {}).values())]]
+        key = logs.ids.get(record.producer_id, ""), str(sorted(accepted.offsets.items()))
+        self._offsets.setdefault(key, []).append(record)
+
+    # --- reads ----------------------------------------------------------------------------------------------------
+
+    def _check_reads(self, event: Event) -> None:
+        appended = self.state.transaction_logs.appended
+        for poll in polls_of(event):
+            for key, records in poll.items():
+                for offset, record in records:
+                    copies = [appended[entry] for _, entry in self.state.ledger.written(key, record)
+                              if entry.offset == offset and entry in appended]
+                    if copies and not any(marker.replicated for copy in copies for marker in copy.ended_by):
+                        self.report(
+                            PRECOMMITTED, f"By {seconds(event.time_us)} process {event.process} had read {record} "
+                            f"from {key} at read_committed, but no marker for it was below a high watermark", event,
+                            (copies[0].event.index,), key=key, cause=self._cause(copies[0]))
+                        break
+
+    # --- whole transactions ---------------------------------------------------------------------------------------
+
+    def finish(self) -> Result:
+        writers = self.state.transactions.writers
+        parts: dict[Transaction, list[Appended]] = {}
+        for each in self.state.transaction_logs.committed():
+            if each.verdict is not None:
+                self._check_ended(each)
+            elif each.entry.record in writers:
+                parts.setdefault(writers[each.entry.record], []).append(each)
+        for transaction in self.state.transactions.all:
+            records = parts.get(transaction, [])
+            self._check_gaps(transaction, records)
+            self._check_verdicts(transaction, records)
+        return super().finish()
+
+    def _check_ended(self, marker: Appended) -> None:
+        writers = self.state.transactions.writers
+        ended = {writers[each.entry.record]: each for each in marker.open_records() if each.entry.record in writers}
+        if len(ended) > 1:
+            (one, first), (other, second), *_ = ended.items()
+            self.report(
+                OWN, f"The marker {marker.verdict} at offset {marker.entry.offset} of {marker.partition.key} ends "
+                f"{first.entry.record} of the {one}, and also {second.entry.record} of the {other}", marker.event,
+                (first.event.index, second.event.index), cause=self.cause_of(one, other))
+
+    def _check_gaps(self, transaction: Transaction, records: list[Appended]) -> None:
+        """Each partition must have the first records that were sent to it, unless a send failed in the client."""
+        written = {each.entry.record: each for each in records}
+        lacking: dict[str, str] = {}
+        for partition, record, _ in transaction.did.sends:
+            if record not in written:
+                if record not in transaction.did.unsent:
+                    lacking.setdefault(partition, record)
+            elif partition in lacking:
+                self.report(
+                    ORDER, f"The {transaction} sent {lacking[partition]} before {record}, but {partition} has only "
+                    "the later record", written[record].event, transaction.events, cause=self.cause_of(transaction))
+                return
+
+    def _offsets_of(self, transaction: Transaction) -> list[Appended]:
+        """Return the committed records of the transaction's offsets. Its retries may have written them again."""
+        epochs = transaction.completion.epochs or {}
+        commits = self._offsets.get((transaction.id, str(sorted(transaction.did.offsets.items()))), ())
+        return [each for each in commits if each.partition.is_committed(each.entry)
+                and (each.producer_id, each.producer_epoch) == (epochs.get("producer_id"), epochs.get("producer_epoch"))
+                and transaction.invocation.index < each.event.index < transaction.completion.index]
+
+    def _check_verdicts(self, transaction: Transaction, records: list[Appended]) -> None:
+        offsets = self._offsets_of(transaction)
+        ended = [(each, marker) for each in (*records, *offsets) if (marker := each.final_marker) is not None]
+        committed = [pair for pair in ended if pair[1].verdict == COMMIT]
+        aborted = [pair for pair in ended if pair[1].verdict != COMMIT]
+        outcome = transaction.completion.type
+        if committed and (aborted or outcome == FAIL):
+            shown = [committed[0], *aborted[:1]]
+            words = "is torn" if aborted else "never asked to commit"
+        elif aborted and outcome == OK:
+            shown, words = aborted[:1], "was acknowledged as committed"
+        elif (committed or outcome == OK) and (lacking := self._lacking(transaction, records, offsets)):
+            shown, words = committed[:1], f"committed without {lacking}"
+        else:
+            return
+        verdicts = " and ".join(
+            f"the marker {marker.verdict} at offset {marker.entry.offset} of {marker.partition.key} ends "
+            f"{'its offsets' if each in offsets else each.entry.record}" for each, marker in shown)
+        events = [index for each, marker in shown for index in (each.event.index, marker.event.index)]
+        last = max((transaction.completion, *(marker.event for _, marker in shown)), key=_index)
+        self.report(ATOMICITY, f"The {transaction} {words}{': ' if verdicts else ''}{verdicts}", last,
+                    (*transaction.events, *events), key=transaction.id, cause=self.cause_of(transaction))
+
+    def _lacking(self, transaction: Transaction, records: list[Appended], offsets: list[Appended]) -> str:
+        """Name what the transaction was given, but is in no committed log."""
+        written = {each.entry.record for each in records}
+        ledger = self.state.ledger
+        for partition, record, _ in transaction.did.sends:
+            is_acknowledged = any(found.is_required(entry) and entry in found.acknowledged_only
+                                  for found, entry in ledger.written(partition, record))
+            if record not in written and not is_acknowledged:
+                return f"its record {record} for {partition}"
+        return "its offsets" if transaction.did.offsets and not offsets else ""
+
+
+def _first_copy(decision: State) -> State:
+    """A coordinator writes a decision again if its first append timed out."""
+    while decision.previous is not None and decision.previous.name == decision.name:
+        decision = decision.previous
+    return decision
+
+
+def _index(event: Event) -> int:
+    return event.index

@@ -1,0 +1,122 @@
+"""StableOffsetFetch: checks the fetches of offsets that transactions commit (KIP-447).
+
+No fetch returns an offset whose transaction is open or aborted. A fetch with requireStable also waits while an offset
+is pending, and returns no offset that is older, by the order of the log, than the last committed one. Example: offset 9
+of orders-0 is replicated, and its transaction is still open. A fetch that starts afterwards returns 5.
+
+A fetch need not reflect what a later coordinator replicated, because a deposed coordinator may still respond.
+"""
+
+from typing import Any, NamedTuple
+
+from fencepost.checkers.core.observations import (
+    OFFSET_FETCHES,
+    OffsetCommitAccepted,
+    OffsetFetch,
+    OptionalEpochs,
+    Tombstone,
+)
+from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.kafka.offsets.committed_offsets import NONE_COMMITTED
+from fencepost.checkers.kafka.transactions.base import TransactionChecker
+from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.transaction_logs import COMMIT, Appended
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import INVOKE, OBSERVE, OK, Event
+
+STABLE = Rule(
+    "StableOffsetFetch", "No offset fetch returns an uncommitted offset, and a stable one returns the latest.",
+    "KIP-447", assumes=INTACT_RECORDS)
+
+
+class _Commit(NamedTuple):
+    """An accepted offset or a tombstone. position: (coordinator epoch, record offset). record: in a transaction."""
+
+    position: tuple[int, int]
+    offset: int
+    event: Event
+    record: Appended | None = None
+
+    @property
+    def may_be_visible(self) -> bool:
+        return self.record is None or any(marker.verdict == COMMIT for marker in self.record.ended_by)
+
+
+class TransactionalOffsets(TransactionChecker):
+    """Checks at each response."""
+
+    name = "transactional-offsets"
+    rules = (STABLE,)
+    needs = frozenset({"txn-offsets-accepted"})
+    consumes = frozenset({
+        "txn-offsets-accepted", "offset-commit-accepted", "offset-expired", "offset-deleted", *OFFSET_FETCHES})
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        #: (group, partition) -> its commits
+        self._commits: dict[tuple[str | None, str], list[_Commit]] = {}
+        self._invoked: dict[int | None, Event] = {}
+
+    def feed(self, event: Event) -> None:
+        if event.type == OBSERVE:
+            if event.error is None:
+                self._note(event, OptionalEpochs(event).coordinator_epoch)
+        elif event.type == INVOKE:
+            self._invoked[event.process] = event
+        elif event.type == OK and OffsetFetch(event).zxids is None:
+            for partition, offset in OffsetFetch(event).offsets.items():
+                self._check(partition, offset, self._invoked[event.process], event)
+
+    def _note(self, event: Event, epoch: int) -> None:
+        if event.f in ("offset-expired", "offset-deleted"):
+            tombstone = Tombstone(event)
+            self._commits.setdefault((event.key, tombstone.of or ""), []).append(
+                _Commit((epoch, tombstone.record_offset), NONE_COMMITTED, event))
+            return
+        accepted = OffsetCommitAccepted(event)
+        for partition, record_offset in (accepted.record_offsets or {}).items():
+            record = None
+            if event.f == "txn-offsets-accepted":
+                log = self.state.ledger.named[accepted.partition].replica(event.node or 0)
+                record = self.state.transaction_logs.appended[log.entries[record_offset]]
+            self._commits.setdefault((event.key, partition), []).append(
+                _Commit((epoch, record_offset), accepted.offsets[partition], event, record))
+
+    def _check(self, partition: str, offset: int, invocation: Event, event: Event) -> None:
+        epoch = OptionalEpochs(event).coordinator_epoch
+        commits = [each for each in self._commits.get((event.key, partition), ()) if each.position[0] <= epoch]
+        got = "no offset" if offset == NONE_COMMITTED else f"offset {offset}"
+        words = f"At {seconds(event.time_us)} group {event.key} fetched {got} for {partition}"
+        matching = [each for each in commits if each.offset == offset]
+        if matching and offset != NONE_COMMITTED and not any(each.may_be_visible for each in matching):
+            self._report(f"{words}, but only a transaction that is open or aborted had sent it", matching[-1], event)
+            return
+        if not OffsetFetch(invocation).require_stable:
+            return
+        for commit in reversed(commits):
+            record = commit.record
+            if record is None or not _was_replicated(record, invocation, epoch):
+                continue
+            later = [each for each in commits if each.position > commit.position]
+            if not record.ended_by and all(each.offset != NONE_COMMITTED for each in later):
+                self._report(f"{words} with requireStable, although offset {commit.offset} was pending in an open "
+                             "transaction. The coordinator must answer UNSTABLE_OFFSET_COMMIT", commit, event)
+                return
+            if record.ended_by and all(marker.verdict == COMMIT for marker in record.ended_by) and not any(
+                    each.offset == offset and each.may_be_visible for each in (commit, *later)):
+                self._report(f"{words} with requireStable, although a transaction had committed offset "
+                             f"{commit.offset} later in the log", commit, event)
+                return
+
+    def _report(self, words: str, commit: _Commit, event: Event) -> None:
+        record = commit.record
+        assert record is not None
+        cause = self.cause_in([record.partition.key], [self.state.transaction_logs.ids.get(record.producer_id, "")])
+        self.report(STABLE, words, event, (commit.event.index, *(each.event.index for each in record.ended_by)),
+                    cause=cause)
+
+
+def _was_replicated(record: Appended, invocation: Event, epoch: int) -> bool:
+    """Whether the coordinator of `epoch`, or an earlier one, had replicated the record before the fetch began."""
+    shown = record.replicated
+    return shown is not None and shown.index < invocation.index and OptionalEpochs(shown).leader_epoch <= epoch

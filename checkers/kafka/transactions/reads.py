@@ -1,0 +1,187 @@
+"""Checks what consumers read at read_committed, using only what the clients saw.
+
+Examples of violations:
+
+- NoAbortedRead (G1a): a poll returns "p1-7", whose transaction never asked to commit.
+- NoPrecommittedRead: a poll returns "p1-7" at 5.0 s, and its transaction calls commit at 5.2 s. This includes a
+  transaction that polls its own record, and every cycle of transactions that polled each other's records (G1c).
+- NoCommittedRecordSkipped: a poll returns offsets 3 and 8, and another one has returned offset 5.
+- TxnAtomicity: a committed transaction sent "p1-7" and "p1-8", and the final reads have only "p1-7" (a lost write).
+  An indeterminate transaction counts as committed once one of its records was read (a torn transaction).
+- duplicate, ProducerOrder: the final read has a transactional record twice, or before one that was sent earlier.
+
+A run in which no transaction committed, or nothing was read at read_committed, is no evidence for these rules.
+"""
+
+from bisect import bisect_left, bisect_right
+from typing import Any
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import is_read_committed
+from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.kafka.checker import Target
+from fencepost.checkers.kafka.clients.logs import DUPLICATE
+from fencepost.checkers.kafka.clients.producer_order import ORDER
+from fencepost.checkers.kafka.transactions.base import ATOMICITY, PRECOMMITTED, TransactionChecker
+from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.transactions import FinalReadCommitted, Read, Transaction
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import FAIL, OK, Event
+from fencepost.histories.plurals import count
+
+ABORTED = Rule(
+    "NoAbortedRead", "`read_committed` returns no record of an aborted transaction.", "Adya's G1a",
+    assumes=INTACT_RECORDS)
+SKIPPED = Rule(
+    "NoCommittedRecordSkipped", "`read_committed` skips no committed record.", "KIP-98", assumes=INTACT_RECORDS)
+
+
+class TransactionReads(TransactionChecker):
+    """Checks at the end of the history."""
+
+    name = "transaction-reads"
+    rules = (ATOMICITY, ABORTED, PRECOMMITTED, SKIPPED, DUPLICATE, ORDER)
+    targets = (Target.SIMULATION, Target.REAL_KAFKA)
+    consumes = frozenset({"txn", "poll", "final-read", "heal"})
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        self._has_permanent_faults = False
+        self._has_tried_final_reads = False
+        #: The records of committed transactions that no final read covers.
+        self._unchecked: list[str] = []
+
+    def feed(self, event: Event) -> None:
+        if event.f == "heal":
+            self._has_permanent_faults = bool((event.value or {}).get("outside"))
+        elif event.f == "final-read" and is_read_committed(event):
+            self._has_tried_final_reads = True
+
+    def finish(self) -> Result:
+        history = self.state.transactions
+        visible = history.visible()
+        self._check_uncommitted(visible)
+        self._check_skips(visible)
+        for transaction in history.all:
+            self._check_atomicity(transaction, visible)
+        for partition, final in history.final_reads.items():
+            self._check_order(partition, final)
+        if self.is_real and self._unchecked:
+            self.gap(f"no final read covers {count(len(self._unchecked), 'record')} of committed transactions, such "
+                     f"as {self._unchecked[0]}")
+        return self._with_evidence(bool(visible))
+
+    def _with_evidence(self, was_read: bool) -> Result:
+        """A workload that set out to test transactions and could not is UNKNOWN. Any other is not applicable."""
+        history = self.state.transactions
+        has_committed = any(each.completion.type == OK and each.did.sends for each in history.all)
+        if has_committed and was_read:
+            return super().finish()
+        missing = "nothing was read at read_committed" if has_committed else "no transaction with records committed"
+        reason = f"{missing}, so the rules of transactions were not tested"
+        if self.is_real or (self._has_tried_final_reads and not self._has_permanent_faults):
+            self.gap(reason)
+        else:
+            self.notes.append(reason)
+        return self.not_applicable()
+
+    def _check_uncommitted(self, visible: dict[str, Read]) -> None:
+        reported: set[Transaction] = set()
+        for record, read in visible.items():
+            writer = self.state.transactions.writers.get(record)
+            if writer is None or writer in reported:
+                continue
+            words = (f"Process {read.event.process} had read {record} from {read.partition} at read_committed by "
+                     f"{seconds(read.until_us)}, but the {writer}")
+            if read.until_us <= writer.ending_us:
+                rule, words = PRECOMMITTED, f"{words} stayed open until {seconds(writer.ending_us)}"
+            elif writer.completion.type == FAIL:
+                rule, words = ABORTED, f"{words} never asked to commit; it ended with {writer.completion.error}"
+            else:
+                continue
+            reported.add(writer)
+            self.report(rule, words, read.event, writer.events, key=read.partition, cause=self.cause_of(writer))
+
+    def _check_skips(self, visible: dict[str, Read]) -> None:
+        history = self.state.transactions
+        committed: dict[str, dict[int, tuple[str, Read]]] = {}
+        for read in history.reads:
+            for offset, record in read.records:
+                writer = history.writers.get(record)
+                if record in history.plain or (record in visible and writer and writer.completion.type != FAIL):
+                    committed.setdefault(read.partition, {}).setdefault(offset, (record, read))
+        offsets = {partition: sorted(known) for partition, known in committed.items()}
+        for read in history.committed_reads():
+            known, returned = offsets.get(read.partition, []), dict(read.records)
+            first, last = min(returned), max(returned)
+            final = history.final_reads.get(read.partition)
+            if final is not None and final.call.completion is read.event:
+                first, last = final.start, final.stable - 1
+            between = known[bisect_left(known, first):bisect_right(known, last)]
+            skipped = next((offset for offset in between if offset not in returned), None)
+            if skipped is not None and not self._was_recreated(read.partition):
+                self._report_skip(read, first, last, skipped, *committed[read.partition][skipped])
+
+    def _was_recreated(self, key: str) -> bool:
+        return sum(partition.key == key for partition in self.state.ledger.partitions.values()) > 1
+
+    def _report_skip(self, read: Read, first: int, last: int, offset: int, record: str, other: Read) -> None:
+        writer = self.state.transactions.writers.get(record)
+        self.report(
+            SKIPPED, f"Process {read.event.process} read offsets {first} to {last} of {read.partition} at "
+            f"read_committed, but did not get {record} at offset {offset}. That record is committed, and process "
+            f"{other.event.process} read it", read.event, (other.event.index,), key=read.partition,
+            cause=self.cause_in([read.partition], []) if writer is None else self.cause_of(writer))
+
+    def _check_atomicity(self, transaction: Transaction, visible: dict[str, Read]) -> None:
+        sends, finals = transaction.did.sends, self.state.transactions.final_reads
+        seen = next((record for _, record, _ in sends if record in visible), None)
+        if transaction.completion.type == FAIL or (transaction.completion.type != OK and seen is None):
+            return
+        missing = []
+        for partition, record, offset in sends:
+            final = finals.get(partition)
+            if final is not None and record in final.offsets:
+                continue
+            if final is not None and _covers(final, transaction, offset):
+                missing.append((partition, record, final))
+            else:
+                self._unchecked.append(record)
+        if not missing:
+            return
+        partition, record, final = missing[0]
+        proof = (f"was acknowledged as committed at {seconds(transaction.completion.time_us)}"
+                 if seen is None or transaction.completion.type == OK else "must have committed")
+        torn = "" if seen is None else f" The transaction is torn: {seen} was read from {visible[seen].partition}."
+        self.report(
+            ATOMICITY, f"The {transaction} {proof}, but the final reads lack {len(missing)} of its "
+            f"{count(len(sends), 'record')}, first {record} in {partition}.{torn}", final.call.completion,
+            (*transaction.events, *(() if seen is None else (visible[seen].event.index,))), key=partition,
+            cause=self.cause_of(transaction))
+
+    def _check_order(self, partition: str, final: FinalReadCommitted) -> None:
+        seen: dict[str, int] = {}
+        #: producer -> the place of its latest record so far, and that record
+        latest: dict[str, tuple[tuple[int, int], str]] = {}
+        event = final.call.completion
+        for offset, record in event.value["records"]:
+            writer = self.state.transactions.writers.get(record)
+            if writer is None:
+                continue
+            place = writer.invocation.index, [sent for _, sent, _ in writer.did.sends].index(record)
+            before = latest.get(writer.did.producer)
+            if seen.setdefault(record, offset) != offset:
+                self.report(DUPLICATE, f"The {writer} sent {record} once, but it is at the offsets {seen[record]} and "
+                            f"{offset} of {partition}", event, writer.events, cause=self.cause_of(writer))
+            elif before is not None and place < before[0]:
+                self.report(ORDER, f"The producer of {writer.id} sent {record} before {before[1]}, but {partition} "
+                            "has them in the other order", event, writer.events, cause=self.cause_of(writer))
+            else:
+                latest[writer.did.producer] = place, record
+
+
+def _covers(final: FinalReadCommitted, transaction: Transaction, offset: int | None) -> bool:
+    """Whether the final read must have returned a record that a committed transaction sent to that offset."""
+    if offset is not None and offset >= 0:
+        return final.start <= offset < final.stable
+    return final.start == 0 and final.stable >= final.end and transaction.completion.index < final.call.invocation.index

@@ -1,0 +1,167 @@
+"""What transactions wrote into the logs of a simulated cluster: records, markers and the states of coordinators.
+
+A marker names no transaction. It ends whatever its producer id has open in that log. Example: producer 1000 has records
+at offsets 4 and 6 of orders-0, and its next marker is ABORT at offset 9. Both records are aborted.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from fencepost.checkers.core.observations import HighWatermark, LogAppend, has_transactions
+from fencepost.checkers.state.ledger import Ledger
+from fencepost.checkers.state.partition_ledger import PartitionLedger
+from fencepost.checkers.state.replica_logs import LogEntry
+from fencepost.histories.event import Event
+
+COMMIT, ABORT = "COMMIT", "ABORT"
+ONGOING = "Ongoing"
+#: The states that hold a decision -> the marker for it.
+PREPARED = {"PrepareCommit": COMMIT, "PrepareAbort": ABORT}
+COMPLETED = {"CompleteCommit": COMMIT, "CompleteAbort": ABORT}
+
+
+class Written:
+    """A record that a leader appended. replicated: the first event in which a leader's high watermark covered it."""
+
+    __slots__ = ("entry", "event", "partition", "producer_epoch", "producer_id", "replicated")
+
+    def __init__(self, partition: PartitionLedger, entry: LogEntry, event: Event, producer: Sequence[int]) -> None:
+        self.partition = partition
+        self.entry = entry
+        self.event = event
+        self.producer_id, self.producer_epoch = producer[:2]
+        self.replicated: Event | None = None
+
+
+class Appended(Written):
+    """A transactional record, or a marker.
+
+    verdict, coordinator_epoch: those of a marker. previous: the same producer's record or marker before it in the log.
+    ended_by: for a record, the markers that ended it. A marker may be truncated, so there can be several.
+    """
+
+    __slots__ = ("coordinator_epoch", "ended_by", "previous", "verdict")
+
+    def __init__(self, partition: PartitionLedger, entry: LogEntry, event: Event, previous: "Appended | None") -> None:
+        super().__init__(partition, entry, event, event.value["producer"])
+        self.verdict: str | None
+        self.verdict, self.coordinator_epoch = event.value.get("marker") or (None, -1)
+        self.previous = previous
+        self.ended_by: list[Appended] = []
+
+    def earlier(self) -> Iterator["Appended"]:
+        """Yield the producer's earlier records and markers in this log, the latest first."""
+        each = self.previous
+        while each is not None:
+            yield each
+            each = each.previous
+
+    def open_records(self) -> list["Appended"]:
+        """Return the producer's records between its last marker and this offset, the earliest first."""
+        found = []
+        for each in self.earlier():
+            if each.verdict is not None:
+                break
+            found.append(each)
+        return found[::-1]
+
+    @property
+    def final_marker(self) -> "Appended | None":
+        """The marker that ends this record in the committed log."""
+        return next((marker for marker in self.ended_by if self.partition.is_committed(marker.entry)), None)
+
+
+class State(Written):
+    """A state of a transactional id. previous: the id's state before it in the coordinator's log."""
+
+    __slots__ = ("name", "partitions", "previous", "why")
+
+    def __init__(self, partition: PartitionLedger, entry: LogEntry, event: Event, previous: "State | None") -> None:
+        epochs = event.epochs or {}
+        super().__init__(partition, entry, event, (epochs.get("producer_id", -1), epochs.get("producer_epoch", -1)))
+        self.name: str = event.value["state"]
+        self.why: str = event.value["why"]
+        self.partitions: Sequence[str] = event.value.get("partitions") or ()
+        self.previous = previous
+
+
+class TransactionLogs:
+    """Takes the events of `CONSUMES` after the ledger. That is empty unless the header announces transactions.
+
+    appended: by entry. states: by transactional id, in the order of time. ids: producer id -> transactional id.
+    """
+
+    def __init__(self, header: dict[str, Any], ledger: Ledger) -> None:
+        self.CONSUMES = frozenset(
+            ("log-append", "high-watermark", "leader-start", "txn-state-written") if has_transactions(header) else ())
+        self._ledger = ledger
+        self.appended: dict[LogEntry, Appended] = {}
+        self.states: dict[str, list[State]] = {}
+        self.ids: dict[int, str] = {}
+        #: (partition, producer id) -> its records and markers on all leaders, in the order of time
+        self._by_producer: dict[tuple[str, int], list[Appended]] = {}
+        self._unreplicated: dict[str | None, list[Written]] = {}
+
+    def take(self, event: Event) -> None:
+        if event.f == "txn-state-written":
+            self._take_state(event)
+        elif event.f == "log-append":
+            if is_transactional_append(event):
+                self._take_append(event)
+        elif self._unreplicated.get(event.key) and HighWatermark(event).role in (None, "leader"):
+            self._take_high_watermark(event)
+
+    def of(self, event: Event) -> list[Appended]:
+        """Return the records or the marker of the transactional `log-append` that was just taken."""
+        entries = self._ledger.of(event).replica(event.node or 0).entries
+        return [self.appended[entry] for entry in entries[LogAppend(event).base_offset:]]
+
+    def _take_append(self, event: Event) -> None:
+        partition = self._ledger.of(event)
+        log = partition.replica(event.node or 0)
+        known = self._by_producer.setdefault((partition.name, event.value["producer"][0]), [])
+        base_offset = LogAppend(event).base_offset
+        previous = max((each for each in known if each.entry.offset < base_offset and log.holds(each.entry)),
+                       key=_offset, default=None)
+        for entry in log.entries[base_offset:]:
+            previous = self.appended[entry] = Appended(partition, entry, event, previous)
+            known.append(previous)
+            self._unreplicated.setdefault(event.key, []).append(previous)
+            for record in () if previous.verdict is None else previous.open_records():
+                record.ended_by.append(previous)
+
+    def _take_state(self, event: Event) -> None:
+        partition = self._ledger.named[event.value["partition"]]
+        log, states = partition.replica(event.node or 0), self.states.setdefault(event.key or "", [])
+        entry = log.entries[event.value["record_offset"]]
+        previous = next((each for each in reversed(states) if each.entry is not entry and log.holds(each.entry)), None)
+        state = State(partition, entry, event, previous)
+        states.append(state)
+        self.ids[state.producer_id] = event.key or ""
+        self._unreplicated.setdefault(partition.key, []).append(state)
+
+    def _take_high_watermark(self, event: Event) -> None:
+        waiting, high_watermark = self._unreplicated[event.key], HighWatermark(event).high_watermark
+        log = self._ledger.of(event).replica(event.node or 0)
+        for each in waiting:
+            if each.entry.offset < high_watermark and log.holds(each.entry):
+                each.replicated = event
+        waiting[:] = [each for each in waiting if each.replicated is None]
+
+    def committed(self) -> Iterator[Appended]:
+        """Yield the records and markers that are in the committed log of their partition."""
+        return (each for each in self.appended.values() if each.partition.is_committed(each.entry))
+
+    def last_committed_state(self, transactional_id: str) -> State | None:
+        return next((state for state in reversed(self.states.get(transactional_id, ()))
+                     if state.partition.is_committed(state.entry)), None)
+
+
+def is_transactional_append(event: Event) -> bool:
+    """Whether a `log-append` is a leader's append of transactional records or of a marker."""
+    value = event.value
+    return bool(value.get("transactional") or value.get("marker")) and value.get("role") == "leader"
+
+
+def _offset(appended: Appended) -> int:
+    return appended.entry.offset

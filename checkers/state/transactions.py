@@ -1,0 +1,148 @@
+"""The transactions of a history as their clients saw them. This needs no observations, so it works on real clusters.
+
+A transaction is one `txn` operation. The producer id and epoch do not identify it, because protocol version 1 keeps
+them from one transaction to the next.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from fencepost.checkers.core.observations import Txn, has_transactions, is_read_committed, polls_of
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import INVOKE, OK, Event
+
+
+class Call(NamedTuple):
+    """A completed operation."""
+
+    invocation: Event
+    completion: Event
+
+
+class Transaction:
+    """A completed `txn`. id: the transactional id. version: of the transaction protocol, or 0 if it is not known."""
+
+    __slots__ = ("completion", "did", "id", "invocation", "version")
+
+    def __init__(self, invocation: Event, completion: Event) -> None:
+        self.invocation = invocation
+        self.completion = completion
+        self.id = completion.key or ""
+        self.did = Txn(completion)
+        self.version = (completion.epochs or {}).get("transaction_version", 0)
+
+    @property
+    def events(self) -> tuple[int, int]:
+        return self.invocation.index, self.completion.index
+
+    @property
+    def ending_us(self) -> int:
+        """The time before which the application did not ask to end the transaction."""
+        return self.completion.time_us if self.did.end_us is None else self.did.end_us
+
+    @property
+    def partitions(self) -> list[str]:
+        """The partitions to which it sent records."""
+        return list(dict.fromkeys(partition for partition, _, _ in self.did.sends))
+
+    def __str__(self) -> str:
+        return f"transaction of {self.id} that began at {seconds(self.invocation.time_us)}"
+
+
+class Read(NamedTuple):
+    """The records that one poll or final read returned from one partition. until_us: it had returned by then."""
+
+    partition: str
+    records: Sequence[tuple[int, str]]
+    is_read_committed: bool
+    until_us: int
+    event: Event
+
+
+class FinalReadCommitted(NamedTuple):
+    """A final read at read_committed. It covers the offsets from `start` to `stable`; `end` is the high watermark."""
+
+    call: Call
+    offsets: Mapping[str, int]
+    start: int
+    stable: int
+    end: int
+
+
+class Transactions:
+    """Takes the events of `CONSUMES`, which is empty unless the header announces transactions.
+
+    all: the transactions, in the order of their completions. writers: record -> the transaction that sent it.
+    plain: the records of plain producers -> their `produce`. initialised: the `init-transactions` that succeeded.
+    final_reads: by partition. final_offsets: by group. unclean: partition -> a request for an unclean election.
+    """
+
+    def __init__(self, header: dict[str, Any]) -> None:
+        self.CONSUMES = frozenset(
+            ("txn", "init-transactions", "produce", "poll", "final-read", "final-offsets", "elect-leader")
+            if has_transactions(header) else ())
+        self.all: list[Transaction] = []
+        self.writers: dict[str, Transaction] = {}
+        self.plain: dict[str, Event] = {}
+        self.initialised: list[Call] = []
+        self.reads: list[Read] = []
+        self.final_reads: dict[str, FinalReadCommitted] = {}
+        self.final_offsets: dict[str, Call] = {}
+        self.unclean: dict[str, Event] = {}
+        self._open: dict[int | None, Event] = {}
+
+    def take(self, event: Event) -> None:
+        if event.type == INVOKE:
+            self._open[event.process] = event
+            if event.f == "produce":
+                self.plain.update(dict.fromkeys(event.value["records"], event))
+            elif event.f == "elect-leader" and event.value.get("election_type") == "unclean":
+                self.unclean[event.key or ""] = event
+            return
+        call = Call(self._open.pop(event.process), event)
+        if event.f == "txn":
+            self._take_transaction(Transaction(*call))
+        elif event.type != OK:
+            return
+        elif event.f == "init-transactions":
+            self.initialised.append(call)
+        elif event.f == "final-offsets":
+            self.final_offsets[event.key or ""] = call
+        elif event.f in ("poll", "final-read"):
+            self._take_reads(call, event.time_us)
+            if event.f == "final-read" and is_read_committed(call.invocation):
+                self.final_reads[event.key or ""] = _final_read(call)
+
+    def _take_transaction(self, transaction: Transaction) -> None:
+        self.all.append(transaction)
+        self.writers.update((record, transaction) for _, record, _ in transaction.did.sends)
+        self._take_reads(Call(transaction.invocation, transaction.completion), transaction.ending_us)
+
+    def _take_reads(self, call: Call, until_us: int) -> None:
+        is_committed = is_read_committed(call.invocation)
+        self.reads += [Read(partition, records, is_committed, until_us, call.completion)
+                       for poll in polls_of(call.completion) for partition, records in poll.items() if records]
+
+    def committed_reads(self) -> Iterator[Read]:
+        """Yield the reads at read_committed."""
+        return (read for read in self.reads if read.is_read_committed)
+
+    def visible(self) -> dict[str, Read]:
+        """Return, for each record that a read at read_committed returned, the first such read."""
+        found: dict[str, Read] = {}
+        for read in self.committed_reads():
+            for _, record in read.records:
+                found.setdefault(record, read)
+        return found
+
+    @property
+    def open(self) -> list[Event]:
+        """The invocations of the transactions that have not completed."""
+        return [event for event in self._open.values() if event.f == "txn"]
+
+
+def _final_read(call: Call) -> FinalReadCommitted:
+    value = call.completion.value
+    offsets = {record: offset for offset, record in value["records"]}
+    stable = value.get("stable_offset", max(offsets.values(), default=-1) + 1)
+    return FinalReadCommitted(call, offsets, value.get("log_start_offset", 0), stable, value.get("end_offset", stable))

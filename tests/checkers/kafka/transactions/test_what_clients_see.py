@@ -1,0 +1,173 @@
+"""The rules of transactions that need only the clients' history, as on a real cluster."""
+
+import pytest
+from checked_history import broken_rules, result_of, results_of
+from transaction_history import REAL, TransactionHistory
+
+from fencepost.checkers.kafka.black_box.logs import ReadLogs
+from fencepost.checkers.kafka.run.served_clients import ServedClients
+from fencepost.checkers.kafka.transactions.exactly_once import ExactlyOnce
+from fencepost.checkers.kafka.transactions.fencing import ReplacedProducers
+from fencepost.checkers.kafka.transactions.progress import TransactionProgress
+from fencepost.checkers.kafka.transactions.reads import TransactionReads
+
+X, Y = ("a-0", "x", 0), ("b-0", "y", 0)
+
+
+@pytest.fixture
+def history() -> TransactionHistory:
+    """A history in which one transaction has committed and was read."""
+    made = TransactionHistory()
+    made.init()
+    made.txn("ok", ("c-0", "first", 0))
+    made.final_read("c-0", {0: "first"})
+    return made
+
+
+@pytest.mark.parametrize(("outcome", "in_a", "in_b", "broken"), [
+    ("ok", True, True, []), ("ok", True, False, ["TxnAtomicity"]), ("ok", False, False, ["TxnAtomicity"]),
+    ("info", True, True, []), ("info", False, False, []), ("info", False, True, ["TxnAtomicity"]),
+    ("fail", False, False, []), ("fail", True, False, ["NoAbortedRead"])])
+def test_a_transaction_is_read_whole_or_not_at_all(history, outcome, in_a, in_b, broken):
+    history.txn(outcome, X, Y)
+    history.final_read("a-0", {0: "x"} if in_a else {})
+    history.final_read("b-0", {0: "y"} if in_b else {})
+    assert broken_rules(REAL, history.events, TransactionReads) == broken
+
+
+def test_a_commit_must_include_a_record_whose_send_failed(history):
+    history.txn("ok", X, ("a-0", "too large", None))
+    history.final_read("a-0", {0: "x"})
+    assert broken_rules(REAL, history.events, TransactionReads) == ["TxnAtomicity"]
+
+
+def test_a_record_beyond_the_final_read_is_unknown(history):
+    history.txn("ok", ("a-0", "x", 5))
+    history.final_read("a-0", {}, stable=5)
+    assert result_of(REAL, history.events, TransactionReads).verdict == "unknown"
+
+
+@pytest.mark.parametrize(("is_committed", "broken"), [(True, ["NoPrecommittedRead"]), (False, [])])
+def test_only_read_uncommitted_may_return_the_record_of_an_open_transaction(history, is_committed, broken):
+    begun = history.begin()
+    history.poll("a-0", {0: "x"}, is_committed)
+    history.end(begun, "ok", X)
+    history.final_read("a-0", {0: "x"})
+    assert broken_rules(REAL, history.events, TransactionReads) == broken
+
+
+def test_two_transactions_may_not_poll_each_other(history):
+    one, other = history.begin(), history.begin("b", "other", 1)
+    history.end(one, "ok", X, polls=[{"b-0": [[0, "y"]]}])
+    history.end(other, "ok", Y, polls=[{"a-0": [[0, "x"]]}])
+    assert broken_rules(REAL, history.events, TransactionReads) == ["NoPrecommittedRead"]
+
+
+@pytest.mark.parametrize(("middle", "broken"), [("ok", ["NoCommittedRecordSkipped"]), ("fail", [])])
+def test_a_poll_skips_only_aborted_records(history, middle, broken):
+    for offset, outcome in enumerate(("ok", middle, "ok")):
+        history.txn(outcome, ("a-0", f"r{offset}", 2 * offset))
+    history.poll("a-0", {0: "r0", 4: "r2"})
+    history.poll("a-0", {0: "r0", 2: "r1", 4: "r2"}, is_committed=middle == "ok")
+    assert broken_rules(REAL, history.events, TransactionReads) == broken
+    if middle == "fail":
+        assert not result_of(REAL, history.events, ReadLogs).violations
+
+
+@pytest.mark.parametrize(("read", "broken"), [
+    ({0: "x", 1: "z", 2: "z"}, ["duplicate"]), ({0: "z", 1: "x"}, ["ProducerOrder"]), ({0: "x", 1: "z"}, [])])
+def test_the_records_of_a_producer_are_read_once_and_in_order(history, read, broken):
+    history.txn("ok", X, ("a-0", "z", 1))
+    history.final_read("a-0", read)
+    assert broken_rules(REAL, history.events, TransactionReads) == broken
+
+
+@pytest.mark.parametrize(("polled", "broken"), [("x", []), ("z", ["PartitionLogLinearizable"])])
+def test_reads_agree_on_each_offset_of_a_partition_with_markers(history, polled, broken):
+    history.txn("ok", X, ("a-0", "z", 3), polls=[{"a-0": [[0, polled]]}])
+    history.final_read("a-0", {0: "x", 3: "z"})
+    result = result_of(REAL, history.events, ReadLogs)
+    assert ([each.rule for each in result.violations][:1], result.gaps) == (broken, [])
+
+
+@pytest.mark.parametrize("version", [1, 2])
+def test_a_violation_under_version_1_names_the_known_flaw(version):
+    history = TransactionHistory()
+    for outcome, send in (("fail", X), ("ok", Y)):
+        history.txn(outcome, send, epochs={"transaction_version": version})
+    history.final_read("b-0", {})
+    (violation,) = result_of(REAL, history.events, TransactionReads).violations
+    assert ("KAFKA-17754" in violation.message) == (version == 1)
+
+
+def test_a_run_without_a_commit_or_a_committed_read_is_no_evidence(history):
+    assert result_of(REAL, history.events, TransactionReads).verdict == "valid"
+    for outcome, is_committed in (("fail", True), ("ok", False)):
+        other = TransactionHistory()
+        other.txn(outcome, X)
+        other.poll("a-0", {0: "x"} if outcome == "ok" else {}, is_committed)
+        assert result_of(REAL, other.events, TransactionReads).verdict == "unknown"
+
+
+def test_transactions_that_the_header_does_not_announce_are_not_valid(history):
+    (result,) = results_of({**REAL, "transactions": False}, history.events, TransactionReads, ServedClients)
+    assert result.verdict == "unknown"
+
+
+def pipeline(*outcomes: str, committed: int, inputs: int = 1, **consumer: str) -> TransactionHistory:
+    """Return a history in which each transaction transforms offset 0 of the input."""
+    history = TransactionHistory()
+    for place, outcome in enumerate(outcomes):
+        history.end(history.begin(group="g", transform=True, **consumer), outcome, ("out-0", f"o{place}", place),
+                    inputs={f"o{place}": ["in-0", 0]}, offsets={"in-0": 1}, polls=[{"in-0": [[0, "i0"]]}])
+    history.final_read("in-0", {offset: f"i{offset}" for offset in range(inputs)})
+    history.final_read("out-0", {place: f"o{place}" for place, outcome in enumerate(outcomes) if outcome != "fail"})
+    history.call("final-offsets", "g", {}, {"offsets": {"in-0": committed}})
+    return history
+
+
+@pytest.mark.parametrize(("history", "words"), [
+    (pipeline("fail", "ok", committed=1, inputs=2), None), (pipeline("info", "ok", committed=1), "more than once"),
+    (pipeline("ok", committed=2, inputs=2), "no committed output"), (pipeline("ok", committed=-1), "again")])
+def test_each_input_below_the_committed_offset_has_one_output(history, words):
+    result = result_of(REAL, history.events, ExactlyOnce)
+    assert [words in each.message for each in result.violations] == [True] * bool(words)
+    assert result.verdict == ("invalid" if words else "valid")
+
+
+def test_the_output_for_an_aborted_input_is_expected_at_read_uncommitted():
+    history = pipeline("ok", committed=1, inputs=0, isolation_level="read_uncommitted")
+    history.txn("fail", ("in-0", "i0", 0))
+    assert [each.reason for each in result_of(REAL, history.events, ExactlyOnce).excused] == ["read-uncommitted"]
+    assert broken_rules({**REAL, "excuses": False}, history.events, ExactlyOnce) == ["ExactlyOnceTransform"]
+
+
+@pytest.mark.parametrize(("outcome", "sends", "broken"), [("ok", [X], ["ProducerFencing"]), ("info", [X], []),
+                                                          ("ok", [], [])])
+def test_a_replaced_producer_commits_nothing(history, outcome, sends, broken):
+    begun = history.begin()
+    history.init("b")
+    history.end(begun, outcome, *sends)
+    assert broken_rules(REAL, history.events, ReplacedProducers) == broken
+
+
+@pytest.mark.parametrize(("commits", "broken"), [(False, ["TxnEventuallyEnds"]), (True, [])])
+def test_an_id_works_again_after_the_faults(history, commits, broken):
+    history.heal()
+    for _ in range(6):
+        history.init("b", type_="info")
+    if commits:
+        history.txn("ok", X, producer="b")
+    assert broken_rules(REAL, history.events, TransactionProgress) == broken
+
+
+@pytest.mark.parametrize(("wait_us", "is_replaced", "broken"), [
+    (0, False, []), (0, True, ["NoHangingTransaction"]), (30_000_000, False, ["NoHangingTransaction"])])
+def test_a_transaction_blocks_reads_only_until_its_timeout_or_a_successor(history, wait_us, is_replaced, broken):
+    history.txn("fail", ("a-0", "x", 4), end=None)
+    history.heal()
+    history.now_us += wait_us
+    if is_replaced:
+        history.init("b")
+    history.final_read("a-0", {}, stable=4)
+    assert broken_rules(REAL, history.events, TransactionProgress) == broken
