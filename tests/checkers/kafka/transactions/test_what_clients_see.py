@@ -2,7 +2,7 @@
 
 import pytest
 from checked_history import broken_rules, result_of, results_of
-from transaction_history import REAL, TransactionHistory
+from kafka_transactions import REAL, TransactionHistory
 
 from fencepost.checkers.kafka.black_box.logs import ReadLogs
 from fencepost.checkers.kafka.run.served_clients import ServedClients
