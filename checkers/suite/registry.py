@@ -11,6 +11,7 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.clients.access import DenialEnforced
 from fencepost.checkers.kafka.clients.consistent_read import ConsistentRead
 from fencepost.checkers.kafka.clients.duplicates import Duplicates
+from fencepost.checkers.kafka.clients.false_refusals import FalseRefusals
 from fencepost.checkers.kafka.clients.latest_offsets import LatestOffsets
 from fencepost.checkers.kafka.clients.logs import ClientLogs
 from fencepost.checkers.kafka.clients.metadata import ClientMetadata
@@ -86,7 +87,8 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     TransactionReads, ExactlyOnce, ReplacedProducers, TransactionProgress,
     Markers, TransactionalOffsets, TransactionTimeouts,
     Refusals, ReadLogs, KeptWrites, ReportedLeaders, ReportedEpochs, Services, StaleRequests,
-    ClientMetadata, InvalidRequestRefused, DuringFaults, DuringMigration, Liveness, ZkLiveness, UnfinishedWork,
+    ClientMetadata, InvalidRequestRefused, FalseRefusals,
+    DuringFaults, DuringMigration, Liveness, ZkLiveness, UnfinishedWork,
     ZkRegistration, EligibleMembers, ZooKeeperLog, ZooKeeperSessions,
     Handover, DualWrites, MigrationProgress, StrayReplicas,
     DerivedFromLogs, StableOffsets, Images, ZkCaches, Indexes, Promises, Decisions, Timeouts, Disruptions,

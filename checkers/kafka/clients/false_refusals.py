@@ -1,0 +1,93 @@
+"""NoFalseRefusal: a permanent refusal states a fact, and the fact must be true.
+
+Other rules accept such an error as a normal response, so a server that refuses too much would pass. Example: a broker
+expects the wrong sequence number. It refuses every second batch, and the producer bumps its epoch and continues.
+
+An error is reported only if nothing in the history could explain it:
+
+- A topic or a group is not authorised, but no broker has denied anything.
+- A topic is unknown after all servers have recovered, but it was created before the heal and never deleted.
+- A sequence is out of order, but every earlier write to the partition succeeded, and no replica lost a record.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.observations import Authorised
+from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.event import INVOKE, OK, Event
+
+FALSE_REFUSAL = Rule(
+    "NoFalseRefusal", "A request is refused as unauthorised, out of sequence or for an unknown topic only if it is.",
+    "manual", assumes=INTACT_RECORDS)
+
+_ON_PARTITION = ("produce", "list-offsets", "final-read")
+_ON_TOPIC = ("describe-config", "alter-config")
+_ON_GROUP = ("poll", "subscribe", "commit-offsets", "fetch-offsets")
+
+
+class FalseRefusals(BaseChecker):
+    """Takes constant time for each event."""
+
+    name = "false-refusals"
+    rules = (FALSE_REFUSAL,)
+    views = (View.WHOLE,)
+    needs = frozenset({"authorised", "log-truncate"})
+    consumes = frozenset({
+        *_ON_PARTITION, *_ON_TOPIC, *_ON_GROUP, "create-topic", "delete-topic", "authorised", "log-truncate",
+        "disk-lost", "replica-stopped", "heal", "recovered"})
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        #: A broker records no decision about a resource without ACLs.
+        self._may_deny = (header.get("properties") or {}).get("allow.everyone.if.no.acl.found") != "true"
+        self._heal: Event | None = None
+        self._has_recovered = False
+        #: topic -> its acknowledged creation, or None once a client has asked to delete it
+        self._created: dict[str, Event | None] = {}
+        #: The partitions in which a sequence may have a gap.
+        self._with_gaps: set[str] = set()
+        #: process -> whether its open operation began after the recovery
+        self._is_late: dict[int, bool] = {}
+
+    def feed(self, event: Event) -> None:
+        key = event.key or ""
+        if event.process is not None:
+            self._on_operation(event, event.process, key)
+        elif event.f == "authorised":
+            self._may_deny = self._may_deny or not Authorised(event).allowed
+        elif event.f == "heal":
+            self._heal = event
+        elif event.f == "recovered":
+            self._has_recovered = self._heal is not None and not (self._heal.value or {}).get("outside")
+        else:
+            self._with_gaps.add(key.partition("/")[0])
+
+    def _on_operation(self, event: Event, process: int, key: str) -> None:
+        if event.f == "delete-topic":
+            self._created[key] = None
+        elif event.type == INVOKE:
+            self._is_late[process] = self._has_recovered
+        elif event.type == OK:
+            if event.f == "create-topic" and self._heal is None:
+                self._created.setdefault(key, event)
+        else:
+            why = self._why_false(event, key, self._is_late.get(process, False))
+            if why is not None:
+                self.report(FALSE_REFUSAL, f"A client's {event.f} {key} was refused with {event.error}, {why}", event)
+            if event.f == "produce":
+                self._with_gaps.add(key)
+
+    def _why_false(self, event: Event, key: str, is_late: bool) -> str | None:
+        if event.error in ("TOPIC_AUTHORIZATION_FAILED", "GROUP_AUTHORIZATION_FAILED"):
+            return None if self._may_deny else "although no ACL had denied a request"
+        topic, _, index = key.rpartition("-") if event.f in _ON_PARTITION else (key, "", "0")
+        created = self._created.get(topic) if event.f in (*_ON_PARTITION, *_ON_TOPIC) else None
+        if created is None or int(index) >= max(1, created.value["partitions"]):
+            return None
+        if event.error == "UNKNOWN_TOPIC_OR_PARTITION" and is_late:
+            return f"although all servers had recovered, and the topic has existed since event {created.index}"
+        if event.error == "OUT_OF_ORDER_SEQUENCE_NUMBER" and key not in self._with_gaps:
+            return "although no earlier write to that partition had failed or was lost"
+        return None

@@ -1,0 +1,47 @@
+"""A permanent refusal is reported only if nothing explains it."""
+
+from collections.abc import Callable
+
+import pytest
+from checked_history import broken_rules
+from partition_history import FAIL, INFO, INVOKE, KEY, OK, TOPIC, PartitionHistory
+
+from fencepost.checkers.kafka.clients.false_refusals import FalseRefusals
+from fencepost.histories.event import FAULT
+
+DENIED, UNKNOWN, GAP = "TOPIC_AUTHORIZATION_FAILED", "UNKNOWN_TOPIC_OR_PARTITION", "OUT_OF_ORDER_SEQUENCE_NUMBER"
+WRITE = {"records": ["p0-0"], "acks": -1, "idempotent": True}
+
+
+def recover(history: PartitionHistory, outside: tuple[int, ...] = ()) -> None:
+    history.add(FAULT, "heal", value={"quiet_us": 0, "outside": list(outside)})
+    history.add(FAULT, "recovered")
+
+
+def decide(history: PartitionHistory, allowed: bool) -> None:
+    history.observe("authorised", 1, f"topic:{TOPIC}", {
+        "principal": "User:client0", "operation": "WRITE", "allowed": allowed, "metadata_offset": 1})
+
+
+@pytest.mark.parametrize(("error", "key", "before", "is_false"), [
+    (DENIED, KEY, lambda history: decide(history, True), True),
+    (DENIED, KEY, lambda history: decide(history, False), False),
+    (UNKNOWN, KEY, recover, True),
+    (UNKNOWN, KEY, lambda history: None, False),
+    (UNKNOWN, KEY, lambda history: recover(history, (3,)), False),
+    (UNKNOWN, f"{TOPIC}-1", recover, False),
+    (UNKNOWN, KEY, lambda history: (history.asks("delete-topic", TOPIC, {}, INFO, {}), recover(history)), False),
+    (GAP, KEY, lambda history: history.asks("produce", KEY, WRITE, OK, WRITE), True),
+    (GAP, KEY, lambda history: history.asks("produce", KEY, WRITE, INFO, WRITE), False),
+    (GAP, KEY, lambda history: history.about(
+        "log-truncate", 1, {"end_offset": 0, "old_end_offset": 0, "high_watermark": 0}, leader_epoch=0), False),
+])
+def test_a_refusal_needs_a_reason(
+    error: str, key: str, before: Callable[[PartitionHistory], object], is_false: bool
+) -> None:
+    history = PartitionHistory(properties={"allow.everyone.if.no.acl.found": "true"})
+    history.asks("create-topic", TOPIC, {"partitions": 1}, OK, {"partitions": 1})
+    before(history)
+    history.add(INVOKE, "produce", process=0, key=key, value=WRITE)
+    history.add(FAIL, "produce", process=0, key=key, value=WRITE, error=error)
+    assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * is_false
