@@ -103,12 +103,13 @@ def _payload_records(name: str, count: int) -> tuple[str, ...]:
 
 
 class LogAppend(_RecordsEvent):
-    """A replica appended records. role: `leader` or `follower`."""
+    """A replica appended records. role: `leader` or `follower`. compacted_by: the leader, after a gap."""
 
     reads = ("log-append",)
     base_offset: int
     records: Sequence[str]
     role: str | None = None
+    compacted_by: int | None = None
 
 
 class LogPosition(ReplicaEvent):

@@ -65,6 +65,7 @@ class Ledger(ReplicaState):
             "follower-start": self._follower_start, "high-watermark": self._high_watermark,
             "isr-proposed": self._isr_proposed, "isr-changed": self._isr_changed,
             "produce-answered": self._produce_answered, "metadata-applied": self._metadata_applied,
+            "log-compacted": self._log_compacted,
         }
         if self.bounced_brokers is not None:
             self._handlers["broker-list"] = self.bounced_brokers.take_list
@@ -72,7 +73,7 @@ class Ledger(ReplicaState):
     CONSUMES = frozenset({
         "node-stopped", "disk-lost", "broker-state", "log-opened", "log-append", "log-truncate", "replica-stopped",
         "leader-start", "follower-start", "high-watermark", "isr-proposed", "isr-changed", "produce-answered",
-        "metadata-applied", "broker-list", "produce", "elect-leader", "delete-topic",
+        "metadata-applied", "broker-list", "produce", "elect-leader", "delete-topic", "log-compacted",
     })
 
     def take(self, event: Event) -> None:

@@ -110,14 +110,17 @@ class ReplicaLog:
     hosted: the broker currently has the replica. deleted: the broker has deleted it at least once.
     faults: all disk faults, oldest first. outstanding: those whose offsets the log has not reached again.
     absent: the offsets whose records compaction has removed. `entries` still has them.
+    compacted: offset -> the entry that was last absent there. Followers skip these, perhaps after a later truncation.
     """
 
-    __slots__ = ("absent", "deleted", "entries", "faults", "high_watermark", "hosted", "node", "outstanding")
+    __slots__ = (
+        "absent", "compacted", "deleted", "entries", "faults", "high_watermark", "hosted", "node", "outstanding")
 
     def __init__(self, node: int) -> None:
         self.node = node
         self.entries: list[LogEntry] = []
         self.absent: set[int] = set()
+        self.compacted: dict[int, LogEntry] = {}
         self.high_watermark: int | None = None
         self.hosted = True
         self.deleted = False
@@ -132,6 +135,15 @@ class ReplicaLog:
     def holds(self, entry: LogEntry) -> bool:
         """Whether the log holds the entry, and so everything before it."""
         return entry.offset < len(self.entries) and self.entries[entry.offset] is entry
+
+    def kept_entries(self) -> list[LogEntry]:
+        """Return the entries that compaction has left."""
+        return [entry for entry in self.entries if entry.offset not in self.absent]
+
+    def note_absent(self, offset: int) -> None:
+        """Record that compaction has removed the record at this offset, here or on the leader."""
+        self.absent.add(offset)
+        self.compacted[offset] = self.entries[offset]
 
     def is_exempt_in_committed_isr(self) -> bool:
         """Whether the replica may lack committed records because of a disk fault, although it is in the ISR."""

@@ -123,6 +123,8 @@ class ReplicaState:
     def _log_append(self, event: Event) -> None:
         partition, log, append = self.of(event), self._log(event), LogAppend(event)
         base, epoch = append.base_offset, epoch_of(event)
+        if append.compacted_by is not None:
+            _skip_compacted(partition, log, base, partition.replica(append.compacted_by))
         if base > log.end:
             raise ContradictoryHistoryError(
                 f"replica {event.node} of {event.key} wrote at {base}, but its log ends at {log.end}")
@@ -138,6 +140,11 @@ class ReplicaState:
             fault.note_refetched(log.entries)
         if log.outstanding:
             log.outstanding = [fault for fault in log.outstanding if log.end < fault.end]
+
+    def _log_compacted(self, event: Event) -> None:
+        log = self._log(event)
+        for offset in event.value["removed"]:
+            log.note_absent(offset)
 
     def _log_truncate(self, event: Event) -> None:
         self._log(event).cut(LogPosition(event).end_offset)
@@ -220,6 +227,13 @@ def epoch_of(event: Event) -> int:
 def partition_epoch_of(event: Event) -> int | None:
     """Return the partition epoch of an observation, or None if it has none."""
     return (event.epochs or {}).get("partition_epoch")
+
+
+def _skip_compacted(partition: PartitionLedger, log: ReplicaLog, end: int, leader: ReplicaLog) -> None:
+    """Extend a follower's log up to `end` with the entries that its leader has compacted, as far as there are such."""
+    while log.end < end and (skipped := leader.compacted.get(log.end)) is not None:
+        log.entries.append((log.entries[-1] if log.entries else partition.root).child(skipped.epoch, skipped.record))
+        log.note_absent(skipped.offset)
 
 
 def _exempt_late_fetchers(partition: PartitionLedger, event: Event, with_zookeeper: bool) -> None:

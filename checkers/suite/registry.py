@@ -18,6 +18,7 @@ from fencepost.checkers.kafka.clients.metadata import ClientMetadata
 from fencepost.checkers.kafka.clients.offsets import ClientOffsets
 from fencepost.checkers.kafka.clients.producer_order import ProducerOrder
 from fencepost.checkers.kafka.clients.validation import InvalidRequestRefused
+from fencepost.checkers.kafka.derived.compaction import Compactions
 from fencepost.checkers.kafka.derived.indexes import Indexes
 from fencepost.checkers.kafka.derived.logs import DerivedFromLogs
 from fencepost.checkers.kafka.derived.metadata import Images, ZkCaches
@@ -91,7 +92,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     DuringFaults, DuringMigration, Liveness, ZkLiveness, UnfinishedWork,
     ZkRegistration, EligibleMembers, ZooKeeperLog, ZooKeeperSessions,
     Handover, DualWrites, MigrationProgress, StrayReplicas,
-    DerivedFromLogs, StableOffsets, Images, ZkCaches, Indexes, Promises, Decisions, Timeouts, Disruptions,
+    DerivedFromLogs, StableOffsets, Compactions, Images, ZkCaches, Indexes, Promises, Decisions, Timeouts, Disruptions,
     ClientLosses, ClientWrites, ClientReads, ClientLocks, ClientService,
     ServedClients, RequestedFaults, BeyondPromises, RunGaps,
 )

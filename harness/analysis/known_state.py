@@ -64,6 +64,6 @@ def _note_replica(replicas: dict[str, Any], partition: str, event: Event, value:
     if event.f == "isr-changed":
         replica.update(event.epochs or {})
     elif event.f == "log-append":
-        replica["log_end_offset"] = value["base_offset"] + len(value["records"])
+        replica["log_end_offset"] = value["base_offset"] + value.get("count", len(value["records"]))
     elif event.f == "log-truncate":
         replica["log_end_offset"] = value["end_offset"]

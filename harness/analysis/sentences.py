@@ -62,6 +62,7 @@ _SENTENCES = {
     "replica-stopped": "{who} stopped its replica of {key}",
     "log-opened": "{who} found {key} on its disk up to offset {end_offset}",
     "log-append": "{who} appended {records} to {key} at offset {base_offset}, as {role}",
+    "log-compacted": "{who} compacted {key} below offset {end_offset}",
     "producers-expired": "{who} forgot the idle producers {producer_ids} of {key}",
     "stable-read": "{who} served {key} to a read_committed consumer (last stable offset {last_stable_offset})",
     "log-truncate": "{who} truncated {key} from offset {old_end_offset} to {end_offset}",

@@ -8,7 +8,13 @@ the cluster, and never to a setting that an enabled bug needs. The chosen values
 
 from dataclasses import replace
 
-from fencepost.harness.simulation.setting_ranges import CONSUMER_RANGES, ENSEMBLE_RANGES, SERVER_RANGES, random_settings
+from fencepost.harness.simulation.setting_ranges import (
+    COMPACTION_RANGES,
+    CONSUMER_RANGES,
+    ENSEMBLE_RANGES,
+    SERVER_RANGES,
+    random_settings,
+)
 from fencepost.harness.simulation.spec import ON_ZOOKEEPER, RunSpec
 from fencepost.model.bugs.catalogue import kafka_config_with
 from fencepost.model.configuration.known import RELEASE_OF_MODE
@@ -41,6 +47,7 @@ _CHOICES_BY_MODE: dict[str, dict[str, tuple[tuple[str, ...], int]]] = {
     "kraft": {_ELR_SETTING: (("true",), 6)}, "zk": {"inter.broker.protocol.version": (("2.6",), 6)}, "migration": {}}
 #: A seed changes one in this many of the timeouts and sizes.
 _ONE_IN = (2, 4, 8)
+_COMPACTS_ONE_IN = 3
 _BROKERS = ((3, 6), (4, 2), (5, 1), (6, 1))
 #: The ranges of brokers and replicas, for the terminal output.
 BROKERS_WORDS, REPLICAS_WORDS = "3 to 6 brokers", "2 to 4 replicas"
@@ -85,6 +92,9 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
         # A broker that cannot register in time exits, and takes its controller with it. Each new controller renews the
         # old session, so a timeout near the session timeout can restart all nodes for ever.
         servers.pop("initial.broker.registration.timeout.ms", None)
+    compaction = Stream(spec.seed, "compaction")
+    if compaction.chance(1, _COMPACTS_ONE_IN):
+        servers |= random_settings(compaction, COMPACTION_RANGES, 1, needed)
     consumers = random_settings(rng, CONSUMER_RANGES, one_in)
     ensemble = random_settings(rng, ENSEMBLE_RANGES, one_in) if spec.mode in ON_ZOOKEEPER else {}
     return replace(spec, properties=servers, consumer_properties=consumers, zookeeper_properties=ensemble,

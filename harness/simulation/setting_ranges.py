@@ -61,6 +61,8 @@ _ZK: Ranges = {
 #: The settings of brokers and controllers, by mode.
 SERVER_RANGES: dict[str, Ranges] = {
     "kraft": {**_EVERY_MODE, **_KRAFT}, "zk": {**_EVERY_MODE, **_ZK}, "migration": {**_EVERY_MODE, **_KRAFT, **_ZK}}
+#: Segments so short, and a cleaner so busy, that the internal topics are compacted many times in a run.
+COMPACTION_RANGES: Ranges = {"log.roll.ms": (20, 1000), "log.cleaner.backoff.ms": (100, 1500)}
 ENSEMBLE_RANGES: Ranges = {
     "tickTime": (100, 300), "initLimit": (3, 15), "syncLimit": (2, 8), "snapCount": (20, 400),
     "fastleader.minNotificationInterval": (5, 80), "fastleader.maxNotificationInterval": (100, 1500)}

@@ -184,10 +184,12 @@ SECTIONS: dict[str, dict[str, Observation]] = {
         "log-append": Observation(
             "A broker appended records.",
             value="topic_id, base_offset, records, count, role: leader/follower, producer: [id,epoch,sequence], "
-            "transactional, marker: [COMMIT/ABORT,coordinator epoch]",
+            "transactional, marker: [COMMIT/ABORT,coordinator epoch], compacted_by: the leader, after a gap",
             epochs="leader_epoch", key="partition",
             details="records has record ids: the client's value, or a string in __consumer_offsets. All are of the "
             "given epoch. With count, it has one name for that many records."),
+        "log-compacted": Observation(
+            "A replica compacted its log.", value="topic_id, end_offset, removed: offsets", key="partition"),
         "producers-expired": Observation(
             "A replica forgot idle producers.", value="topic_id, producer_ids", key="partition"),
         "stable-read": Observation(

@@ -165,9 +165,11 @@ def record_id(record: Record) -> str:
 
 
 def record_names(batch: RecordBatch) -> dict[str, Any]:
-    """Return the fields of an observation that name a batch's records. A payload has one name and a count."""
+    """Return the fields of an observation that name a batch's records. A whole payload has one name and a count."""
+    if batch.payload is not None and batch.is_thinned:
+        return {"records": [f"{batch.payload.name}#{offset - batch.base_offset}" for offset in batch.record_offsets]}
     if batch.payload is not None:
         return {"records": [batch.payload.name], "count": batch.end_offset - batch.base_offset}
-    if batch.marker is not None:
+    if batch.marker is not None and batch.records:
         return {"records": [f"{batch.marker.outcome} {batch.producer_id}/{batch.producer_epoch}"]}
     return {"records": [record_id(record) for record in batch.records]}

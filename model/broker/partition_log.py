@@ -135,15 +135,30 @@ class PartitionLog(PartitionProducers):
             value["transactional"] = True
         self._observe("log-append", value, leader_epoch=batch.leader_epoch)
 
-    def _observe_follower_append(self, batches: tuple[RecordBatch, ...], old_end_offset: int) -> None:
-        """Record one event for each run of records with the same epoch. A payload has an event of its own."""
+    def _observe_follower_append(self, batches: tuple[RecordBatch, ...], end_offset: int) -> None:
+        """Record one event for each run of consecutive records of one epoch. A payload has an event of its own."""
         runs: list[tuple[int, dict[str, Any]]] = []
         for batch in batches:
-            names = record_names(batch)
-            if runs and runs[-1][0] == batch.leader_epoch and batch.payload is None and "count" not in runs[-1][1]:
-                runs[-1][1]["records"] += names["records"]
-            else:
-                value = {"topic_id": self.topic_id, "base_offset": batch.base_offset, **names, "role": FOLLOWER}
-                runs.append((batch.leader_epoch, value))
+            for base_offset, next_offset, names in _pieces(batch):
+                epoch, last = runs[-1] if runs else (-1, {})
+                if epoch == batch.leader_epoch and base_offset == end_offset and "count" not in last | names:
+                    last["records"] += names["records"]
+                else:
+                    value = {"topic_id": self.topic_id, "base_offset": base_offset, **names, "role": FOLLOWER}
+                    if base_offset > end_offset:
+                        value["compacted_by"] = self.leader_id
+                    runs.append((batch.leader_epoch, value))
+                end_offset = next_offset
         for epoch, value in runs:
             self._observe("log-append", value, leader_epoch=epoch)
+
+
+def _pieces(batch: RecordBatch) -> list[tuple[int, int, dict[str, Any]]]:
+    """Return (base offset, end offset, names) of a batch. If it is thinned: of each record, and of its empty end."""
+    names = record_names(batch)
+    if not batch.is_thinned:
+        return [(batch.base_offset, batch.end_offset, names)]
+    pieces = [
+        (offset, offset + 1, {"records": [name]})
+        for offset, name in zip(batch.record_offsets, names["records"], strict=True)]
+    return [*pieces, (batch.end_offset, batch.end_offset, {"records": []})]

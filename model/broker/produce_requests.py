@@ -84,6 +84,8 @@ class ProduceRequests:
             return errors.NOT_LEADER_OR_FOLLOWER
         if request.acks == -1 and not partition.has_enough_replicas():
             return errors.NOT_ENOUGH_REPLICAS
+        if request.keys is not None and None in request.keys and self._manager.cleaner.is_compacted(request.topic):
+            return errors.INVALID_RECORD
         return None
 
     @staticmethod

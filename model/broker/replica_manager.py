@@ -14,6 +14,7 @@ from fencepost.model.broker.fetcher import ReplicaFetcher
 from fencepost.model.broker.follower_fetches import FollowerFetches
 from fencepost.model.broker.high_watermark_checkpoint import HighWatermarkCheckpoint
 from fencepost.model.broker.legacy_fetcher import LegacyFetcher
+from fencepost.model.broker.log_cleaner import LogCleaner
 from fencepost.model.broker.log_directory import LogDirectory
 from fencepost.model.broker.marker_requests import MarkerRequests
 from fencepost.model.broker.partition import Partition
@@ -61,6 +62,7 @@ class ReplicaManager:
         self.directories = self._logs.directories
         self._fetchers: dict[int, ReplicaFetcher] = {}
         self._checkpoint = HighWatermarkCheckpoint(node)
+        self.cleaner = composer(LogCleaner)(node, config, composer, image, self.partitions)
         self.follower_fetches = FollowerFetches(node, self)
         self.consumer_requests = composer(ConsumerRequests)(node, self)
         self.produce_requests = ProduceRequests(self)
@@ -99,6 +101,7 @@ class ReplicaManager:
         self._node.schedule(self._config.replica_lag_time_max_us // 2, self._shrink_isrs)
         self._node.schedule(self._config.replica_high_watermark_checkpoint_interval_us, self._write_checkpoint)
         self._node.schedule(self._config.producer_id_expiration_check_interval_us, self._expire_producers)
+        self.cleaner.start()
         if self._config.log_flush_scheduler_interval_us < NEVER:
             self._node.schedule(self._config.log_flush_scheduler_interval_us, self._flush_logs)
 

@@ -117,6 +117,12 @@ class KafkaConfig:
     log_flush_interval_messages: int = _number("log.flush.interval.messages", NEVER, low=1)
     log_flush_interval_us: int | None = _ms("log.flush.interval.ms", None)
     log_flush_scheduler_interval_us: int = _ms("log.flush.scheduler.interval.ms", NEVER)
+    # Compaction. Only the cleaner has a use for segments.
+    log_cleanup_policy: str = _text("log.cleanup.policy", "delete")
+    log_cleaner_enable: bool = _flag("log.cleaner.enable", True)
+    log_cleaner_backoff_us: int = _ms("log.cleaner.backoff.ms", 15_000)
+    log_cleaner_delete_retention_us: int = _ms("log.cleaner.delete.retention.ms", 86_400_000)
+    log_roll_us: int | None = _ms("log.roll.ms", None, low=1)
     # The number of log.dirs, and the index of the one with KRaft's metadata log (-1: a separate metadata.log.dir)
     log_directories: int = _number("fencepost.log.directories", 1, low=1)
     metadata_log_directory: int = _number("fencepost.metadata.log.directory", 0, low=-1)

@@ -9,6 +9,7 @@ import re
 from typing import Any
 
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.configuration.values import whole_number
 from fencepost.model.controller.result import Result, refused
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.records import ConfigRecord
@@ -29,6 +30,11 @@ TOPIC_CONFIGS = (
     "preallocate", "remote.storage.enable", "retention.bytes", "retention.ms", "segment.bytes", "segment.index.bytes",
     "segment.jitter.ms", "segment.ms",
 )
+#: The numbers that a broker reads, and their lowest values. That of segment.bytes is the one of Kafka 3.9.
+_LOWEST = {
+    "delete.retention.ms": 0, "flush.messages": 1, "flush.ms": 0, "min.compaction.lag.ms": 0, "segment.bytes": 14,
+    "segment.ms": 1}
+_RATIO = re.compile(r"(\d+\.?\d*|\.\d+)([eE]-?\d+)?", re.ASCII)
 
 
 class ConfigurationControl:
@@ -97,6 +103,12 @@ def is_valid_config(resource_type: str, name: str, value: str) -> bool:
     """Return whether Kafka's validator accepts the value."""
     if name == MIN_INSYNC_REPLICAS:
         return value.isdecimal() and int(value) >= 1
+    if name in _LOWEST:
+        return _LOWEST[name] <= (-1 if (number := whole_number(value.strip())) is None else number) < 2**63
+    if name == "min.cleanable.dirty.ratio":
+        return _RATIO.fullmatch(value.strip()) is not None and float(value) <= 1
+    if name == "cleanup.policy":
+        return all(policy.strip() in ("compact", "delete") for policy in value.split(",") if value)
     if name == UNCLEAN_LEADER_ELECTION_ENABLE:
         return value.lower() in ("true", "false")
     return resource_type != "topic" or name in TOPIC_CONFIGS

@@ -4,6 +4,7 @@ A simulated client's records are Python values, and each counts as `BYTES_PER_RE
 `Payload`, which brokers store and copy without looking at its records.
 """
 
+from collections.abc import Sequence
 from typing import NamedTuple
 
 #: Sequence numbers wrap around after this one.
@@ -77,6 +78,13 @@ class RecordBatch(NamedTuple):
     def has_records(self) -> bool:
         """Whether compaction has left any of its records."""
         return bool(self.records) or not self.is_thinned
+
+    @property
+    def record_offsets(self) -> Sequence[int]:
+        """The offsets that have a record."""
+        if self.is_thinned:
+            return [record.offset for record in self.records]
+        return range(self.base_offset, self.end_offset)
 
     @property
     def last_sequence(self) -> int:

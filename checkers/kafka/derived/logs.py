@@ -120,24 +120,26 @@ class DerivedFromLogs(RowChecker):
     def _check_transactions(self, event: Event) -> None:
         """An id whose last append is pending or has failed may differ, because memory changes after the commit."""
         log = self._coordinator_log(event)
-        last = dict(entry.record.partition("=")[::2] for entry in log.entries)
+        last = dict(entry.record.partition("=")[::2] for entry in log.kept_entries())
         expected = {
             f"transaction/{name}": value for name, value in last.items()
             if value != _TOMBSTONE and name not in event.value["unsettled"]}
         if not log.deleted:
             self.compare(TRANSACTION_STATE, event, event.value["rows"], expected, "the last records in its log")
 
-    def _replay_offsets(self, event: Event, entries: Sequence[LogEntry]) -> Rows:
+    def _replay_offsets(self, event: Event, log: ReplicaLog) -> Rows:
         """Replay the offsets. Those of a transaction count from its COMMIT marker, unless a later record has won."""
         rows: Rows = {}
         record_offsets: dict[str, int] = {}
         pending: dict[tuple[int, str], tuple[int, str]] = {}
         producer_id, batch_end = -1, 0
-        for entry in entries:
+        for entry in log.entries:
             key, _, value = entry.record.partition("=")
             batch = self._batches.starting_at(event.key, entry)
             if batch is not None:
                 producer_id, batch_end = batch.producer_id, entry.offset + batch.size
+            if entry.offset in log.absent:
+                continue
             taken = {key: (entry.offset, value)} if "/" in key else {}
             if batch is not None and batch.marker is not None:
                 ended = {place[1]: pending.pop(place) for place in list(pending) if place[0] == producer_id}
@@ -158,7 +160,7 @@ class DerivedFromLogs(RowChecker):
         log = self._coordinator_log(event)
         if log.deleted:
             return  # The coordinator may not know yet that its log is gone.
-        rows, expected = event.value["rows"], self._replay_offsets(event, log.entries) | _replay_groups(log.entries)
+        rows, expected = event.value["rows"], self._replay_offsets(event, log) | _replay_groups(log.kept_entries())
         if event.value["what"] == "groups":
             expected = {name: row for name, row in expected.items() if name in rows or " offset/" in name}
         self.compare(GROUP_STATE, event, rows, expected, "a replay of its log")

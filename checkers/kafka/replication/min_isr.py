@@ -58,8 +58,9 @@ class MinIsr(BaseChecker):
                 self._sent.update(dict.fromkeys(request.records))
         elif event.f == "log-append":
             append = LogAppend(event)
-            is_acks_all = append.records[0] in self._sent or (event.key or "").startswith(f"{OFFSETS_TOPIC}-")
-            if append.role == "leader" and is_acks_all:
+            if append.role == "leader" and (
+                append.records[0] in self._sent or (event.key or "").startswith(f"{OFFSETS_TOPIC}-")
+            ):
                 self._check(ACKS, f"appended the acks=all write {append.records[0]}", event)
         elif event.f == "produce-answered":
             response = ProduceAnswered(event)

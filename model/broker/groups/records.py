@@ -2,8 +2,6 @@
 
 A key identifies an offset or a group. The value is its latest state, or None for a tombstone. Keys and values print in
 a short form, because a history names a record as `key=value`.
-
-Not modelled: compaction. It keeps the last record of each key, and only that one matters for loading.
 """
 
 from typing import NamedTuple

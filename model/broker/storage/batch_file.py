@@ -42,6 +42,11 @@ class BatchFile(LogFile[RecordBatch]):
         del self.entries[:self.index_of(start_offset)]
         self._note_start(start_offset)
 
+    def replace_start(self, end_offset: int, batches: list[RecordBatch]) -> None:
+        """Replace the batches below `end_offset`, which must end one, atomically and durably."""
+        self.entries[:self.index_of(end_offset)] = batches
+        self.synced_end_offset = max(self.synced_end_offset, end_offset)
+
     def damage(self, offset: int) -> None:
         """Corrupt the batch that holds the offset, or else the next batch."""
         super().damage(self.entries[self.index_of(offset)].base_offset)

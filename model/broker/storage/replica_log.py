@@ -19,11 +19,12 @@ class ReplicaLog:
 
     start_offset, end_offset: the log start offset, and the log end offset (LEO), exclusive.
     latest_epoch: the newest epoch in the cache, -1 for an empty one.
+    compacted_end: the end of the last compaction since the log was opened, truncated or reset.
     """
 
     __slots__ = (
-        "_checkpoint", "_checkpoint_name", "_file", "_node", "end_offset", "epochs", "flushed_us", "latest_epoch",
-        "name", "producers", "start_offset", "transactions",
+        "_checkpoint", "_checkpoint_name", "_file", "_node", "compacted_end", "end_offset", "epochs", "flushed_us",
+        "latest_epoch", "name", "producers", "start_offset", "transactions",
     )
 
     def __init__(self, node: Node, name: str) -> None:
@@ -83,6 +84,7 @@ class ReplicaLog:
     def _replay(self) -> None:
         """Derive the producers and transactions from the file. A transaction whose marker is gone is open again."""
         self.start_offset, self.end_offset = self._file.start_offset, self._file.end_offset
+        self.compacted_end = 0
         self.producers = ProducerState()
         self.transactions = TransactionIndex()
         for batch in self._file.entries:
@@ -124,6 +126,13 @@ class ReplicaLog:
         while self.epochs and self.epochs[-1][1] >= self.end_offset:
             self.epochs.pop()
         self._write_checkpoint()
+
+    def replace_start(self, end_offset: int, batches: list[RecordBatch]) -> None:
+        """Replace the batches below `end_offset` with their compacted form. The producers stay as they are."""
+        producers = self.producers
+        self._file.replace_start(end_offset, batches)
+        self._replay()
+        self.producers, self.compacted_end = producers, end_offset
 
     def reset(self, start_offset: int) -> None:
         """Empty the log and restart it at `start_offset`."""
@@ -174,6 +183,10 @@ class ReplicaLog:
     def batches(self) -> list[RecordBatch]:
         """Everything in the log."""
         return self._file.entries
+
+    def batches_below(self, offset: int) -> int:
+        """Return the number of batches that lie wholly below the offset."""
+        return self._file.index_of(offset)
 
     def end_offset_for_epoch(self, epoch: int) -> tuple[int, int]:
         """The largest known epoch not above `epoch` and its exclusive end offset (LeaderEpochFileCache.endOffsetFor).

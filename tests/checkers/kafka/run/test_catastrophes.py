@@ -111,6 +111,7 @@ STAYING = {
     "HighWatermarkNeedsMinIsr": replica_history(lambda history: history.reaches(1, 1, 1, (1,)), (1,)),
     "LogStateMatchesLog": replica_history(
         lambda history: history.about("derived-state", 1, {"what": "log", "epochs": []})),
+    "CompactionKeepsLatest": replica_history(lambda history: history.about("log-compacted", 1, {"removed": [1]})),
     "LsoIsRight": replica_history(
         lambda history: history.about("stable-read", 1, {"high_watermark": 0, "last_stable_offset": 1})),
     "GroupStateMatchesLog": replica_history(

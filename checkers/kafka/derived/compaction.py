@@ -1,0 +1,73 @@
+"""Compaction does not change what a reader of the whole log ends up with.
+
+*CompactionKeepsLatest.* Example: broker 2 removes a group's offset 40 because offset 55 follows, but that commit is in
+a transaction which is then aborted. If broker 2 becomes the coordinator, the group has no offset.
+
+The rule knows the keys of records that the history names `key=value`, as those of the internal topics.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.derived.log_transactions import LogTransactions
+from fencepost.checkers.state.replica_logs import ReplicaLog
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+
+COMPACTION = Rule(
+    "CompactionKeepsLatest", "Compaction keeps the last committed value of each key, and the markers of kept records.",
+    "manual", assumes=())
+
+
+class Compactions(BaseChecker):
+    """Each compaction costs one pass over the replica's log."""
+
+    name = "compactions"
+    rules = (COMPACTION,)
+    consumes = frozenset({"log-append", "log-compacted"})
+    needs = frozenset({"log-compacted"})
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        self._transactions = LogTransactions()
+
+    def feed(self, event: Event) -> None:
+        if event.f == "log-compacted" or "transactional" in event.value or "marker" in event.value:
+            log = self.state.ledger.of(event).replica(event.node or 0)
+            if event.f == "log-append":
+                self._transactions.note(event, log)
+            elif (mistake := self._first_mistake(event, log)) is not None:
+                self.report(
+                    COMPACTION, f"At {seconds(event.time_us)} replica {event.node} of {event.key} compacted its log "
+                    f"and removed {log.entries[mistake[0]]}, although {mistake[1]}.", event)
+
+    def _first_mistake(self, event: Event, log: ReplicaLog) -> tuple[int, str] | None:
+        """Return the first offset that must not have been removed, and why."""
+        replay, high_watermark = self._transactions.of(event.key, log), log.high_watermark or 0
+        stable = min([high_watermark, *(each.first_kept(log) for each in replay.unstable(high_watermark))])
+        aborted = {offset for each in replay.ended if each.is_aborted for offset in each.offsets}
+        by_marker = {each.marker_offset: each for each in replay.ended}
+        undecided = {offset for each in replay.unstable(high_watermark) for offset in each.offsets}
+        latest: dict[str, int] = {}
+        first_kept: dict[str, int] = {}
+        for entry in log.entries[:stable]:
+            if entry.offset not in aborted and entry.offset not in undecided:
+                key = entry.record.partition("=")[0]
+                latest[key] = entry.offset
+                if entry.offset not in log.absent:
+                    first_kept.setdefault(key, entry.offset)
+        for offset in event.value["removed"]:
+            key, is_keyed, value = log.entries[offset].record.partition("=")
+            if offset >= stable or offset in undecided:
+                return offset, "it is not below the last stable offset"
+            if offset in by_marker and by_marker[offset].first_kept(log) < offset:
+                return offset, "records of its transaction are left"
+            if not is_keyed or offset in aborted or latest[key] > offset:
+                continue
+            if value != "None":
+                return offset, "no committed record with that key follows"
+            if key in first_kept:
+                return offset, f"it deletes the record at offset {first_kept[key]}, which is left"
+        return None

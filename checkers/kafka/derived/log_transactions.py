@@ -1,0 +1,70 @@
+"""The transactions in each replica's log, from a replay of its records and markers."""
+
+from dataclasses import dataclass, field
+
+from fencepost.checkers.kafka.derived.producer_batches import ProducerBatches
+from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
+from fencepost.histories.event import Event
+
+#: Above every offset.
+NO_OFFSET = 1 << 63
+
+
+@dataclass(slots=True)
+class Transaction:
+    """One transaction in one log. offsets: those of its records. marker_offset: `NO_OFFSET` while it is open."""
+
+    producer_id: int
+    offsets: list[int] = field(default_factory=list)
+    marker_offset: int = NO_OFFSET
+    is_aborted: bool = False
+
+    def first_kept(self, log: ReplicaLog) -> int:
+        """Return the first of its offsets that compaction has left, or `NO_OFFSET`."""
+        return next((offset for offset in self.offsets if offset not in log.absent), NO_OFFSET)
+
+
+class Replay:
+    """The transactions of one replica's log up to the entry `last`. open: by producer id."""
+
+    __slots__ = ("ended", "last", "open")
+
+    def __init__(self) -> None:
+        self.last: LogEntry | None = None
+        self.open: dict[int, Transaction] = {}
+        self.ended: list[Transaction] = []
+
+    def unstable(self, high_watermark: int) -> list[Transaction]:
+        """Return the transactions that have no marker below the high watermark."""
+        return [*self.open.values(), *(each for each in self.ended if each.marker_offset >= high_watermark)]
+
+
+class LogTransactions:
+    """Replays logs on demand. keys: the partitions that have had a transactional batch or a marker."""
+
+    def __init__(self) -> None:
+        self.keys: set[str | None] = set()
+        self._batches = ProducerBatches()
+        self._replays: dict[ReplicaLog, Replay] = {}
+
+    def note(self, event: Event, log: ReplicaLog) -> None:
+        """Note a leader's `log-append` of a transactional batch or a marker."""
+        self.keys.add(event.key)
+        self._batches.note(event, log.entries)
+
+    def of(self, key: str | None, log: ReplicaLog) -> Replay:
+        """Continue the replay of the log, or start again if the log was truncated."""
+        replay = self._replays.get(log)
+        if replay is None or (replay.last is not None and not log.holds(replay.last)):
+            replay = self._replays[log] = Replay()
+        for entry in log.entries[0 if replay.last is None else replay.last.offset + 1:]:
+            replay.last = entry
+            batch = self._batches.starting_at(key, entry)
+            if batch is not None and batch.marker is None:
+                transaction = replay.open.setdefault(batch.producer_id, Transaction(batch.producer_id))
+                transaction.offsets += range(entry.offset, entry.offset + batch.size)
+            elif batch is not None and batch.marker is not None and batch.producer_id in replay.open:
+                transaction = replay.open.pop(batch.producer_id)
+                transaction.marker_offset, transaction.is_aborted = entry.offset, batch.marker[0] == "ABORT"
+                replay.ended.append(transaction)
+        return replay
