@@ -7,6 +7,7 @@ from benchmarks import advise, kernel, linearizability, simulation
 
 print(f"{platform.python_implementation()} {platform.python_version()} on {platform.system()} {platform.machine()}, "
       f"{os.cpu_count()} cores")
-simulation.main(kernel.main())
+kernel.main()
+simulation.main([])
 advise.main([])
 linearizability.main(["--timeout", "10"])

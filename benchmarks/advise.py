@@ -49,7 +49,7 @@ def cpu_s_of(brokers: int, properties: str) -> float:
 
 def main(names: list[str]) -> bool:
     """Print each case's cost, also as a multiple of a default run. Return whether all cases meet the target."""
-    seed_s = cost_of([RunSpec(seed=seed) for seed in range(5)]).cpu_s_per_run
+    seed_s = sum(cost_of(RunSpec(seed=seed))[0] for seed in range(5)) / 5
     costs_s = []
     for name in names or CASES:
         costs_s.append(cpu_s_of(*CASES[name]))

@@ -66,8 +66,8 @@ def events_per_second(work: Callable[[], int]) -> float:
     return best
 
 
-def main() -> float:
-    """Print both rates and their ratio. Return the kernel's rate, in events per CPU-second."""
+def main() -> None:
+    """Print both rates and their ratio."""
     ours = events_per_second(run_kernel)
     print(f"bare kernel                {ours:12,.0f} events per CPU-second")
     try:
@@ -76,7 +76,6 @@ def main() -> float:
         print("simpy                      not installed: pip install fencepost[bench]")
     else:
         print(f"simpy, same work           {theirs:12,.0f} events per CPU-second   ratio {ours / theirs:.1f}")
-    return ours
 
 
 if __name__ == "__main__":
