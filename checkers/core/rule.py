@@ -1,6 +1,6 @@
 """The record that defines a rule. `suite.registry` collects all of them."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from enum import Enum
 
 #: The modes of a history's header. In ENSEMBLE mode there is only ZooKeeper, with clients of its own.
@@ -26,7 +26,7 @@ INTACT_RECORDS = (Assumption.METADATA, Assumption.RECORDS)
 INTACT_CLOCKS = (Assumption.METADATA, Assumption.TIME)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, eq=False)  # each rule is a constant, and hashing its fields is slow
 class Rule:
     """A property that a correct cluster has.
 
@@ -42,4 +42,4 @@ class Rule:
     statement: str
     source: str
     modes: tuple[str, ...] = KAFKA_MODES
-    assumes: tuple[Assumption, ...] = field(default=INTACT_METADATA, hash=False)  # an enum is slow to hash
+    assumes: tuple[Assumption, ...] = INTACT_METADATA

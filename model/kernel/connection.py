@@ -102,9 +102,13 @@ class Connection(Transport):
 
     # --- the sockets ----------------------------------------------------------------------------------------------
 
-    def deliver(self, direction: int, item: Item) -> None:
+    def deliver(self, direction: int, item: Item, is_arriving: bool = False) -> None:
         """Put an item into the receiver's socket. The receiver handles it unless its reader is stuck."""
-        scheduler = self.links.scheduler
+        links = self.links
+        may_wait = links.cuts or links.loss or self.lost or self._held[direction]
+        if may_wait and is_arriving and self.holds_back(direction, item):
+            return
+        scheduler = links.scheduler
         if scheduler.tracer is not None:
             scheduler.tracer.arrived(self, direction, item)
         stuck = self.stuck[direction]

@@ -48,15 +48,11 @@ class IdlePoll:
         self._client_wait_us = timer[TIME_US] - scheduler.now_us
         cancel(timer)
 
-    @property
-    def arrived_us(self) -> int:
-        """The time at which the request of the current round arrived at the server."""
-        idle_us = self._connection.links.scheduler.now_us - self._began_us
-        return self._began_us + idle_us - idle_us % self._round_us
-
     def end(self) -> int:
-        """End the idle period and restart the client's timeout. Return `arrived_us`."""
-        connection, arrived_us = self._connection, self.arrived_us
+        """End the idle period and restart the client's timeout. Return when the current round's request arrived."""
+        connection = self._connection
+        idle_us = connection.links.scheduler.now_us - self._began_us
+        arrived_us = self._began_us + idle_us - idle_us % self._round_us
         connection.idle_poll = None
         del connection.links.idle_polls[self]
         entry = connection.pending.get(self._correlation)

@@ -62,8 +62,8 @@ class Transport:
         #: For each direction: `power_losses` of the sender's host when the connection was opened.
         self._power_losses = client.power_losses, server.power_losses
 
-    def deliver(self, direction: int, item: Item) -> None:
-        """Hand an item to the receiver. A cut can no longer stop it."""
+    def deliver(self, direction: int, item: Item, is_arriving: bool = False) -> None:
+        """Hand an item to the receiver. If it `is_arriving` from the link, first ask `holds_back`."""
         raise NotImplementedError
 
     def refuse(self, delay_us: int | None = None) -> None:
@@ -128,21 +128,17 @@ class Transport:
         if arrival_us > last_us[direction]:
             last_us[direction] = arrival_us
         sequence = scheduler.sequence = scheduler.sequence + 1
-        heappush(scheduler.heap, [last_us[direction], sequence, self._arrive, (direction, item), None, 0])
+        heappush(scheduler.heap, [last_us[direction], sequence, self.deliver, (direction, item, True), None, 0])
 
-    def _arrive(self, direction: int, item: Item) -> None:
+    def holds_back(self, direction: int, item: Item) -> bool:
+        """Return whether an arriving item is lost, or waits for a retransmission: its own or that of earlier data."""
         if self.lost:
-            return
-        held, links = self._held[direction], self.links
-        if held:
-            held.append(item)  # keep the order
-        elif (
-            (links.cuts or links.loss) and ((route := self.routes[direction]) in links.cuts or route in links.loss)
-            and self._is_blocked(direction)
-        ):
+            return True
+        held, links, route = self._held[direction], self.links, self.routes[direction]
+        if held or ((route in links.cuts or route in links.loss) and self._is_blocked(direction)):
             held.append(item)
-        else:
-            self.deliver(direction, item)
+            return True
+        return False
 
     def _is_blocked(self, direction: int) -> bool:
         """Return whether a cut or packet loss blocks data that arrives now. If so, arrange its retransmission."""

@@ -5,6 +5,8 @@ replication. So a power loss drops the unsynced tail, and a process crash drops 
 checkpointed, and is truncated to the log end when the log is opened.
 """
 
+from bisect import bisect_left
+
 from fencepost.model.broker.storage.batch_file import BatchFile
 from fencepost.model.broker.storage.producer_state import ProducerState
 from fencepost.model.broker.storage.transaction_index import TransactionIndex
@@ -202,5 +204,5 @@ class ReplicaLog:
             return UNDEFINED
         if epoch < self.epochs[0][0]:
             return epoch, self.epochs[0][1]
-        found = max(index for index, entry in enumerate(self.epochs) if entry[0] <= epoch)
+        found = bisect_left(self.epochs, (epoch + 1,)) - 1
         return self.epochs[found][0], self.epochs[found + 1][1]
