@@ -31,6 +31,11 @@ def path_type() -> Any:
     return click.Path(path_type=Path)
 
 
+workload_option = click.option(
+    "--workload", "workload_kind", type=Choice(["plain", "transactions"]),
+    help="What the clients do. `transactions` adds transactions and an exactly-once pipeline.  [default: "
+    "transactions with a transactional.id and in a fifth of the generated KRaft clusters, otherwise plain]")
+
 _SPEC_OPTIONS = (
     click.option("--mode", type=Choice(["kraft", "zk", "migration"]),
                  help="Where the metadata is stored: a KRaft quorum, ZooKeeper, or a migration from ZooKeeper to "
@@ -56,6 +61,7 @@ _SPEC_OPTIONS = (
                  help="The kinds of fault to generate (see `fencepost faults`). `general` leaves out the hand-written "
                  "sequences. `beyond` generates faults that no cluster survives, and checks the rules that must "
                  "still hold."),
+    workload_option,
     click.option("--schedule", type=FileOrName(completion.schedules), metavar="FILE|EXAMPLE",
                  help="A JSON file with the faults, the name of an example (see `fencepost faults examples`), or the "
                  "spec.json of a stored run, which repeats that run."),
@@ -185,6 +191,7 @@ def build_spec(
         consumer_properties=configuration.consumers.modelled,
         sources={name: given.origins[name] for given in (producers, cluster.given) for name in given.modelled},
         draws_cluster=faults is None and not _describes_cluster(options),
+        workload_kind=options.get("workload_kind") or "",
     )
     spec, differences = _with_stored(spec, schedule, source, options, has_seed)
     answer = _run_options(spec, configuration, description, options)
@@ -265,10 +272,12 @@ def _with_stored(
         generating = replace(spec, faults=None, duration_us=options["duration"] or 0, draws_cluster=not has_cluster)
         return with_generated_faults(generating, spec.faults, source)
     check_field_names(schedule, source)
-    if has_seed or has_cluster or options["clients"] != _CLIENTS or options["duration"] is not None:
+    if has_seed or has_cluster or spec.workload_kind or options["clients"] != _CLIENTS or options["duration"]:
         is_example = source != str(options["schedule"])
         unused = " and ".join(() if is_example else own_fields(schedule))
         remark = f"{source}: the run does not use the file's {unused}, because the seed, cluster or duration is set"
+        if spec.workload_kind:
+            remark = f"{source}: the run does not use the file's {unused}, because --workload is set"
         return spec, [remark] if unused else []
     return with_own_workload(spec, schedule, source), []
 

@@ -9,7 +9,15 @@ from typing import Any
 
 from fencepost.harness.simulation.execution import complete
 from fencepost.harness.simulation.generated_cluster import with_generated_cluster
-from fencepost.harness.simulation.spec import RunSpec, config_of, spec_from_data, with_required_quorum
+from fencepost.harness.simulation.spec import (
+    PLAIN,
+    TRANSACTIONS,
+    RunSpec,
+    config_of,
+    spec_from_data,
+    uses_transactions,
+    with_required_quorum,
+)
 from fencepost.harness.simulation.timing import phases
 
 
@@ -31,16 +39,19 @@ def with_stored_run(
     stored = spec_from_data({**data, "faults": given.faults}, source)
     duration_us = given.duration_us if has_duration else stored.duration_us
     same_mode = given.mode == stored.mode
+    stored_kind = TRANSACTIONS if uses_transactions(stored) else PLAIN
     changes: dict[str, Any] = {
+        "workload_kind": given.workload_kind or stored_kind,
         "seed": given.seed if has_seed else stored.seed, "bugs": given.bugs or (stored.bugs if same_mode else ()),
         "excuses": given.excuses and stored.excuses, "duration_us": duration_us}
     if not same_mode or (has_cluster and _cluster(with_required_quorum(given)) != _cluster(stored)):
         return replace(given, **changes), [
             f"{source}: the options describe another cluster, so this is another run with the stored faults"]
-    if duration_us != stored.duration_us:
+    if duration_us != stored.duration_us or changes["workload_kind"] != stored_kind:
+        option = "--duration" if duration_us != stored.duration_us else "--workload"
         return replace(stored, **changes, workload=None), [
-            f"{source}: --duration differs from the stored one, so this is another run with the stored faults"]
-    return replace(stored, **changes), []
+            f"{source}: {option} differs from the stored one, so this is another run with the stored faults"]
+    return replace(stored, **{**changes, "workload_kind": ""}), []
 
 
 def with_generated_faults(generating: RunSpec, faults: list[dict[str, Any]], source: str) -> tuple[RunSpec, list[str]]:
@@ -61,4 +72,5 @@ def with_generated_faults(generating: RunSpec, faults: list[dict[str, Any]], sou
 def _cluster(spec: RunSpec) -> RunSpec:
     """Return the part of a spec that describes the cluster and its clients."""
     return replace(
-        spec, seed=0, duration_us=1, bugs=(), excuses=True, workload=None, faults=None, steady=False, sources={})
+        spec, seed=0, duration_us=1, bugs=(), excuses=True, workload=None, faults=None, steady=False, sources={},
+        workload_kind="")

@@ -1,8 +1,8 @@
 """Measure how many seeds of the default campaign it takes to find each known bug, and how far it shrinks.
 
-The campaign is the one that users run. It does not know which bug is on, except that it adds the settings and the
-opt-in kinds of fault that the bug needs. It runs until a rule that must catch the bug is broken, and then shrinks that
-failure. With several first seeds there is one search for each, and the median counts (of two, the shorter).
+The campaign is the one that users run. It does not know which bug is on, except that it adds the settings, workload
+and opt-in kinds of fault that the bug needs. It runs until a rule that must catch the bug is broken, and then shrinks
+that failure. With several first seeds there is one search for each, and the median counts (of two, the shorter).
 """
 
 import math
@@ -57,16 +57,18 @@ def hunt(
     bugs: Sequence[KnownBug], jobs: int, store: Path, budget_seconds: float, searching: Callable[[KnownBug], Progress],
     shrinking: Callable[[Shrinker], None], *, guided: bool = False, mode: str = "kraft",
     first_seeds: Sequence[int] = (0,), most_runs: int | None = None, shrinks: bool = True,
+    workload_kind: str = "",
 ) -> Iterator[Hunted]:
     """Search for each bug in turn, and yield its result. Ctrl-C ends all searches.
 
     budget_seconds: the wall-clock limit of each search. searching, shrinking: progress callbacks.
     guided: use coverage-guided search. mode: the mode for bugs that exist in every mode.
-    most_runs: the maximum number of runs of each search.
+    most_runs: the maximum number of runs of each search. workload_kind: instead of the one that the bug needs.
     """
     for bug in bugs:
         spec = RunSpec(seed=0, mode=mode if bug.mode == "any" else bug.mode, bugs=(bug.bug_id,),
-                       draws_cluster=True, draw_from=",".join((ALL, *bug.faults)))
+                       draws_cluster=True, draw_from=",".join((ALL, *bug.faults)),
+                       workload_kind=workload_kind or bug.workload)
         searches: list[Campaign] = []
         for first in first_seeds:
             config = CampaignConfig(

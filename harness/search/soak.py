@@ -18,7 +18,7 @@ from typing import Any
 
 from fencepost import __version__
 from fencepost.harness.search.campaign import Campaign, CampaignConfig, Progress, run_campaign
-from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, MODES, RunSpec
+from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, MODES, WORKLOADS, RunSpec
 from fencepost.histories.errors import InputError, StoreError
 
 #: The version of the log's format.
@@ -42,6 +42,8 @@ class SeedRange:
     digest: str = ""
     excused: dict[str, int] | None = None
     duration_us: int = DEFAULT_DURATION_US
+    #: As in `--workload`; empty if each seed chose.
+    workload: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,6 +130,7 @@ _ALLOWED: dict[str, tuple[Callable[[Any], bool], str]] = {
     "digest": (_is_text, "a text"),
     "excused": (lambda value: value is None or _are_counts(value), "an object of whole numbers"),
     "duration_us": (_is_count, "a whole number of microseconds"),
+    "workload": (lambda value: value in ("", *WORKLOADS), " or ".join(WORKLOADS)),
 }
 
 
@@ -139,7 +142,7 @@ def next_seed(ledger: Ledger, mode: str) -> int:
 
 def soak(
     path: Path, mode: str, seeds: int, jobs: int, store: Path, progress: Progress,
-    duration_us: int = DEFAULT_DURATION_US,
+    duration_us: int = DEFAULT_DURATION_US, workload_kind: str = "",
 ) -> Iterator[tuple[Campaign, SeedRange, bool]]:
     """Run the next seeds in batches. Yield each campaign, its batch, and whether the batch was written to the log.
 
@@ -150,7 +153,7 @@ def soak(
     commit = current_commit()
     first = next_seed(read_ledger(path), mode)
     for begin in range(first, first + seeds, BATCH_SEEDS):
-        spec = RunSpec(seed=0, mode=mode, duration_us=duration_us, draws_cluster=True)
+        spec = RunSpec(seed=0, mode=mode, duration_us=duration_us, draws_cluster=True, workload_kind=workload_kind)
         config = CampaignConfig(spec, begin, min(BATCH_SEEDS, first + seeds - begin), jobs, store)
         campaign = run_campaign(config, progress)
         batch = _batch_of(campaign, commit)
@@ -172,7 +175,8 @@ def _batch_of(campaign: Campaign, commit: str) -> SeedRange:
         commit, config.spec.mode, config.first, len(campaign.outcomes) if campaign.interrupted else config.seeds,
         {verdict: campaign.count(verdict) for verdict in ("valid", "invalid", "unknown")},
         [outcome.seed for outcome in campaign.sorted_outcomes() if outcome.verdict != "valid"], campaign.digest,
-        {reason: len(excuses) for reason, excuses in campaign.excused_by_reason().items()}, config.spec.duration_us)
+        {reason: len(excuses) for reason, excuses in campaign.excused_by_reason().items()}, config.spec.duration_us,
+        config.spec.workload_kind)
 
 
 def _append(path: Path, batch: SeedRange) -> None:

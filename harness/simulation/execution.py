@@ -11,8 +11,17 @@ from fencepost.harness.simulation.client_settings import generate_client_setting
 from fencepost.harness.simulation.generated_cluster import with_generated_cluster
 from fencepost.harness.simulation.life_workload import with_life_cycles
 from fencepost.harness.simulation.recovered import has_recovered
-from fencepost.harness.simulation.spec import ON_ZOOKEEPER, RunSpec, asked_in_header, config_of, with_required_quorum
+from fencepost.harness.simulation.spec import (
+    ON_ZOOKEEPER,
+    TRANSACTIONS,
+    RunSpec,
+    asked_in_header,
+    config_of,
+    uses_transactions,
+    with_required_quorum,
+)
 from fencepost.harness.simulation.timing import Phases, phases, physics, recovery_us
+from fencepost.harness.simulation.transactions_workload import with_transactions
 from fencepost.harness.simulation.workload import (
     PARTITIONS,
     TOPICS,
@@ -23,7 +32,7 @@ from fencepost.harness.simulation.workload import (
     services_us,
     without_load,
 )
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
@@ -56,6 +65,7 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
         faults = [fault.to_data() for fault in generated]
     workload = spec.workload
     if workload is None:
+        factor = min(config.kafka.default_replication_factor, spec.shape.brokers)
         workload = generate_workload(
             Stream(spec.seed, "workload"), spec.shape, config.kafka, config.client, times, spec.topic_config,
             spec.draws_cluster)
@@ -63,19 +73,25 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
             workload += generate_client_settings(Stream(spec.seed, "client settings"), spec.shape.clients, times)
             workload.sort(key=lambda operation: operation["at_us"])
         if spec.faults is None or spec.draws_cluster:  # a stored schedule keeps the workload of its seed
-            factor = min(config.kafka.default_replication_factor, spec.shape.brokers)
             workload = with_life_cycles(
                 workload, Stream(spec.seed, "lives"), spec.shape.clients, factor, not config.consumer.is_used, times)
+        if uses_transactions(spec):
+            workload = with_transactions(
+                workload, Stream(spec.seed, "transactions"), spec.shape.clients, factor, config, times,
+                spec.consumer_properties.get("isolation.level"), 2 if spec.workload_kind == TRANSACTIONS else 1)
         workload = keeping_placement(workload, spec.shape, spec.assignments)
         if spec.producer_properties:
             workload = sent_as_configured(workload, config.producer)
-    return replace(spec, faults=faults, workload=workload, draws_cluster=False)
+    return replace(spec, faults=faults, workload=workload, draws_cluster=False, workload_kind="")
 
 
 def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> FaultTiming:
     """Return the input of the fault generators for this spec. In a migration, even seeds target the ZooKeeper side."""
     kafka = config.kafka
     offsets = [f"{OFFSETS_TOPIC}-{index}" for index in range(min(3, kafka.offsets_topic_num_partitions))]
+    if uses_transactions(spec):
+        homes = range(min(3, kafka.transaction_state_log_num_partitions))
+        offsets += [f"{TRANSACTIONS_TOPIC}-{index}" for index in homes]
     topics = [f"{topic}-{index}" for topic in TOPICS for index in range(PARTITIONS)]
     on_zookeeper = spec.mode == "zk" or (spec.mode == "migration" and spec.seed % 2 == 0)
     return FaultTiming(
@@ -234,6 +250,7 @@ class Execution:
             **({"times_divided_by": SHORTENED_BY} if spec.profile == SHORTENED else {}),
             **({"producer_properties": {"acks": config.producer.acks}} if spec.producer_properties else {}),
             **({"retries_without_idempotence": True} if any(map(_retries, spec.workload or ())) else {}),
+            **({"transactions": True} if uses_transactions(spec) else {}),
             "api_timeout_us": config.client.default_api_timeout_us,
             **({"zookeeper_properties": config.zookeeper_properties} if spec.mode in ON_ZOOKEEPER else {}),
             **asked_in_header(spec.faults or ()),

@@ -9,11 +9,12 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from fencepost.harness.simulation.spec_placement import RACK_FIELDS, check_assignments, check_racks
+from fencepost.harness.simulation.spec_transactions import TRANSACTIONAL, check_transaction
 from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS
 from fencepost.harness.text.words import shape_words
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.histories.vocabulary import OPERATIONS
 from fencepost.model.bugs.catalogue import consumer_config_with, kafka_config_with
@@ -35,6 +36,7 @@ from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE,
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.shape import FIRST_CLIENT_ID, Shape
 from fencepost.model.configuration.shape import MAX_ZOOKEEPERS as MAX_ZOOKEEPERS
+from fencepost.model.kernel.randomness import Stream
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.generators.selection import ALL
@@ -44,6 +46,9 @@ from fencepost.nemesis.schedule.validation import Topology, check_schedule
 
 VERSION = 1
 MODES = ("kraft", "zk", "migration")
+#: The kinds of generated workload.
+PLAIN, TRANSACTIONS = "plain", "transactions"
+WORKLOADS = (PLAIN, TRANSACTIONS)
 #: The modes that have ZooKeeper servers.
 ON_ZOOKEEPER = ("zk", "migration")
 #: Kafka recommends three or five voters. The model is tested with up to seven.
@@ -53,6 +58,8 @@ MAX_CONTROLLERS, MAX_BROKERS, MAX_CLIENTS = 7, 100, 1000
 GENERATED_DURATION_US, DEFAULT_DURATION_US = 15_000_000, 30_000_000
 #: A cluster needs this long to start.
 MIN_DURATION_US = 1_000_000
+#: One in this many generated KRaft clusters runs transactions.
+_ONE_IN = 5
 _SHORT_TIMES = ("campaign", SHORTENED)
 
 
@@ -76,6 +83,8 @@ class RunSpec:
     the generated values are.
     assignments: the replicas of each partition by topic, preferred leader first, instead of Kafka's placement. The list
     repeats if the topic has more partitions. For the workload's topics and `__consumer_offsets`.
+    workload_kind: one of `WORKLOADS`, as in `--workload`. If it is empty, the workload has transactions if
+    transactional.id is set, or in some of the generated KRaft clusters. Not stored, because the workload is.
     """
 
     seed: int
@@ -98,6 +107,7 @@ class RunSpec:
     consumer_properties: dict[str, str] = field(default_factory=dict)
     draws_cluster: bool = False
     assignments: dict[str, list[list[int]]] = field(default_factory=dict)
+    workload_kind: str = ""
 
     def __post_init__(self) -> None:
         if not self.duration_us:
@@ -144,6 +154,17 @@ class RunSpec:
     def nodes(self) -> str:
         """A description of the cluster's nodes, for the terminal output."""
         return shape_words(self.mode, self.shape)
+
+
+def uses_transactions(spec: RunSpec) -> bool:
+    """Return whether the spec's workload has transactions, or will have them when it is generated."""
+    if spec.workload is not None:
+        return any(operation.get("f") in TRANSACTIONAL for operation in spec.workload)
+    if spec.workload_kind:
+        return spec.workload_kind == TRANSACTIONS
+    if spec.producer_properties.get("transactional.id"):
+        return True
+    return spec.draws_cluster and spec.mode == "kraft" and Stream(spec.seed, "which workload").chance(1, _ONE_IN)
 
 
 def spec_from_data(data: Any, where: str) -> RunSpec:
@@ -203,6 +224,10 @@ def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_writ
         raise InputError(f"{where}: min.insync.replicas={min_isr}: must be at most "
                          f"default.replication.factor ({config.kafka.default_replication_factor})")
     check_assignments(spec.assignments, spec.shape, config.kafka, where)
+    if spec.workload_kind not in ("", *WORKLOADS):
+        raise InputError(f"{where}: the workload is {spec.workload_kind!r:.60}; it must be {' or '.join(WORKLOADS)}")
+    if config.consumer.is_used and uses_transactions(spec):
+        raise InputError(f"{where}: consumers before Kafka 0.9 know no transactions; leave their properties out")
     if spec.faults is not None:
         _check_schedule(spec, config, schedule or where, hand_written)
     if spec.workload is not None:
@@ -284,7 +309,8 @@ def _check_schedule(spec: RunSpec, config: EffectiveConfig, where: str, hand_wri
         if hand_written:
             partitions = {
                 **dict.fromkeys((*TOPICS, *EXTRA_TOPICS), PARTITIONS),
-                OFFSETS_TOPIC: config.kafka.offsets_topic_num_partitions}
+                OFFSETS_TOPIC: config.kafka.offsets_topic_num_partitions,
+                TRANSACTIONS_TOPIC: config.kafka.transaction_state_log_num_partitions}
             check_hand_written(faults, setting, partitions, spec.duration_us, where)
     except FaultError as error:
         raise InputError(str(error)) from None
@@ -315,6 +341,8 @@ def check_workload(workload: list[dict[str, Any]], clients: int, where: str) -> 
                              f"it must be a whole number from 0 to {clients - 1}")
         if not isinstance(operation.get("at_us"), int) or operation["at_us"] < 0:
             raise InputError(f"{where}: operation {index}: at_us must be a whole number of microseconds")
+        if operation["f"] in TRANSACTIONAL:
+            check_transaction(operation, f"{where}: operation {index}")
         for name, low in (("batches", 1), ("linger_us", 0)):
             value = operation.get(name, low)
             expected = _whole(low)(value)

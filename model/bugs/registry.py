@@ -17,6 +17,7 @@ class KnownBug:
     consumer_config: (property, value) pairs of the old consumer, if the bug is a setting. It then has no patches.
     kafka_config: (property, value) pairs of brokers and controllers: the bug itself, or what its patches need.
     faults: kinds of fault that it needs and that campaigns do not use by default.
+    workload: the `--workload` that it needs, if only some seeds of the default campaign have that.
     """
 
     bug_id: str
@@ -29,8 +30,10 @@ class KnownBug:
     consumer_config: tuple[tuple[str, str], ...] = ()
     kafka_config: tuple[tuple[str, str], ...] = ()
     faults: tuple[str, ...] = ()
+    workload: str = ""
 
     @property
     def needs(self) -> tuple[str, ...]:
-        """What a hunt adds to the default campaign: each setting as `name=value`, then the kinds of fault."""
-        return (*(f"{name}={value}" for name, value in self.consumer_config + self.kafka_config), *self.faults)
+        """What a hunt adds to the default campaign: each setting as `name=value`, the kinds of fault, the workload."""
+        settings = [f"{name}={value}" for name, value in self.consumer_config + self.kafka_config]
+        return (*settings, *self.faults, *([self.workload] if self.workload else []))

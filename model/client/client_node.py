@@ -24,6 +24,7 @@ from fencepost.model.client.log_reader import LogReader
 from fencepost.model.client.metadata import Metadata
 from fencepost.model.client.operation import Operation
 from fencepost.model.client.producer import Producer
+from fencepost.model.client.transactions.application import TransactionalApplication
 from fencepost.model.client.transactions.producer import TransactionalProducer
 from fencepost.model.configuration.modelled import ClientConfig
 from fencepost.model.kernel.composition import Composer
@@ -47,6 +48,7 @@ class ClientNode(Node):
     principal, administrator: the principals for reads and writes, and for admin requests.
     producer_config: the settings of its producer.
     composer: adds the run's known bugs to its components.
+    transactional_producers: how many it has made.
     busy_until_us: the application starts no operation before this time.
     """
 
@@ -71,7 +73,7 @@ class ClientNode(Node):
         self._open: Operation | None = None
         self._alarm: Timer | None = None
         self._produced = 0
-        self._transactional_producers = 0
+        self.transactional_producers = 0
 
     def load(self, operations: Sequence[dict[str, Any]]) -> None:
         """Set the operations to run, sorted by time."""
@@ -123,6 +125,7 @@ class ClientNode(Node):
         self.consumer = self.make_consumer()
         self._second_consumer = self.make_consumer()
         self._group_administrator = groups = GroupAdministrator(self)
+        self._transactions = TransactionalApplication(self)
         administrator, reader = Administrator(self), LogReader(self)
         self._runners: dict[str, Callable[[Operation], None]] = {
             "produce": self.producer.produce, "poll": self._poll, "subscribe": self._subscribe,
@@ -130,6 +133,7 @@ class ClientNode(Node):
             "fetch-offsets": self.consumer.fetch_offsets, "final-offsets": self.consumer.fetch_offsets,
             "delete-offsets": groups.delete_offsets, "delete-group": groups.delete_group,
             "list-offsets": reader.list_offsets, "final-read": reader.read_all,
+            "txn": self._transactions.run, "init-transactions": self._transactions.init_transactions,
             **dict.fromkeys(administrator.OPERATIONS, administrator.run),
         }
         self._schedule_next()
@@ -139,9 +143,9 @@ class ClientNode(Node):
 
     def transactional_producer(self, transactional_id: str, timeout_us: int | None = None) -> TransactionalProducer:
         """Return a new producer with connections of its own. The default timeout is transaction.timeout.ms."""
-        self._transactional_producers += 1
+        self.transactional_producers += 1
         return self.composer(TransactionalProducer)(
-            self, f"transactions {self._transactional_producers}", transactional_id,
+            self, f"transactions {self.transactional_producers}", transactional_id,
             timeout_us or self.producer_config.transaction_timeout_us)
 
     def on_stop(self, how: str) -> None:
@@ -186,10 +190,15 @@ class ClientNode(Node):
         self._open = None
         self._schedule_next()
 
+    def repeat(self) -> None:
+        """Run the open operation again after it has completed."""
+        self._next -= 1
+
     def invoke(self, operation: Operation, key: str | None, value: dict[str, Any], timeout_us: int) -> None:
         """Record the invocation. The operation's runner calls this once, before its first request."""
         operation.key, operation.value = key, value
-        self._recorder.client(self.now_us, INVOKE, operation.f, self.process, key, value)
+        if operation.owner is None:
+            self._recorder.client(self.now_us, INVOKE, operation.f, self.process, key, value)
         operation.timer = self.schedule(timeout_us, self.abandon, operation, errors.TIMED_OUT)
 
     def complete(
@@ -200,9 +209,12 @@ class ClientNode(Node):
         if not operation.is_open:
             return
         operation.is_open = False
-        self._open = None
         cancel(operation.timer)
         whole = operation.value if value is None else {**operation.value, **value}
+        if operation.owner is not None:
+            operation.owner(whole)
+            return
+        self._open = None
         self._recorder.client(
             self.now_us, type_, operation.f, self.process, operation.key, whole, error, epochs if epochs else None)
         if type_ == INFO:
@@ -249,11 +261,14 @@ class ClientNode(Node):
 
     def abandon(self, operation: Operation, error: str) -> None:
         """Complete without a response, after a timeout or when further attempts are useless."""
+        if operation.f in ("txn", "init-transactions"):
+            self._transactions.abandon(operation, error)
+            return
         type_ = outcome_without_answer(operation.f, operation.in_doubt > 0)
         if not operation.in_doubt and operation.f not in READS:
             error = operation.refusal or errors.NEVER_SENT
         if operation.is_open and self.now_us < operation.data.get("repeat_until_us", 0):
-            self._next -= 1
+            self.repeat()
         self.complete(operation, type_, None, error)
 
     # --- the cluster as this client knows it ----------------------------------------------------------------------

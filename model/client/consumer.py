@@ -152,7 +152,8 @@ class Consumer:
         if coordinator is None:
             client.try_later(operation, self._find_positions, operation, member)
             return
-        request = messages.OffsetFetchRequest(member.group, missing, True, client.principal)
+        request = messages.OffsetFetchRequest(
+            member.group, missing, True, client.principal, confirm_leadership=operation.data.get("transform", False))
         client.request(
             coordinator, "group", request, client.config.request_timeout_us // 3, self._on_positions, coordinator,
             operation, member)

@@ -1,5 +1,6 @@
 """The state of a client operation in progress."""
 
+from collections.abc import Callable
 from typing import Any
 
 from fencepost.model.kernel.scheduler import Timer
@@ -17,9 +18,11 @@ class Operation:
     refusal: the last error that proved that an attempt had no effect.
     lookups: the number of consecutive failures to find the leader or coordinator.
     absences: the number of consecutive metadata responses without the partition.
+    owner: set if it is a step of another operation. It is then not recorded, and `owner` gets its result.
     """
 
-    __slots__ = ("absences", "data", "f", "in_doubt", "is_open", "key", "lookups", "refusal", "timer", "value")
+    __slots__ = (
+        "absences", "data", "f", "in_doubt", "is_open", "key", "lookups", "owner", "refusal", "timer", "value")
 
     def __init__(self, data: dict[str, Any]) -> None:
         self.data = data
@@ -32,6 +35,7 @@ class Operation:
         self.lookups = 0
         self.absences = 0
         self.timer: Timer | None = None
+        self.owner: Callable[[dict[str, Any]], None] | None = None
 
     @property
     def is_read_committed(self) -> bool:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from fencepost.harness.cli import completion
-from fencepost.harness.cli.options import path_type
+from fencepost.harness.cli.options import path_type, workload_option
 from fencepost.harness.cli.values import TIME, Choice, IntRange, Name
 from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID, InputError
 
@@ -89,6 +89,7 @@ def _known(bug_id: str) -> "KnownBug":
 @click.option("--mode", type=Choice(["kraft", "zk", "migration"]),
               help="Search only for the bugs of this mode. Bugs that exist in every mode are searched for in this "
               "mode (by default in kraft).")
+@workload_option
 @click.option("--budget", type=TIME, default="5m", show_default=True,
               help="Wall-clock limit for each bug and first seed, including shrinking.")
 @click.option("--runs", type=IntRange(1, 300), help="Give up a search after this many runs.  [default: no limit]")
@@ -101,7 +102,7 @@ def _known(bug_id: str) -> "KnownBug":
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of a table.")
 def hunt(
     ids: tuple[str, ...], mode: str | None, budget: int, guide: str | None, jobs: int | None, store: Path,
-    as_json: bool, runs: int | None, first_seeds: tuple[int, ...], shrink: bool,
+    as_json: bool, runs: int | None, first_seeds: tuple[int, ...], shrink: bool, workload_kind: str | None,
 ) -> int:
     """Run the default campaign against each bug until it is found, then shrink the failure."""
     from fencepost.harness.cli.commands import hunt_output, shrink_output
@@ -124,7 +125,7 @@ def hunt(
                          hunt_output.progress_callback(watch, hunted, budget / 1_000_000),
                          shrink_output.progress_callback(watch),
                          guided=guide is not None, mode=mode or "kraft", first_seeds=first_seeds or (0,),
-                         most_runs=runs, shrinks=shrink):
+                         most_runs=runs, shrinks=shrink, workload_kind=workload_kind or ""):
             done.append(one)
     interrupted = len(done) < len(hunted) or any(one.interrupted for one in done)
     hunt_output.print_hunted(done, len(hunted), interrupted, as_json)

@@ -14,6 +14,7 @@ from fencepost.harness.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.search.campaign import Campaign, SeedOutcome
 from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
+from fencepost.harness.simulation.spec import TRANSACTIONS
 from fencepost.harness.terminal import output
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import joined, shape_words
@@ -65,6 +66,7 @@ def _print_details(page: Printer, campaign: Campaign, verbose: bool) -> None:
     config, coverage = campaign.config, campaign.coverage()
     spec, detail = config.spec, partial(output.print_detail, page)
     bugs = f", with {', '.join(spec.bugs)}" if spec.bugs else ""
+    bugs = f", transactions{bugs}" if spec.workload_kind == TRANSACTIONS else bugs
     shape = BROKERS_WORDS if spec.draws_cluster else shape_words(spec.mode, spec.shape)
     detail("runs", [f"{len(campaign.outcomes)}/{config.seeds} seeds in {clock(campaign.ended - campaign.started)}; "
                     f"{spec.mode}, {shape}, {duration(spec.duration_us)} each{bugs}"])

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import click
 
-from fencepost.harness.cli.options import path_type
+from fencepost.harness.cli.options import path_type, workload_option
 from fencepost.harness.cli.values import TIME, Choice, IntRange
 from fencepost.harness.text.plain import say
 from fencepost.histories.errors import EXIT_CODES, InputError
@@ -14,6 +14,7 @@ from fencepost.histories.errors import EXIT_CODES, InputError
 @click.command(short_help="Run new seeds, and log the results so that you can resume.")
 @click.option("--mode", type=Choice(["kraft", "zk", "migration"]), default="kraft", show_default=True,
               help="Where the metadata is stored.")
+@workload_option
 @click.option("--seeds", type=IntRange(1, 2000), default=2000, show_default=True, help="Number of new seeds to run.")
 @click.option("--duration", type=TIME, default="30s", show_default=True,
               help="Virtual time during which faults are injected in each run.")
@@ -23,7 +24,8 @@ from fencepost.histories.errors import EXIT_CODES, InputError
 @click.option("--store", type=path_type(), default="store", show_default=True, help="Directory for failing runs.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def soak(
-    mode: str, seeds: int, duration: int, jobs: int | None, ledger: Path, store: Path, as_json: bool
+    mode: str, seeds: int, duration: int, jobs: int | None, ledger: Path, store: Path, as_json: bool,
+    workload_kind: str | None,
 ) -> int:
     """Run seeds that were never run before, and record the results in a log."""
     from dataclasses import asdict
@@ -47,7 +49,8 @@ def soak(
     verdicts, done, unlogged, unstored = [], 0, None, list[str]()
     with contextlib.suppress(KeyboardInterrupt), Progress() as watch:
         show = campaign_output.progress_callback(watch, f"soak {mode}", whole.first, seeds)
-        for campaign, batch, is_logged in soaks.soak(ledger, mode, seeds, jobs, store, show, duration):
+        for campaign, batch, is_logged in soaks.soak(
+                ledger, mode, seeds, jobs, store, show, duration, workload_kind or ""):
             verdicts.append(campaign.verdict)
             unstored += campaign.unstored
             if is_logged:

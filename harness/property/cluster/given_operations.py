@@ -12,6 +12,7 @@ _FIELDS = frozenset({
     "f", "group", "idempotent", "instance", "key", "linger_us", "name", "offsets", "operation", "partition",
     "partitions", "pause_us", "permission", "principal", "quiet", "repeat_until_us", "replicas", "replication_factor",
     "require_stable", "restart", "retention_us", "retries", "retry", "second_consumer", "topic", "topics", "value",
+    "attempts", "end", "isolation_level", "output", "steps", "timeout_us",
 })
 
 

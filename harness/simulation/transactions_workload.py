@@ -1,0 +1,297 @@
+"""Replace part of a generated workload with transactions (`--workload transactions`).
+
+Three clients run Jepsen's transactions of sends and polls with their usual consumers, so their groups get plain and
+transactional commits. One group reads at read_committed, the other at read_uncommitted. Three clients are the workers
+of a pipeline that copies `orders` to `payments`. Plain producers go on writing to the same partitions.
+
+Each seed uses a random subset of the rare episodes:
+
+- *empty*, *too large*: a transaction without records, or with a send that fails in the client.
+- *timeout*: a producer pauses for about its timeout, and goes on.
+- *crash*: a producer or a worker leaves its transaction open. Its id is initialised again, or never used again.
+- *rival*: a second client initialises the id, or the worker's static instance, in the middle of a transaction.
+- *zombie*: a worker drops out of its group before or after it sends its offsets, and commits later.
+- *idle*: an id is used so seldom that it may expire. *deleted*: a topic is deleted during a transaction.
+
+After the heal every id is initialised again and commits. Then the partitions are read at read_committed too.
+"""
+
+from collections.abc import Callable
+from typing import Any
+
+from fencepost.harness.simulation.timing import Phases
+from fencepost.harness.simulation.workload import (
+    GROUPS,
+    PARTITIONS,
+    TOPICS,
+    Operations,
+    membership,
+    partitions_of,
+    services_us,
+    topic_creations,
+)
+from fencepost.model.client.operation import READ_COMMITTED
+from fencepost.model.configuration.effective import EffectiveConfig
+from fencepost.model.kernel.randomness import Stream
+
+#: The pipeline's topics and group.
+INPUT, OUTPUT, PIPELINE = TOPICS[0], TOPICS[1], "pipeline"
+#: The prefix of the transactional ids, unless transactional.id is set.
+PREFIX = "app"
+DOOMED_TOPIC = "scratch"
+_PRODUCERS, _WORKERS = (0, 1, 3), (2, 4, 5)
+_COMMON = (("txn", 30), ("burst", 12), ("transform", 36))
+_RARE = (
+    ("empty", 3), ("too large", 4), ("timeout", 5), ("crash", 5), ("rival", 6), ("zombie", 8), ("idle", 4),
+    ("deleted", 2))
+#: The plain operations that make room for transactions, and the share of them that stays, in percent.
+_THINNED, _KEPT = ("produce", "poll", "commit-offsets", "fetch-offsets", "describe-config", "describe-topics"), 30
+#: An episode costs about as much CPU time as this many plain operations.
+_EPISODE_COST = 11
+_SHORT_PAUSES_US = (2_000, 20_000, 200_000)
+_SERVICE_ATTEMPTS = 3
+
+
+def with_transactions(
+    plain: Operations, rng: Stream, clients: int, replication_factor: int, config: EffectiveConfig, times: Phases,
+    isolation_level: str | None = None, density: int = 1,
+) -> Operations:
+    """Return the workload with transactions in place of most of its load, sorted by time.
+
+    isolation_level: that of all consumers, if the user has set it. density: a factor for the number of transactions.
+    """
+    generator = _Generator(rng, clients, replication_factor, config, times, isolation_level)
+    kept = [operation for operation in plain if not _is_thinned(operation) or rng.chance(_KEPT, 100)]
+    begin_us, end_us = times.faults_us * 6 // 10, services_us(times)
+    load = [operation["at_us"] for operation in plain if _is_thinned(operation) and operation["at_us"] >= begin_us]
+    episodes = max(1, density * (len(plain) - len(kept)) // _EPISODE_COST)
+    added = generator.beginning(begin_us)
+    for at_us in sorted(rng.sample(load, min(episodes, len(load)))):
+        if at_us < end_us:
+            added += generator.episode(at_us)
+    operations = [*map(generator.with_isolation_level, kept), *added, *generator.service_tests()]
+    return sorted(operations, key=lambda operation: operation["at_us"])
+
+
+def _is_thinned(operation: dict[str, Any]) -> bool:
+    return operation["f"] in _THINNED and operation.get("quiet") != "service" and not (
+        operation.keys() & {"restart", "busy_us", "second_consumer", "offsets"})
+
+
+def service_transaction(key: str, client: int, at_us: int, topic: str, partition: int) -> Operations:
+    """Return the test that a new producer of the id can commit."""
+    test = {"at_us": at_us, "client": client, "key": key, "quiet": "service"}
+    return [{**test, "f": "init-transactions"},
+            {**test, "f": "txn", "steps": [["send", topic, partition]], "attempts": _SERVICE_ATTEMPTS}]
+
+
+def committed_reads(topics: tuple[str, ...], groups: list[str], clients: int, at_us: int) -> Operations:
+    """Return the final reads at read_committed, and those of the offsets of pipelines."""
+    reads: Operations = [
+        *({"f": "final-read", "topic": topic, "partition": index, "isolation_level": READ_COMMITTED}
+          for topic, index in partitions_of(topics)),
+        *({"f": "final-offsets", "group": group, "partitions": partitions_of(topics)} for group in groups)]
+    return [{"at_us": at_us, "client": place % clients, **read, "quiet": "service"} for place, read in enumerate(reads)]
+
+
+class _Generator:
+    def __init__(
+        self, rng: Stream, clients: int, replication_factor: int, config: EffectiveConfig, times: Phases,
+        isolation_level: str | None,
+    ) -> None:
+        self._rng = rng
+        self._clients = clients
+        self._factor = replication_factor
+        self._config = config
+        self._times = times
+        self._isolation_level = isolation_level
+        self._prefix = config.producer.transactional_id or PREFIX
+        self._mix = [*_COMMON, *(part for part in _RARE if rng.chance(1, 2))]
+        self._aborts_one_in = rng.choice((3, 6))
+        self._is_static = rng.chance(1, 3)
+        self._producers = _PRODUCERS[:rng.between(2, 3)]
+        self._workers = _WORKERS[:rng.between(2, 3)]
+        #: transactional id -> (its client, its timeout). The ids in `_abandoned` are left to time out.
+        self._ids: dict[str, tuple[int, int]] = {}
+        self._abandoned: list[str] = []
+        self._has_doomed_topic = False
+        self._episodes: dict[str, Callable[[int], Operations]] = {
+            "txn": self._plain, "burst": self._burst, "transform": self._transform, "empty": self._empty,
+            "too large": self._too_large, "timeout": self._timeout, "crash": self._crash, "rival": self._rival,
+            "zombie": self._zombie, "idle": self._idle, "deleted": self._deleted}
+
+    def beginning(self, at_us: int) -> Operations:
+        """Return one transaction of a producer and one of each worker, so that the faults meet working ones."""
+        return [self._txn(at_us, [self._send(INPUT)], "commit"),
+                *(self._work(at_us, worker=worker) for worker in self._workers)]
+
+    def episode(self, at_us: int) -> Operations:
+        if at_us >= self._times.heal_us:
+            return [{**each, "quiet": "load"} for each in self._episodes[self._rng.weighted(_COMMON)](at_us)]
+        return self._episodes[self._rng.weighted(self._mix)](at_us)
+
+    def service_tests(self) -> Operations:
+        times, at_us = self._times, services_us(self._times)
+        longest_us = (times.final_us - times.heal_us) // 4 - self._config.kafka.transaction_abort_interval_us
+        ids = [(key, client) for key, (client, timeout_us) in self._ids.items()
+               if key not in self._abandoned or timeout_us > longest_us]
+        tests = [test for key, client in ids for test in service_transaction(
+            key, client, at_us, self._rng.choice((INPUT, OUTPUT)), self._rng.below(PARTITIONS))]
+        work = [{**self._work(at_us + 1, worker=worker), "end": "commit", "quiet": "service"}
+                for worker in self._workers]
+        return [*tests, *work, *committed_reads(TOPICS, [PIPELINE], self._clients, times.final_us)]
+
+    def with_isolation_level(self, operation: dict[str, Any]) -> dict[str, Any]:
+        """Return the operation; a poll gets the level of its group, and every other `list-offsets` read_committed."""
+        if self._isolation_level is None and (
+                (operation["f"] == "poll" and operation["group"] == GROUPS[0])
+                or (operation["f"] == "list-offsets" and self._rng.chance(1, 2))):
+            return {**operation, "isolation_level": READ_COMMITTED}
+        if operation["f"] == "final-read":
+            return {**operation, "isolation_level": "read_uncommitted"}
+        return operation
+
+    # --- single transactions --------------------------------------------------------------------------------------
+
+    def _operation(self, at_us: int, name: str, client: int, steps: list[list[Any]], end: str | None) -> dict[str, Any]:
+        key, rng = f"{self._prefix}-{name}", self._rng
+        if key not in self._ids:
+            timeout_us = max(1000, self._config.producer.transaction_timeout_us // rng.choice((1, 3, 6)))
+            self._ids[key] = client % self._clients, timeout_us
+        end = end or ("abort" if rng.chance(1, self._aborts_one_in) else "commit")
+        return {"at_us": at_us, "client": client % self._clients, "f": "txn", "key": key, "steps": steps, "end": end,
+                "timeout_us": self._ids[key][1]}
+
+    def _txn(
+        self, at_us: int, steps: list[list[Any]], end: str | None = None, producer: int | None = None, name: str = ""
+    ) -> dict[str, Any]:
+        producer = self._rng.choice(self._producers) if producer is None else producer
+        operation = self._operation(at_us, name or str(producer), producer, steps, end)
+        if ["poll"] in steps:
+            consumer = self.with_isolation_level({"f": "poll", **membership(operation["client"])})
+            operation = {**consumer, **operation}
+        return operation
+
+    def _work(
+        self, at_us: int, steps: list[list[Any]] | None = None, end: str | None = None, worker: int | None = None
+    ) -> dict[str, Any]:
+        worker = self._rng.choice(self._workers) if worker is None else worker
+        return {
+            **self._operation(at_us, f"worker-{worker}", worker, steps or [], end), "group": PIPELINE,
+            "topics": [INPUT], "instance": f"worker-{worker % self._clients}" if self._is_static else None,
+            "output": OUTPUT, "isolation_level": self._isolation_level or READ_COMMITTED}
+
+    def _send(self, topic: str | None = None) -> list[Any]:
+        rng = self._rng
+        step = ["send", topic or rng.weighted(tuple(zip(TOPICS, (6, 2, 1), strict=True))), rng.below(PARTITIONS)]
+        return [*step, 2] if rng.chance(1, 6) else step
+
+    def _pause(self) -> list[Any]:
+        return ["pause", self._rng.between(1, self._rng.choice(_SHORT_PAUSES_US))]
+
+    def _steps(self) -> list[list[Any]]:
+        rng, steps = self._rng, list[list[Any]]()
+        for _ in range(rng.between(1, 3)):
+            steps.append(["poll"] if rng.chance(1, 4) else self._send())
+            steps += rng.weighted((([], 4), ([["flush"]], 1), ([self._pause()], 1), ([steps[-1]], 1)))
+        return steps
+
+    def _input(self, at_us: int, client: int) -> dict[str, Any]:
+        """Return a write by another client that gives the pipeline something to do."""
+        return {"at_us": max(at_us - 20_000, 0), "client": (client + 1) % self._clients, "f": "produce", "topic": INPUT,
+                "partition": self._rng.below(PARTITIONS), "count": 1, "acks": -1, "idempotent": True}
+
+    def _offset_read(self, at_us: int, client: int, within_us: int) -> dict[str, Any]:
+        return {"at_us": at_us + self._rng.between(1, within_us), "client": (client + 1) % self._clients,
+                "f": "fetch-offsets", "group": PIPELINE, "partitions": partitions_of((INPUT,)),
+                "require_stable": self._rng.chance(3, 4)}
+
+    # --- episodes -------------------------------------------------------------------------------------------------
+
+    def _plain(self, at_us: int) -> Operations:
+        return [self._txn(at_us, self._steps())]
+
+    def _burst(self, at_us: int) -> Operations:
+        """Transactions of one producer on the same partition, without a break, so that their requests overlap."""
+        rng, send = self._rng, self._send()
+        producer = rng.choice(self._producers)
+        return [
+            self._txn(at_us, [send, *rng.choice(([], [["flush"]], [self._pause()], [["flush"], self._send()]))],
+                      rng.choice(("commit", "abort")), producer)
+            for _ in range(rng.between(2, 3))]
+
+    def _transform(self, at_us: int) -> Operations:
+        rng = self._rng
+        if rng.chance(2, 3):
+            return [self._work(at_us)]
+        pause = self._pause()
+        work = self._work(at_us, [["offsets"], pause])
+        return [work, self._offset_read(at_us, work["client"], pause[1] + self._config.client.fetch_max_wait_us * 2)]
+
+    def _empty(self, at_us: int) -> Operations:
+        return [self._txn(at_us, [])]
+
+    def _too_large(self, at_us: int) -> Operations:
+        steps = [self._send(), ["send-too-large", *self._send()[1:3]]]
+        return [self._txn(at_us, self._rng.shuffled(steps), "commit")]
+
+    def _timeout(self, at_us: int) -> Operations:
+        rng = self._rng
+        operation = self._txn(at_us, [], rng.choice(("commit", "commit", "abort")))
+        pause_us = operation["timeout_us"] + self._config.kafka.transaction_abort_interval_us * rng.between(0, 15) // 10
+        if at_us + pause_us >= self._times.heal_us:
+            return self._plain(at_us)
+        after = rng.choice(([], [self._send()], [self._send(), self._send()]))
+        return [{**operation, "steps": [self._send(), ["pause", pause_us], *after]}]
+
+    def _crash(self, at_us: int) -> Operations:
+        rng = self._rng
+        crash = self._work(at_us, end="crash") if rng.chance(1, 2) else self._txn(
+            at_us, [*self._steps(), rng.choice((["flush"], self._send()))], "crash")
+        if rng.chance(1, 2):
+            key = f"{self._prefix}-gone-{len(self._abandoned)}"
+            self._abandoned.append(key)
+            self._ids[key] = self._ids[crash["key"]]
+            crash["key"] = key
+        return [self._input(at_us, crash["client"]), crash]
+
+    def _rival(self, at_us: int) -> Operations:
+        rng, pause = self._rng, self._pause()
+        if rng.chance(2, 3):
+            own = self._txn(at_us, [self._send(), ["flush"], pause, *rng.choice(([], [self._send()]))], "commit")
+            rival = {**own, "steps": [self._send()]}
+        else:
+            own = self._work(at_us, rng.choice(([pause], [["offsets"], pause])), "commit")
+            rival = {**own, "steps": []}
+        client = (own["client"] + 1 + rng.below(max(1, self._clients - 1))) % self._clients
+        if "output" in rival:
+            client = rng.choice([worker for worker in self._workers if f"-{worker}" != own["key"][-2:]]) % self._clients
+        begin = {"at_us": at_us + rng.between(1, pause[1] + 10_000), "client": client}
+        init = {**begin, "f": "init-transactions", "key": own["key"], "timeout_us": own["timeout_us"]}
+        return [own, init, *([{**rival, **begin}] if rng.chance(2, 3) else [])]
+
+    def _zombie(self, at_us: int) -> Operations:
+        rng, client = self._rng, self._config.client
+        worker, other = rng.sample(self._workers, 2)
+        how = "leave" if self._is_static or rng.chance(3, 4) else "crash"
+        away_us = 2 * client.heartbeat_interval_us + (client.session_timeout_us if how == "crash" else 0)
+        if at_us + 2 * away_us >= self._times.heal_us:
+            return self._transform(at_us)
+        steps: list[list[Any]] = [*rng.choice(([], [["offsets"]])), ["lose-group", how], ["pause", away_us * 5 // 4]]
+        zombie = self._work(at_us, steps, "commit", worker)
+        successor = self._work(at_us + away_us * rng.between(6, 10) // 10, None, "commit", other)
+        if self._is_static:
+            successor["instance"] = zombie["instance"]
+        return [self._input(at_us, zombie["client"]), zombie, successor]
+
+    def _idle(self, at_us: int) -> Operations:
+        return [self._txn(at_us, [self._send()], producer=self._producers[0], name="idle")]
+
+    def _deleted(self, at_us: int) -> Operations:
+        if self._has_doomed_topic or at_us + 500_000 >= self._times.heal_us:
+            return self._plain(at_us)
+        self._has_doomed_topic = True
+        txn = self._txn(at_us, [self._send(DOOMED_TOPIC), self._send(), ["flush"], ["pause", 100_000]])
+        deletion = {"at_us": at_us + self._rng.between(20_000, 150_000), "client": (txn["client"] + 1) % self._clients,
+                    "f": "delete-topic", "key": DOOMED_TOPIC}
+        return [*topic_creations([DOOMED_TOPIC], self._times.faults_us // 2, self._factor, {}), txn, deletion]
