@@ -6,6 +6,10 @@ image keeps the settings of a deleted topic, and a new topic of that name inheri
 A KRaft image is compared at its offset. In ZooKeeper mode, caches have no offset and follow the znodes with a delay. So
 a new controller's context is compared in the rows that have not changed since its election, and all caches are compared
 at the end of the run in the rows that have not changed for `GRACE_US`.
+
+Kafka writes a setting or an ACL to its znode, and then creates a notification (AdminZkClient.changeEntityConfig). If
+the writer dies between the two, running brokers never learn of the change. So a cache is not compared in the settings
+or ACLs of a resource whose change was indeterminate.
 """
 
 from collections.abc import Collection
@@ -18,7 +22,7 @@ from fencepost.checkers.kafka.derived.rows import DERIVED_STATE, RowChecker, Row
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.state.loss_causes import AdminRequests
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories.event import Event
+from fencepost.histories.event import INFO, Event
 
 METADATA = Rule(
     "MetadataMatchesRecords", "Images, metadata caches, ACLs and controller contexts equal a replay of the committed "
@@ -31,6 +35,8 @@ _UNKNOWN_EPOCH = -1
 _MIRRORED = {
     _CONTEXT: ("broker/", "topic/", "replicas/", "leadership/"),
     _CACHE: ("broker/", "topic/", "topic name/", "partition count/", "replicas/", "config/broker/", "acl/")}
+#: The operations whose changes reach the brokers by a notification.
+_NOTIFIED = ("alter-config", "create-acl", "delete-acl")
 
 
 class Images(RowChecker):
@@ -75,7 +81,7 @@ class ZkCaches(RowChecker):
     views = (View.ZOOKEEPER,)
     consumes = frozenset({
         DERIVED_STATE, "metadata-applied", "controller-claimed", "controller-ready", "delete-topic", "heal",
-        "quiet-end"})
+        "quiet-end", *_NOTIFIED})
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -89,6 +95,8 @@ class ZkCaches(RowChecker):
         #: The reports that the next `controller-ready` or `quiet-end` checks.
         self._reports: list[Event] = []
         self._has_remaining_faults = False
+        #: The topics and the `type:name` of the ACL resources that may have changed without a notification.
+        self._unnotified: set[str | None] = set()
 
     def feed(self, event: Event) -> None:
         if event.f == "metadata-applied":
@@ -100,6 +108,9 @@ class ZkCaches(RowChecker):
             self._claims[event.node] = event
         elif event.f == "delete-topic":
             self._requests.take(event)
+        elif event.f in _NOTIFIED:
+            if event.process is not None and (event.type == INFO or event.value.get("repeated")):
+                self._unnotified.add(event.key)
         elif event.f == "heal":
             self._has_remaining_faults = bool((event.value or {}).get("outside"))
         else:
@@ -118,7 +129,10 @@ class ZkCaches(RowChecker):
             changed.add(change.name)
         prefixes = _MIRRORED[report.value["what"]]
         if report.value["what"] == _CACHE:
-            prefixes += tuple(f"config/topic/{topic}/" for topic in self._hosted_topics(report.node, changed))
+            prefixes += tuple(f"config/topic/{topic}/" for topic in self._hosted_topics(report.node, changed)
+                              if topic not in self._unnotified)
+            changed.update(name for name in (*report.value["rows"], *self._replay.rows)
+                           if name.startswith("acl/") and ":".join(name.split("/")[-2:]) in self._unnotified)
         rows, expected = (_only(each, prefixes, changed) for each in (report.value["rows"], self._replay.rows))
         if report.value["what"] == _CACHE:
             expected |= {name: _UNKNOWN_EPOCH for name in expected if name.startswith("broker/")}

@@ -87,3 +87,19 @@ def test_a_new_controller_has_loaded_the_znodes(rows: dict[str, Any], is_wrong: 
     history.observe("derived-state", 11, {"what": "controller context", "rows": rows})
     history.observe("controller-ready", 11, {}, controller_epoch=2)
     assert broken(history) == ["MetadataMatchesRecords"] * is_wrong
+
+
+@pytest.mark.parametrize(("f", "key", "type_", "missing", "is_wrong"), [
+    ("alter-config", "a", "info", "config/topic/a/retention.ms", False),
+    ("alter-config", "a", "ok", "config/topic/a/retention.ms", True),
+    ("alter-config", "b", "info", "config/topic/a/retention.ms", True),
+    ("create-acl", "topic:a", "info", *ACL_ROW, False), ("create-acl", "group:a", "info", *ACL_ROW, True)])
+def test_an_indeterminate_change_may_lack_its_notification(
+    f: str, key: str, type_: str, missing: str, is_wrong: bool
+) -> None:
+    history = with_topic(mode="zk")
+    history.recorder.client(0, type_, f, 0, key, {})
+    rows = {name: value for name, value in IMAGE.items() if name != missing}
+    history.observe("derived-state", 11, {"what": "metadata cache", "rows": rows})
+    history.recorder.fault(9_000_000, "quiet-end", None, {"nodes": {}})
+    assert broken(history) == ["MetadataMatchesRecords"] * is_wrong
