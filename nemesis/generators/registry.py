@@ -117,66 +117,58 @@ def _sequences(*rows: tuple[FaultSequence, int, int, int, int]) -> tuple[Entry, 
 
 #: In a row of sequences: it does not apply to this mode.
 _NO = -1
-#: The hand-written sequences. Several re-enact one known bug. Give one the weight 0 once `--faults general` finds it.
+#: The hand-written sequences. One has a weight only while it finds a known bug that `--faults general` finds rarely or
+#: never; the comments name these bugs. The others are examples.
 SEQUENCES = _sequences(
-    (kraft.successive_leaders, 2, 0, 2, 0),
-    (kraft.moved_leadership, 2, 0, 2, 0),
+    # KIP-903, KAFKA-13091, KAFKA-15021, KAFKA-15221, LATE-ALTER-PARTITION
     (kraft.request_under_way, 2, 0, 2, 0),
     (kraft.returning_follower, 2, 0, 2, 0),
     (kraft.slow_reboot, 2, 0, 2, 0),
-    (kraft.stale_follower, 2, 0, 2, 0),
-    (kraft.last_replica_standing, 2, 0, 2, 0),
-    (kraft.slow_learner, 2, 0, _NO, 0),
     (kraft.lagging_metadata, 2, 0, _NO, 0),
-    (kraft.contested_elections, 1, 0, _NO, 0),
-    (kraft.three_leaders, 0, 0, _NO, 0),
-    (kraft.split_vote, 2, 1, _NO, 0),
-    (kraft.forgetful_winner, 2, 1, _NO, 0),
-    (kraft.late_request, 2, 0, _NO, 0),
-    (kraft.unsynced, 0, 0, _NO, 0),
-    (kraft.thin_majority, 0, 0, _NO, 0),
-    (kraft.deaf_leader, 0, 0, 0, 0),
-    (kraft.zombie_consumer, 1, 0, 1, 0),
-    (zookeeper.zombie_controller, _NO, 0, 2, 0),
-    (zookeeper.zombie_requests, _NO, 0, 4, 0),
-    (zookeeper.unseen_bounce, _NO, 0, 0, 0),
-    (zookeeper.late_requests, _NO, 0, 2, 0),
-    (zookeeper.lost_answers, _NO, 0, 2, 0),
-    (zookeeper.deleted_controller, _NO, 0, 4, 0),
-    (zookeeper.delayed_deletion, _NO, 0, 2, 1),
-    (zookeeper.half_synchronised, _NO, 0, 2, 1),
-    (zookeeper.quick_restart, _NO, 0, 0, 0),
-    (zookeeper.lost_sessions, _NO, 0, 0, 0),
-    (zombies.replaced_controller, _NO, 0, 6, 2),
-    (zombies.replaced_receiver, _NO, 0, 4, 1),
+    (stale_senders.dead_follower, 1, 0, 1, 0),
+    (stale_senders.overtaken_proposal, 1, 1, _NO, 0),
+    (stale_state.emptied_follower, 2, 3, _NO, 0),
+    (stale_state.long_absence, 1, 2, _NO, 0),
+    # KAFKA-6361, KAFKA-7164, KAFKA-7395, KAFKA-13141
+    (kraft.stale_follower, 2, 0, 2, 0),
     (handovers.alternating_leaders, 1, 2, 1, 1),
     (handovers.brief_leadership, 1, 3, _NO, 0),
     (handovers.deposed_by_election, 1, 1, 1, 1),
-    (handovers.isolated_commit, 1, 3, _NO, 0),
-    (handovers.slow_follower_disk, _NO, 0, 1, 1),
-    (interrupted_changes.unanswered_change, 1, 0, 1, 2),
-    (interrupted_changes.repeated_deletion, 2, 0, 1, 2),
-    (interrupted_changes.unread_requests, 1, 0, 4, 0),
-    (interrupted_changes.paused_controller, 2, 3, 1, 0),
     (interrupted_changes.deaf_follower, 1, 0, 1, 0),
-    (interrupted_changes.cut_coordinator, 2, 0, 4, 0),
-    (interrupted_changes.change_while_leaderless, 1, 1, _NO, 0),
+    # KAFKA-10661, VOTE-NOT-FSYNCED
+    (kraft.contested_elections, 1, 0, _NO, 0),
+    (kraft.split_vote, 2, 1, _NO, 0),
+    (kraft.forgetful_winner, 2, 1, _NO, 0),
+    # KAFKA-1096, KAFKA-6082, ZOMBIE-CTRL-STOP-REPLICA
+    (zookeeper.zombie_controller, _NO, 0, 2, 0),
+    (zookeeper.deleted_controller, _NO, 0, 4, 0),
+    (zookeeper.delayed_deletion, _NO, 0, 2, 1),
+    (zombies.replaced_controller, _NO, 0, 6, 2),
+    # ZK-LOST-ALTER-PARTITION, ZK-LOST-NEW-PARTITION, ZK-REASSIGNMENT-CHANGED
+    (interrupted_changes.unanswered_change, 1, 0, 1, 2),
     (interrupted_changes.changed_reassignment, _NO, 0, 1, 5),
-    (stale_senders.dead_broker, 1, 0, 1, 0),
-    (stale_senders.dead_leader, 1, 0, 1, 0),
-    (stale_senders.dead_follower, 1, 0, 1, 0),
-    (stale_senders.slow_client, 1, 0, 1, 0),
-    (stale_senders.left_behind_member, 1, 0, 1, 0),
-    (stale_senders.replaced_process, 1, 1, 1, 0),
     (stale_senders.lost_response, 1, 0, 1, 3),
-    (stale_senders.late_fencing, 0, 0, 0, 0),
-    (stale_senders.overtaken_proposal, 1, 1, _NO, 0),
-    (stale_state.emptied_follower, 2, 3, _NO, 0),
-    (stale_state.uncommitted_change, 0, 0, _NO, 0),
-    (stale_state.busy_controller, 0, 0, _NO, 0),
+    # LATE-CONTROL-REQUEST, LATE-FORWARDED-REQUEST, LATE-HEARTBEAT, LATE-REGISTRATION
+    (interrupted_changes.unread_requests, 1, 0, 4, 0),
+    (interrupted_changes.repeated_deletion, 2, 0, 1, 2),
     (stale_state.last_deletion, 1, 0, 3, 0),
-    (stale_state.missed_change, 1, 1, _NO, 0),
-    (stale_state.long_absence, 1, 2, _NO, 0),
+    (stale_senders.dead_broker, 1, 0, 1, 0),
+    (stale_senders.replaced_process, 1, 1, 1, 0),
+    (handovers.isolated_commit, 1, 3, _NO, 0),  # KAFKA-20634
+    (interrupted_changes.paused_controller, 2, 3, 1, 0),  # KAFKA-14154
+    (interrupted_changes.change_while_leaderless, 1, 1, _NO, 0),  # ELR-CLEARED
+    (stale_state.missed_change, 1, 1, _NO, 0),  # KAFKA-14616
+    *((example, 0, 0, 0, 0) for example in (
+        kraft.successive_leaders, kraft.moved_leadership, kraft.last_replica_standing, kraft.deaf_leader,
+        kraft.zombie_consumer, interrupted_changes.cut_coordinator, stale_senders.dead_leader,
+        stale_senders.slow_client, stale_senders.left_behind_member, stale_senders.late_fencing)),
+    *((example, 0, 0, _NO, 0) for example in (
+        kraft.slow_learner, kraft.three_leaders, kraft.late_request, kraft.unsynced, kraft.thin_majority,
+        stale_state.uncommitted_change, stale_state.busy_controller)),
+    *((example, _NO, 0, 0, 0) for example in (
+        zookeeper.zombie_requests, zookeeper.unseen_bounce, zookeeper.late_requests, zookeeper.lost_answers,
+        zookeeper.half_synchronised, zookeeper.quick_restart, zookeeper.lost_sessions, zombies.replaced_receiver,
+        handovers.slow_follower_disk)),
 )
 #: The hand-written sequences of a migration. A seed with sequences has each with the probability `weight` / 6.
 MIGRATION_SEQUENCES = tuple(
