@@ -23,6 +23,7 @@ CRASH, SILENCE, LAG, DISCONNECT, REQUEST, OTHER = "crash", "silence", "lag", "di
 _ANY = (CRASH, SILENCE, LAG, DISCONNECT, REQUEST, OTHER)
 _PEER: Target = {"role": "peer"}
 _MILLISECOND_US = 1_000
+_REVERSE = {"create-topic": "delete-topic", "delete-topic": "create-topic"}
 
 
 # --- how long ---------------------------------------------------------------------------------------------------------
@@ -350,3 +351,42 @@ def lag(context: Context) -> list[Fault]:
     """Make the leader, a follower or the controller fall behind, so that it acts on stale state."""
     target = context.rng.choice((context.group.leader, context.group.follower, ACTIVE))
     return [_fault(context, _kind(context, (LAG,)), None, target, _outlasting_us(context))]
+
+
+def impair_leader(context: Context) -> list[Fault]:
+    """Slow the leader down, or cut it off from its followers only. It keeps its role, and its work piles up."""
+    rng, group = context.rng, context.group
+    if rng.chance(1, 2):
+        return [Fault("cut-roles", _outlasting_us(context), context.at_us, None, dict(group.leader), others=group.peers,
+                      name=context.next_name)]
+    return [_fault(context, _kind(context, (LAG,)), None, group.leader, _outlasting_us(context))]
+
+
+def hand_over(context: Context) -> list[Fault]:
+    """An operator moves the leadership while the leader runs. If the group has no such request, the leader fails."""
+    group, trigger = context.group, _meanwhile(context) if context.earlier else None
+    if "delete-controller" in group.requests:
+        return [_fault(context, "delete-controller", trigger, ACTIVE, 0)]
+    if "elect-leader" not in group.requests:
+        return depose(context)
+    reordered = _fault(context, "reassign-partition", trigger, group.leader, 0)
+    context = context.after(reordered)
+    election = _fault(context, "elect-leader", _at(context, FAULT_BEGAN, delay_us=_brief_us(context)), group.leader, 0)
+    return [reordered, replace(election, election="preferred")]
+
+
+def miss(context: Context) -> list[Fault]:
+    """Take a follower out, or let it fall behind, after the last request has taken effect."""
+    trigger = _at(context, FAULT_BEGAN, delay_us=context.timeout_us // 4)
+    name = _kind(context, context.rng.weighted((((CRASH,), 2), ((SILENCE,), 1), ((LAG,), 1))))
+    return [_fault(context, name, trigger, context.group.follower, _outlasting_us(context))]
+
+
+def change_again(context: Context) -> list[Fault]:
+    """Change the object of the episode's last request again: reverse that request, or repeat it with new values."""
+    last = next((fault for fault in reversed(context.earlier) if fault.kind in context.group.requests), None)
+    if last is None:
+        return request(context)
+    trigger = _at(context, FAULT_BEGAN, delay_us=log_uniform(context.rng, context.timeout_us // 32, context.timeout_us))
+    fault = _fault(context, _REVERSE.get(last.kind, last.kind), trigger, context.group.follower, _any_us(context))
+    return [replace(fault, topic=last.topic)]
