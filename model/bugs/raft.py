@@ -63,7 +63,8 @@ BUGS: tuple[KnownBug, ...] = (
         "A restarted Raft leader votes for another candidate in its own epoch. It restarts as Unattached without a "
         "vote, so the epoch gets two leaders.",
         "commit f49c6c203f6; QuorumState.initialize",
-        ("ElectionSafety", "SingleLeader"), (ForgetsItsLeadership,), ("VoteOncePerEpoch", "NoIllegalState"),
+        ("ElectionSafety", "SingleLeader", "PromiseKept"), (ForgetsItsLeadership,),
+        ("VoteOncePerEpoch", "NoIllegalState"),
     ),
     KnownBug(
         "KAFKA-10527", "kraft",
@@ -85,7 +86,7 @@ BUGS: tuple[KnownBug, ...] = (
         "A vote is sent before it is synced. A voter that loses power can vote again, for another candidate in the "
         "same epoch.",
         "QuorumState.durableTransitionTo; FileQuorumStateStore.writeElectionStateToFile; KIP-595",
-        ("VoteOncePerEpoch", "ElectionSafety", "MonotonicEpoch"), (VotesWithoutSync,),
+        ("VoteOncePerEpoch", "ElectionSafety", "MonotonicEpoch", "DurableBeforePromised"), (VotesWithoutSync,),
     ),
     KnownBug(
         "KAFKA-12619", "kraft",
