@@ -27,9 +27,17 @@ _LEFT_OUT = {
     "soak": "takes several seconds; `make soak` runs it"}
 
 
+@pytest.fixture(autouse=True)
+def _explain_on_request(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A failing run is replayed and varied only in the tests that look at that: those with the marker `explains`."""
+    if request.node.get_closest_marker("explains") is None:
+        monkeypatch.setattr("fencepost.harness.runs.explanation.WORK", 0)
+
+
 def pytest_configure(config: pytest.Config) -> None:
     for marker, meaning in _LEFT_OUT.items():
         config.addinivalue_line("markers", f"{marker}: {meaning}")
+    config.addinivalue_line("markers", "explains: failing runs are explained by a replay and experiments")
     # A shell script starts background jobs with SIGINT ignored, and child processes inherit that. They do not inherit
     # a handler, so with this one every program that a test starts gets the default.
     signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -8,6 +8,7 @@ from fencepost.harness.analysis.describer import Describer
 from fencepost.harness.text.fault_words import disk_loss_words
 from fencepost.harness.text.words import NodeNames, joined
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, Event
+from fencepost.histories.plurals import count
 from fencepost.model.broker.partition_core import record_names
 from fencepost.model.metadata.records import NO_LEADER_CHANGE
 from fencepost.model.protocol.records import RecordBatch
@@ -32,7 +33,7 @@ _SENTENCES = {
     "raft-high-watermark": "{who} moved its metadata high watermark to {high_watermark}",
     "raft-fetch": "{who} received a metadata fetch from {replica}",
     "raft-log-start": "{who} deleted metadata below offset {log_start_offset}, which a snapshot covers",
-    "raft-voters": "{who} uses the voter set {voters}",
+    "raft-voters": "{who} began to use the voter set {voters}",
     "raft-fatal": "{who} stopped with a fatal Raft error: {reason}",
     "raft-snapshot-created": "{who} wrote a snapshot up to offset {end_offset}",
     "raft-snapshot-loaded": "{who} loaded a snapshot up to offset {end_offset}",
@@ -114,6 +115,16 @@ _SENTENCES = {
     "migration-written": "{who} wrote the quorum's metadata to ZooKeeper, up to offset {offset}",
     "migration-step": "the operator began the migration step {step} on node {node}",
 }
+_RECORDS = {
+    "TopicRecord": "the creation of the topic {topic}",
+    "RemoveTopicRecord": "the deletion of the topic {topic}",
+    "RegisterBrokerRecord": "the registration of broker {broker_id} (broker epoch {broker_epoch})",
+    "UnregisterBrokerRecord": "the removal of broker {broker_id}",
+    "ConfigRecord": "{name}={value} for {resource_name}",
+    "ProducerIdsRecord": "{next_producer_id} as the next producer id",
+}
+_PARTITION_LISTS = {"isr": "ISR", "replicas": "replicas", "removing_replicas": "leaving replicas",
+                    "eligible_leader_replicas": "eligible leader replicas"}
 #: Longer lists are abbreviated.
 _MAX_ITEMS = 4
 
@@ -130,12 +141,14 @@ def event_sentence(event: Event, describer: Describer) -> str:
     if event.f == "disk-lost":
         return disk_loss_words(value, who, str(event.key).partition("/")[0])
     if event.f == "metadata-write":
-        value = {**value, "records": [_record(*record) for record in value["records"]]}
+        value = {**value, "records": records_words(value["records"])}
     kind = f"{event.f} refused" if event.error else event.f
     if event.f.startswith("request-") and "current_member_of_instance" in value:
         kind = "member not fenced"
     elif event.f == "zk-session-expired" and value.get("session") in describer.session_owners:
         kind, value = "broker session expired", {"broker": describer.session_owners[value["session"]]}
+    elif event.f == "zk-answered" and value.get("path") is None:
+        value = {**value, "path": "several znodes"}
     template = _SENTENCES.get(kind) or _SENTENCES.get(event.f, "{who}: {f}")
     epochs = event.epochs or {}
     texts = _Placeholders(
@@ -146,24 +159,40 @@ def event_sentence(event: Event, describer: Describer) -> str:
 
 def record_partition(record: dict[str, Any]) -> str | None:
     """Return the topic-partition that a metadata record changes, such as "orders-0", if any."""
-    return f"{_record_topic(record)}-{record['partition']}" if "partition" in record else None
+    return f"{record_topic(record)}-{record['partition']}" if "partition" in record else None
 
 
-def _record_topic(record: dict[str, Any]) -> str:
+def record_topic(record: dict[str, Any]) -> str:
+    """Return the topic that a metadata record changes, or an empty string."""
     return str(record.get("topic_id", "")).partition("@")[0]
 
 
+def records_words(records: list[tuple[str, dict[str, Any]]]) -> str:
+    """Describe the records of one write. The partitions of a new topic are left out."""
+    created = [record["topic_id"] for kind, record in records if kind == "TopicRecord"]
+    texts = [_record(kind, record) for kind, record in records
+             if kind != "PartitionRecord" or record["topic_id"] not in created or len(records) <= 2]
+    more = len(texts) - _MAX_ITEMS
+    return joined([*texts[:_MAX_ITEMS], *([count(more, "more record")] if more > 0 else [])])
+
+
 def _record(kind: str, record: dict[str, Any]) -> str:
-    """Describe a metadata record by its type and its subject; for a partition, add the new leader and ISR."""
-    about = record_partition(record)
-    if about is not None:
-        leader, isr = record.get("leader", NO_LEADER_CHANGE), record.get("isr")
-        about += "" if leader == NO_LEADER_CHANGE else f" leader {'none' if leader < 0 else leader}"
-        about += "" if isr is None else f" isr {isr}"
-    else:
-        subjects = (str(record[name]) for name in ("name", "broker_id", "resource_name") if name in record)
-        about = next(subjects, _record_topic(record))
-    return f"{kind.removesuffix('Record')} {about}".rstrip()
+    """Describe a metadata record by its subject and by what it changes."""
+    partition = record_partition(record)
+    if partition is not None:
+        leader = record.get("leader", NO_LEADER_CHANGE)
+        changes = [] if leader == NO_LEADER_CHANGE else ["no leader" if leader < 0 else f"leader {leader}"]
+        changes += [f"{words} {list(record[name])}" for name, words in _PARTITION_LISTS.items()
+                    if record.get(name) or (name != "removing_replicas" and kind != "PartitionRecord"
+                                            and record.get(name) is not None)]
+        return f"{', '.join(changes) or 'a new epoch'} for {partition}"
+    if kind == "BrokerRegistrationChangeRecord":
+        change = "shutdown" if record.get("in_controlled_shutdown") else "fencing" if record["fenced"] else "unfencing"
+        return f"the {change} of broker {record['broker_id']}"
+    if kind in _RECORDS:
+        return _RECORDS[kind].format_map(_Placeholders(record, topic=record_topic(record)))
+    facts = ", ".join(f"{name.replace('_', ' ')} {brief(fact)}" for name, fact in list(record.items())[:_MAX_ITEMS])
+    return f"{kind} ({facts})" if facts else kind
 
 
 def _epochs(epochs: dict[str, int], value: dict[str, Any]) -> dict[str, str]:
@@ -177,7 +206,11 @@ def _epochs(epochs: dict[str, int], value: dict[str, Any]) -> dict[str, str]:
 def _field(name: str, value: Any, names: NodeNames) -> str:
     if name in _NODES and isinstance(value, int):
         return names(value) if value >= 0 else "no node"
-    return str(value) if name == "isr" and isinstance(value, list) else brief(value)
+    if name in ("voters", "brokers") and isinstance(value, list):
+        return str([one[0] if isinstance(one, list | tuple) else one for one in value])
+    if name == "records" and isinstance(value, str):
+        return value
+    return str(list(value)) if name == "isr" and isinstance(value, list | tuple) else brief(value)
 
 
 class _Placeholders(dict[str, Any]):

@@ -12,6 +12,7 @@ from fencepost.harness.debugger.positions import Position, Positions, has_words
 from fencepost.harness.debugger.stored_run import StoredRun
 from fencepost.harness.debugger.views import print_messages
 from fencepost.harness.debugger.what_if import WhatIfResult
+from fencepost.harness.terminal.output import print_explanation
 from fencepost.harness.text.printer import Printer
 from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
@@ -37,11 +38,11 @@ class Answers:
         """
         if violation is not None:
             self._page.line((f"  {violation['rule']}  ", "bold red"), violation["message"], hang=4)
-            self._page.line(("  summary", "bold"))
-            for line in violation.get("because", ()):
-                self._page.line(f"    {line}", hang=6)
+            print_explanation(self._page, violation)
+            if isinstance(at, Event) and at.type == FAULT:
+                return  # the end of the run only marks the deadline
             self._page.line(("  step by step, latest first", "bold"))
-        causes = self._positions.causes.chain(at, self._run.trace)
+        causes = self._positions.causes.chain(at)
         first = next(causes, None)
         if first is None:
             self._page.line("  no cause in the cluster: faults and operations are scheduled before the run", hang=2)

@@ -46,8 +46,8 @@ class Positions:
         self._events: Sequence[Event] = run.events
         self.messages = run.trace.messages
         self._trace = run.trace
-        self.causes = Causes(run.header, run.events)
-        self.describer = self.causes.describer
+        self.causes = Causes(run.header, run.events, run.trace)
+        self.describer = self.causes.past.describer
         #: The messages that arrived, in the order of arrival.
         self.arrivals: list[Message] = sorted(
             (message for message in run.trace.messages if message.arrived_step is not None),

@@ -56,7 +56,7 @@ class StoredRun:
             self.header = execution.header
             self.events: Sequence[Event] = execution.recorder.events
             self.checkpoints = Checkpoints()
-            self.trace = Trace(execution.cluster.simulation.scheduler)
+            self.trace = Trace.of(execution)
             self._run_whole(execution, results, watch)
         except Exception as error:
             if model == SAME or isinstance(error, FencepostError):
@@ -77,10 +77,6 @@ class StoredRun:
                              f"{len(self.events)}; `fencepost check {run_directory}` checks the history again")
 
     def _run_whole(self, execution: Execution, results: dict[str, Any], watch: ProgressListener) -> None:
-        for event in execution.recorder.events:
-            self.trace.feed(event)
-        execution.cluster.simulation.scheduler.tracer = self.trace
-        execution.recorder.subscribe(self.trace.feed)
         stop_as_stored(execution, results)
         execution.with_progress(watch)
         self.checkpoints.offer(execution)

@@ -170,7 +170,9 @@ def _violation(violation: dict[str, Any], table: _Rows) -> dict[str, Any]:
         headings = ["Violation", "Operations involved"]
         rule, message, means = violation["kind"], violation["message"], None
     return {"rule": rule, "message": message, "means": means, "time_us": table.events[shown[0]][_TIME] if shown else 0,
-            "node": None, "key": None, "events": shown, "because": because, "past": [], "orders": orders,
+            "node": None, "key": None, "events": shown, "orders": orders, "steps": [
+                {"time_us": table.events[place][_TIME], "kind": "event", "words": words, "remarks": [],
+                 "events": [place]} for place, words in because],
             "headings": headings, "span": table.span([place for place, _ in because] + shown)}
 
 

@@ -22,6 +22,7 @@ class NodeLane:
     """Builds the lane of one node from its events.
 
     roles: [from_us, to_us, "leads" | "follows" | "elects", epoch], in the node's own view.
+    epoch: what its epochs are called; empty for a broker that only observes the quorum.
     conditions: [from_us, to_us, "paused" | "down" | "cut" | "slow"]. At all other times it is up and connected.
     """
 
@@ -31,6 +32,7 @@ class NodeLane:
         self.conditions: list[list[Any]] = []
         self._role: tuple[int, str, int] | None = None
         self._process = (0, "up")
+        self._epoch = "controller epoch"
 
     def feed(self, event: Event) -> None:
         state = _PROCESS.get(event.f)
@@ -40,8 +42,10 @@ class NodeLane:
             if event.f in ("node-started", "node-stopped"):
                 self._set_role(event.time_us, None)
         elif event.f == "raft-state":
+            self._epoch = "quorum epoch" if event.value.get("voter", True) or self._epoch == "quorum epoch" else ""
             self._set_role(event.time_us, (_ROLES.get(event.value["state"], "follows"), epochs["leader_epoch"]))
         elif event.f == "zk-state":
+            self._epoch = "ZooKeeper epoch"
             self._set_role(event.time_us, (_ROLES.get(event.value["state"], "follows"), epochs["current_epoch"]))
         elif self.kind == "broker":
             self._feed_zk_broker(event, epochs)
@@ -81,7 +85,7 @@ class NodeLane:
         """Close the open spans, and return the lane as JSON data."""
         self._set_process(end_us, "up")
         self._set_role(end_us, None)
-        return {"node": self.node, "name": self.name, "kind": self.kind, "roles": self.roles,
+        return {"node": self.node, "name": self.name, "kind": self.kind, "epoch": self._epoch, "roles": self.roles,
                 "conditions": sorted(self.conditions)}
 
 

@@ -20,7 +20,7 @@ _JSON_ESCAPE = re.compile(r"\\(?:u[0-9a-f]{4}|.)")
 #: In execution order.
 _SCRIPTS = (
     "d3.min.js", "words.js", "paint.js", "rows.js", "partition_row.js", "client_row.js", "charts.js", "order.js",
-    "marks.js", "timeline.js", "tools.js", "report.js")
+    "marks.js", "timeline.js", "tools.js", "details.js", "panels.js", "explanation.js", "report.js")
 
 
 def page(

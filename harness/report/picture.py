@@ -6,27 +6,29 @@ The history may be complete or truncated. If it has no observations, only the cl
 from collections.abc import Sequence
 from typing import Any
 
+from fencepost.checkers.suite.registry import find_rule
 from fencepost.harness.analysis.causes import Causes
+from fencepost.harness.analysis.causes.happened_before import inferred_messages
 from fencepost.harness.analysis.describer import Describer
 from fencepost.harness.analysis.outages.measurement import CONTROLLER, COORDINATOR, LEADER, WRITES, Outage, outages
 from fencepost.harness.report.node_lanes import node_lanes
+from fencepost.harness.report.panels import panels
 from fencepost.harness.report.partition_lanes import partition_lanes
 from fencepost.histories.event import COMPLETIONS, FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.vocabulary import OBSERVATIONS
 
-#: The maximum number of ancestors that are marked for a violation, and of violations that are shown.
-_MAX_ANCESTORS, _MAX_VIOLATIONS = 40, 20
+_MAX_VIOLATIONS = 20
+_COPIED = ("rule", "message", "time_us", "node", "key", "events", "experiments", "untried", "parting")
 _OUTAGE_WORDS = {CONTROLLER: "no active controller", LEADER: "no reachable leader", WRITES: "no writes with acks=all",
                  COORDINATOR: "no coordinator for its groups"}
 
 
 def picture(header: dict[str, Any], events: Sequence[Event], violations: Sequence[dict[str, Any]]) -> dict[str, Any]:
-    """Return the picture of a history. violations: as in `results.json`.
+    """Return the picture of a history, or of some of its events. violations: as `explained_violations` returns them.
 
     Raises KeyError, TypeError, ValueError or similar if an event does not match the vocabulary.
     """
-    causes = Causes(header, events)
-    describer = causes.describer
+    describer = Describer(header, events)
     end_us = max((event.time_us for event in events), default=0)
     found = outages(header, events)
     positions = {event.index: position for position, event in enumerate(events)}
@@ -38,9 +40,8 @@ def picture(header: dict[str, Any], events: Sequence[Event], violations: Sequenc
         "no_controller": [_outage_span(outage) for outage in found if outage.what == CONTROLLER],
         **_operations(header, events),
         "faults": _faults(describer, end_us, positions),
-        "arrows": causes.messages,
-        "violations": [
-            _violation(one, causes, positions) for one in violations[:_MAX_VIOLATIONS]],
+        "arrows": inferred_messages(events),
+        "violations": [_with_positions(one, positions) for one in violations],
         "means": {f: OBSERVATIONS[f].meaning for f in sorted({event.f for event in events}) if f in OBSERVATIONS},
     }
 
@@ -58,18 +59,31 @@ def _outage_span(outage: Outage) -> list[Any]:
     return [outage.from_us, outage.until_us, outage.what, words]
 
 
-def _violation(
-    violation: dict[str, Any], causes: Causes, positions: dict[int, int]
-) -> dict[str, Any]:
-    """Return a violation with its own events, its summary and its ancestors."""
-    indexes = [index for index in violation.get("events") or () if index in positions]
-    because = causes.summary(violation["time_us"], violation.get("node"), violation.get("key"), indexes)
-    shown = [positions[index] for index in indexes]
-    return {
-        "rule": violation["rule"], "message": violation["message"], "time_us": violation["time_us"],
-        "node": violation.get("node"), "key": violation.get("key"), "events": shown,
-        "because": [[positions[cause.event], cause.words] for cause in because if cause.event is not None],
-        "past": causes.ancestors(shown, _MAX_ANCESTORS)}
+def explained_violations(
+    header: dict[str, Any], events: Sequence[Event], violations: Sequence[dict[str, Any]]
+) -> list[dict[str, Any]]:
+    """Return the first violations of `results.json`, each with its rule, steps, panels and the lanes that matter.
+
+    Results of an earlier version have no steps, and get those that the history shows. Raises like `picture`.
+    """
+    causes = Causes(header, events)
+    shown: list[dict[str, Any]] = []
+    for violation in violations[:_MAX_VIOLATIONS]:
+        steps = violation["steps"] if "steps" in violation else [one.to_data() for one in causes.steps(violation)]
+        subject, rule = causes.subject(violation), find_rule(violation["rule"], violation.get("checker"))
+        shown.append({
+            **{name: violation.get(name) for name in _COPIED}, "steps": steps,
+            "means": None if rule is None else rule.statement.replace("`", ""),
+            "panels": panels(causes.past, subject, steps) if steps or not shown else [],
+            "partitions": subject.partitions, "nodes": sorted(subject.nodes)})
+    return shown
+
+
+def _with_positions(violation: dict[str, Any], positions: dict[int, int]) -> dict[str, Any]:
+    """Replace the indexes of events by their positions, and drop the events that the picture leaves out."""
+    def placed(holder: dict[str, Any]) -> dict[str, Any]:
+        return {**holder, "events": [positions[index] for index in holder.get("events") or () if index in positions]}
+    return {**placed(violation), "steps": [placed(step) for step in violation["steps"]]}
 
 
 def _faults(describer: Describer, end_us: int, positions: dict[int, int]) -> list[list[Any]]:

@@ -6,16 +6,13 @@ If a failure was shrunk, both directories get a page that shows the shrunk run f
 import contextlib
 import os
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.findings import INVALID
-from fencepost.checkers.suite.registry import find_rule
-from fencepost.harness.analysis.causes import Cause
 from fencepost.harness.report.page import packed, page
-from fencepost.harness.report.picture import picture
-from fencepost.harness.report.steps import steps_to_violations
+from fencepost.harness.report.picture import explained_violations, picture
 from fencepost.harness.runs.replay import stored_results
 from fencepost.harness.simulation.generated_cluster import GENERATED_WORDS
 from fencepost.harness.text.words import joined
@@ -43,7 +40,7 @@ _ROUTINE = frozenset((
 class CheckedRun:
     """A run with the result of its check.
 
-    results: as in `results.json`. notes: warnings about the history. steps: the chain of each violation, if known.
+    results: as in `results.json`. notes: warnings about the history.
     """
 
     directory: Path
@@ -51,7 +48,6 @@ class CheckedRun:
     header: dict[str, Any]
     events: Sequence[Event]
     notes: Sequence[str] = ()
-    steps: Sequence[Sequence[Cause]] = ()
 
 
 def stored_run(run_directory: Path) -> CheckedRun:
@@ -113,8 +109,7 @@ def report_page(run: CheckedRun) -> str:
     room = MAX_BYTES
     for name, one in (("Shrunk run", shrunk), ("Original run", original)):
         if one is not None:
-            with_steps = replace(one, steps=steps_to_violations(one.directory, len(one.events)))
-            text, left_out = _fitting(with_steps, room)
+            text, left_out = _fitting(one, room)
             room -= len(text)
             pictures.append({"name": name, "packed": text, "facts": _facts(one), "notes": [*_notes(one), *left_out]})
     verdict = run.results.get("verdict", "unknown")
@@ -139,8 +134,10 @@ def _counterpart(run: CheckedRun) -> CheckedRun | None:
 
 def _fitting(run: CheckedRun, room: int) -> tuple[str, list[str]]:
     """Return the packed picture of as many events as fit into `room` bytes, and a note if some were left out."""
+    with malformed_events_reported(run):
+        violations = explained_violations(run.header, run.events, run.results.get("violations", []))
     for events in _shorter_and_shorter(run):
-        text = packed(run_picture(run, events))
+        text = packed(run_picture(run, events, violations))
         if len(text) <= room:
             break
     missing = len(run.events) - len(events)
@@ -151,7 +148,8 @@ def _fitting(run: CheckedRun, room: int) -> tuple[str, list[str]]:
 def _shorter_and_shorter(run: CheckedRun) -> Iterator[Sequence[Event]]:
     yield run.events
     violations = run.results.get("violations", [])
-    evidence = {index for violation in violations for index in violation.get("events") or ()}
+    evidence = {index for violation in violations for holder in (violation, *violation.get("steps", ()))
+                for index in holder.get("events") or ()}
     events = [event for event in run.events if event.f not in _ROUTINE or event.index in evidence]
     yield events
     broken_us = violations[0]["time_us"] if violations else 0
@@ -161,18 +159,12 @@ def _shorter_and_shorter(run: CheckedRun) -> Iterator[Sequence[Event]]:
         yield events
 
 
-def run_picture(run: CheckedRun, events: Sequence[Event] | None = None) -> dict[str, Any]:
+def run_picture(
+    run: CheckedRun, events: Sequence[Event] | None = None, violations: Sequence[dict[str, Any]] = ()
+) -> dict[str, Any]:
     """Return the picture of a run or of some of its events. Raises HistoryError if an event lacks required fields."""
     with malformed_events_reported(run):
-        data = picture(run.header, run.events if events is None else events, run.results.get("violations", []))
-    for violation, reported in zip(data["violations"], run.results.get("violations", []), strict=False):
-        rule = find_rule(violation["rule"], reported.get("checker"))
-        violation["means"] = None if rule is None else rule.statement.replace("`", "")
-    positions = {event.index: position for position, event in enumerate(data["events"])}
-    for violation, steps in zip(data["violations"], run.steps, strict=False):
-        violation["steps"] = [
-            [positions.get(step.event), f"{seconds(step.time_us)}  {step.words}{step.gap}"] for step in steps]
-    return data
+        return picture(run.header, run.events if events is None else events, violations)
 
 
 @contextlib.contextmanager

@@ -10,7 +10,7 @@ from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import Conclusion, conclude, injected_faults
-from fencepost.harness.analysis.causes import Causes
+from fencepost.harness.analysis.causes import Causes, Step
 from fencepost.harness.analysis.coverage import Coverage, coverage
 from fencepost.harness.analysis.fencing import fenced_requests
 from fencepost.harness.analysis.outages.measurement import outages
@@ -37,6 +37,8 @@ if TYPE_CHECKING:
 _SEARCH_BATCH_EVENTS = 512
 #: The interval, in virtual time, at which `injects_no_fault` inspects the history.
 _STEP_US = 500_000
+#: Later violations of a rule mostly repeat the first ones, so they get no steps.
+_EXPLAINED_PER_RULE = 3
 
 T = TypeVar("T")
 
@@ -99,6 +101,7 @@ class RunResult:
     stopped_at: the number of events after which `until_failure` stopped the run, or None if it ran to its end.
     away: the downtime of the services that clients need.
     evidence: what was checked and what was left out; its `reasons` say why the verdict cannot be `valid`.
+    explained: what a replay and experiments showed, by the position of the violation in `report`.
     """
 
     spec: "RunSpec"
@@ -116,6 +119,7 @@ class RunResult:
     away: Deferred[OutageStats] = Deferred(partial(OutageStats))
     digest: HistoryDigest = HistoryDigest()
     evidence: Evidence = field(default_factory=Evidence)
+    explained: dict[int, dict[str, Any]] = field(default_factory=dict)
 
     def under_test(self) -> dict[str, Any]:
         """Return the configuration of the cluster under test, as JSON data."""
@@ -253,7 +257,7 @@ def store_run(
 def report(result: RunResult, not_modelled: "Sequence[str]" = ()) -> dict[str, Any]:
     """Return the verdict with its evidence, as written to `results.json` and printed by `--json`."""
     conclusion = Conclusion(result.verdict, result.evidence)
-    data = verdict_report(conclusion, result.digest, result.header, result.events, result.results)
+    data = verdict_report(conclusion, result.digest, result.header, result.events, result.results, result.explained)
     data = {
         "verdict": data.pop("verdict"), "digest": data.pop("digest"), "mode": result.spec.mode,
         "seed": result.spec.seed, "bugs": list(result.spec.bugs), **data,
@@ -279,22 +283,13 @@ def _skipped(result: RunResult) -> list[dict[str, Any]]:
 
 def verdict_report(
     conclusion: Conclusion, digest_: str, header: dict[str, Any], events: "Sequence[Event]",
-    results: "Sequence[Result]",
+    results: "Sequence[Result]", explained: dict[int, dict[str, Any]] | None = None,
 ) -> dict[str, Any]:
     """Return the part of a report that any history has: verdict, violations, expected losses and checkers' notes."""
-    causes = Causes(header, events)
-    violations = [
-        {
-            "rule": violation.rule, "checker": result.checker, "message": violation.message,
-            "time_us": violation.time_us, "node": violation.node, "key": violation.key,
-            "events": list(violation.events),
-            "because": [
-                cause.words
-                for cause in causes.summary(violation.time_us, violation.node, violation.key, violation.events)],
-        }
-        for result in results for violation in result.violations
-    ]
-    violations.sort(key=lambda violation: (violation["time_us"], violation["rule"]))
+    causes, violations = Causes(header, events), violations_of(results)
+    for place, violation in enumerate(violations):
+        is_early = [one["rule"] for one in violations[:place]].count(violation["rule"]) < _EXPLAINED_PER_RULE
+        violation.update((explained or {}).get(place) or step_fields(causes.steps(violation) if is_early else []))
     excused = [
         {"rule": excuse.rule, "checker": result.checker, "reason": excuse.reason, "message": excuse.message,
          "events": list(excuse.events)}
@@ -307,6 +302,20 @@ def verdict_report(
     ]
     return {"verdict": conclusion.verdict, "digest": digest_, "events": len(events), "violations": violations,
             "excused": excused, "checkers": checkers, "evidence": conclusion.evidence.to_json()}
+
+
+def violations_of(results: "Sequence[Result]") -> list[dict[str, Any]]:
+    """Return the violations as JSON data, the earliest first."""
+    violations: list[dict[str, Any]] = [
+        {"rule": violation.rule, "checker": result.checker, "message": violation.message, "time_us": violation.time_us,
+         "node": violation.node, "key": violation.key, "events": list(violation.events)}
+        for result in results for violation in result.violations]
+    return sorted(violations, key=lambda violation: (violation["time_us"], violation["rule"]))
+
+
+def step_fields(steps: "Sequence[Step]") -> dict[str, Any]:
+    """Return the steps to a violation as its fields: `because` has a line for each, and `steps` the parts."""
+    return {"because": [step.line for step in steps], "steps": [step.to_data() for step in steps]}
 
 
 def _crash(error: Exception, time_us: int) -> Crash:

@@ -117,8 +117,8 @@ def print_verdict(page: Printer, data: dict[str, Any], verbose: bool = False, la
     violations = data["violations"]
     broken = f"  {joined(rules(violations))}" if violations else ""
     page.line(label, (data["verdict"].upper(), COLOURS[data["verdict"]]), broken, hang=9)
-    for violation in violations if verbose else violations[:MAX_SHOWN]:
-        print_violation(page, violation)
+    for place, violation in enumerate(violations if verbose else violations[:MAX_SHOWN]):
+        print_violation(page, violation if verbose or not place else {**violation, "steps": []})
     if len(violations) > MAX_SHOWN and not verbose:
         page.line(f"  and {count(len(violations) - MAX_SHOWN, 'more violation')} (results.json has them)")
     print_evidence(page, data, verbose)
@@ -157,10 +157,29 @@ def print_excused(page: Printer, excused: Iterable[Mapping[str, Any]], verbose: 
 
 
 def print_violation(page: Printer, violation: dict[str, Any]) -> None:
-    """Print the rule, what happened, and the events that led to it."""
+    """Print the rule, what happened, the steps that led to it, and what the experiments showed."""
     page.line(("  " + violation["rule"], "bold"), f" at {seconds(violation['time_us'])}")
     page.line(f"    {violation['message']}")
-    page.listed("because", violation["because"], 4)
+    print_explanation(page, violation)
+
+
+def print_explanation(page: Printer, violation: dict[str, Any]) -> None:
+    """Print the steps to a violation, each with its remarks, then the experiments and where the runs part."""
+    if "steps" not in violation:  # an earlier version stored it
+        page.listed("because", violation.get("because", ()), 4)
+    for number, step in enumerate(violation.get("steps", ()), 1):
+        page.line((f"    {'because' if number == 1 else '':<9}", "bold"), f"{number}. {step['words']}", hang=16)
+        for remark in step["remarks"]:
+            page.line(f"{'':<16}{remark}", hang=18, style="yellow" if step["kind"] == "contrary" else "dim")
+    for label, outcome in (("passes ", "passes"), ("fails  ", "fails"), ("differs", "fails otherwise")):
+        page.listed(label, [one["change"] + (f": breaks {joined(one['rules'])}" if label == "differs" else "")
+                            for one in violation.get("experiments", ()) if one["outcome"] == outcome], 4)
+    parting = violation.get("parting")
+    if parting:
+        page.listed("parts  ", [
+            f"at {seconds(parting['time_us'])} from the run {parting['run']}",
+            *(f"only here: {line}" for line in parting["failing"][:1]),
+            *(f"only there: {line}" for line in parting["passing"][:1])], 4)
 
 
 def print_replay_lines(page: Printer, replay: str, explains: bool, indent: int = 2) -> None:

@@ -32,6 +32,7 @@ def command(
     return in_process(monkeypatch, capsys)
 
 
+@pytest.mark.explains
 def test_the_failure_that_is_explained_is_what_the_command_prints(tmp_path: Path, command: Command) -> None:
     (example,) = [example for example in examples(ROOT / "docs" / "how-to" / "read-a-failure.md") if example.shown]
     code, output, _ = command(*example.arguments)
@@ -39,6 +40,7 @@ def test_the_failure_that_is_explained_is_what_the_command_prints(tmp_path: Path
     assert is_excerpt(example.shown, output)
 
 
+@pytest.mark.explains
 def test_the_zombie_controller_of_the_readme_is_obeyed_only_with_the_bug(command: Command) -> None:
     (example,) = [example for example in examples(ROOT / "README.md") if example.shown]
     code, output, _ = command(*example.arguments)

@@ -1,4 +1,4 @@
-"""The `because` lines of a violation, and a small history with faults to explain."""
+"""The sentences of the steps to a violation, and a small history with faults to explain."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -14,7 +14,8 @@ def because(
     header: dict[str, Any], events: Sequence[Event], time_us: int, node: int | None, key: str | None,
     indexes: Sequence[int],
 ) -> list[str]:
-    return [cause.words for cause in Causes(header, events).summary(time_us, node, key, indexes)]
+    violation = {"rule": "Any", "time_us": time_us, "node": node, "key": key, "events": indexes}
+    return [step.words for step in Causes(header, events).steps(violation)]
 
 
 def faulty_history() -> Recorder:

@@ -1,11 +1,15 @@
 """When and where a known bug's methods decide otherwise than the correct ones. Only tests may know this."""
 
 import inspect
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, suppress
 from typing import Any, NamedTuple
 from unittest.mock import patch
 
+from fencepost.harness.runs.replay import first_difference
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.histories.event import Event
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.kernel.node import Node
 
@@ -30,47 +34,67 @@ def _overrides(bug: KnownBug) -> Iterator[tuple[type, str, Callable[..., Any]]]:
                 yield one, name, getattr(correct, name)
 
 
-def _node_of(component: Any) -> Node | None:
-    """Return the node that a component is part of."""
-    level = [component]
-    for _ in range(4):
-        node = next((one for one in level if isinstance(one, Node)), None)
-        if node is not None:
-            return node
-        level = [getattr(one, name, None) for one in level if type(one).__module__.startswith("fencepost.model")
-                 for name in (*getattr(one, "__dict__", ()), *getattr(one, "__slots__", ()))]
-    return None
+def _running_node(component: Any) -> int | None:
+    """Return the node that a component is part of, or else the node whose code has called it."""
+    frame, owners = inspect.currentframe(), [component]
+    while frame is not None:
+        owners.append(frame.f_locals.get("self"))
+        frame = frame.f_back
+    nodes = (node for owner in owners if type(owner).__module__.startswith("fencepost.model")
+             for node in (owner, *(getattr(owner, name, None) for name in ("_node", "node", "_server", "_peer"))))
+    return next((node.node_id for node in nodes if isinstance(node, Node)), None)
 
 
 def _differ(one: Any, other: Any) -> bool:
     return type(one) is not type(other) or (type(one).__eq__ is not object.__eq__ and one != other)
 
 
-@contextmanager
-def watched(
-    bug: KnownBug, now_us: Callable[[], int], compares: bool = True, is_on: Callable[[int], bool] = lambda _: True,
-) -> Iterator[list[Decision]]:
-    """Collect the bug's decisions inside the block.
+def _watched(
+    bug: KnownBug, spec: RunSpec, until_us: int, compares: bool, is_on: bool = True
+) -> tuple[list[Event], list[Decision]]:
+    """Run a spec, and return its history and the bug's decisions.
 
-    compares: also call the correct method, if it has a result. is_on: whether the bug acts at a virtual time.
+    compares: also call the correct method, if it has a result. is_on: False calls only the correct methods.
     """
     decisions: list[Decision] = []
+    running: list[Execution] = []
 
     def spy(wrong: Callable[..., Any], correct: Callable[..., Any]) -> Callable[..., Any]:
-        has_result = compares and inspect.signature(correct).return_annotation not in (None, "None")
+        has_result = (compares and inspect.signature(correct).return_annotation not in (None, "None")
+                      and "super" not in wrong.__code__.co_names)
 
         def method(self: Any, *arguments: Any, **named: Any) -> Any:
-            if not is_on(now_us()):
-                return correct(self, *arguments, **named)
             result = wrong(self, *arguments, **named)
             if not has_result or _differ(result, correct(self, *arguments, **named)):
-                node = _node_of(self)
-                decisions.append(Decision(now_us(), node and node.node_id, wrong.__name__, has_result))
+                now_us = running[0].cluster.now_us if running else 0
+                decisions.append(Decision(now_us, _running_node(self), wrong.__name__, has_result))
             return result
         method.__name__ = wrong.__name__
-        return method
+        return method if is_on else correct
 
     with ExitStack() as stack:
         for one, name, correct in _overrides(bug):
             stack.enter_context(patch.object(one, name, spy(vars(one)[name], correct)))
-        yield decisions
+        running.append(Execution(spec))
+        with suppress(Exception):  # some bugs crash the model; the history up to there is enough
+            running[0].run_until(until_us + 1)
+    return running[0].recorder.events, decisions
+
+
+def wrong_decisions(bug: KnownBug, spec: RunSpec, events: Sequence[Event], until_us: int) -> list[Decision]:
+    """Return the wrong decisions of a run up to a time, in order. events: the run's history.
+
+    A method with a result decides otherwise whenever the correct method returns something else. A method that only has
+    effects, or that wraps the correct one, cannot be compared so. Its first wrong call is the last one before the
+    history first differs from that of the correct methods.
+    """
+    watched, decisions = _watched(bug, spec, until_us, compares=True)
+    if any(one != other for one, other in zip(watched, events, strict=False)):  # calling both has changed the run
+        watched, decisions = _watched(bug, spec, until_us, compares=False)
+    if all(one.compared for one in decisions):
+        return decisions
+    correct, _ = _watched(bug, spec, until_us, compares=False, is_on=False)
+    index = first_difference(watched, correct)
+    parting_us = until_us if index is None else min(one[index].time_us for one in (watched, correct) if one[index:])
+    first_us = max((one.time_us for one in decisions if one.time_us <= parting_us), default=0)
+    return [one for one in decisions if one.compared or one.time_us >= first_us]

@@ -1,60 +1,98 @@
-"""Finds the causes of an event or a violation, for the terminal, the report page and the debugger.
+"""Finds the causes of a violation or an event, for the terminal, the report page and the debugger.
 
-`Causes` is the entry point. It answers three questions, with increasing precision:
+`Causes` is the entry point.
 
-- `summary`: which faults, leader changes and truncations preceded a violation? (`key_events`)
-- `ancestors` and `messages`: which events happened before an event, in Lamport's sense? (`happened_before`)
-- `chain`: exactly which simulation step triggered an event, and which step triggered that one? (`chain`)
+- `steps`: at most six steps that lead to a violation (`subject`, `candidates`, `steps`).
+- `parting`: where a failing run and its nearest passing run part (`contrast`).
+- `chain`: exactly which simulation step triggered an event, and which step triggered that one (`chain`).
 
-The first two read only the history, so they also work for real clusters. The third needs the `Trace` of a replay.
+`steps` needs only the history, so it also works for real clusters. It knows more with the `Trace` of a replay and with
+passing runs. Nothing here knows which bug is on.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Any
 
+from fencepost.harness.analysis.causes.candidates import Candidates, notable
 from fencepost.harness.analysis.causes.cause import Cause
 from fencepost.harness.analysis.causes.chain import StepChain
-from fencepost.harness.analysis.causes.happened_before import HappenedBefore
-from fencepost.harness.analysis.causes.key_events import KeyEvents
+from fencepost.harness.analysis.causes.contrast import PassingRun, unmatched
+from fencepost.harness.analysis.causes.exchanges import Exchanges
+from fencepost.harness.analysis.causes.steps import Step, Wording, choose
+from fencepost.harness.analysis.causes.subject import Subject
 from fencepost.harness.analysis.causes.trace import Message, Trace
-from fencepost.harness.analysis.describer import Describer
+from fencepost.harness.analysis.facts.past import Past
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
-__all__ = ["Cause", "Causes"]
+__all__ = ["Cause", "Causes", "Step"]
+
+#: The number of events that are shown of each run after they part.
+_PARTING_EVENTS = 3
 
 
 class Causes:
-    """The causes within one history. Each index is built when it is first needed."""
+    """The causes within one history. Each index is built when it is first needed.
 
-    def __init__(self, header: dict[str, Any], events: Sequence[Event]) -> None:
-        self._events = events
-        self.describer = Describer(header, events)
+    trace: that of a replay, at least up to the violations that are asked about.
+    """
 
-    def summary(self, time_us: int, node: int | None, key: str | None, indexes: Sequence[int]) -> list[Cause]:
-        """Return the last relevant faults and state changes before a violation, in time order.
+    def __init__(self, header: dict[str, Any], events: Sequence[Event], trace: Trace | None = None) -> None:
+        self._header, self._events, self._trace = header, events, trace
 
-        time_us, node, key: the violation's fields. indexes: the indexes of the events that show it.
+    @cached_property
+    def past(self) -> Past:
+        """The state of the cluster at any event."""
+        return Past(self._header, self._events)
+
+    @cached_property
+    def _traced(self) -> tuple[Trace, Exchanges] | None:
+        return None if self._trace is None else (self._trace, Exchanges(self.past, self._trace))
+
+    def subject(self, violation: Mapping[str, Any]) -> Subject:
+        """Return what a violation is about. violation: as in `results.json`."""
+        indexes = list(violation.get("events") or ())
+        evidence = {event.index: event for event in self._events if event.index in indexes}
+        return Subject(self.past, violation, [evidence[index] for index in indexes if index in evidence])
+
+    def steps(
+        self, violation: Mapping[str, Any], passing: Sequence[PassingRun] = (), needed: Mapping[int, bool] | None = None
+    ) -> list[Step]:
+        """Return the steps that lead to a violation, in time order.
+
+        passing: variations of the run that pass. needed: by a fault's index, whether the violation needs it.
         """
-        return self._key_events.before(time_us, node, key, indexes)
+        subject = self.subject(violation)
+        ranked = Candidates(self.past, subject, self._traced, passing, needed or {}).ranked()
+        # The experiments list the faults too, so these take fewer of the steps.
+        chosen = choose(ranked, max_faults=2 if needed else 3)
+        return Wording(self.past, subject, self._traced and self._traced[1]).steps(chosen)
 
-    def ancestors(self, positions: Iterable[int], limit: int) -> list[int]:
-        """Return the positions of these events and of those that happened before them: the last `limit`, in order."""
-        return self._happened_before.ancestors(positions, limit)
+    def parting(self, violation: Mapping[str, Any], passing: Sequence[PassingRun]) -> dict[str, Any] | None:
+        """Compare the run with the passing run that differs least in what happens to the violation's subject.
 
-    @property
-    def messages(self) -> list[tuple[int, int]]:
-        """The messages that the history implies, as (position of the sender's event, position of the receiver's)."""
-        return self._happened_before.messages
+        Returns {run: what was changed, time_us: of the first difference, failing and passing: the first events that
+        only that run has}, or None if no run differs in that.
+        """
+        subject = self.subject(violation)
+        own = notable(subject, self._events)
+        sides = [(run, unmatched(own, other), unmatched(other, own))
+                 for run in passing for other in (notable(subject, run.events),)]
+        sides = [side for side in sides if any(event.index < subject.end for event in side[1]) or side[2]]
+        if not sides:
+            return None
+        run, here, there = min(sides, key=lambda side: len(side[1]) + len(side[2]))
+        here = [event for event in here if event.index < subject.end]
 
-    def chain(self, effect: Event | Message, trace: Trace) -> Iterator[Cause]:
-        """Yield the steps that led to an event or to the arrival of a message, the latest first."""
-        return StepChain(self._events, trace, self.describer).to(effect)
+        def lines(past: Past, events: Sequence[Event]) -> list[str]:
+            closest = [*events[:1], *sorted(events[1:], key=lambda one: subject.closeness(one) < 1)][:_PARTING_EVENTS]
+            wording = Wording(past, subject, None)
+            return [f"{wording.sentence(event)} at {seconds(event.time_us)}" for event in sorted(closest)]
+        return {"run": run.words, "time_us": min(event.time_us for event in (*here, *there)),
+                "failing": lines(self.past, here), "passing": lines(Past(self._header, run.events), there)}
 
-    @cached_property
-    def _key_events(self) -> KeyEvents:
-        return KeyEvents(self._events, self.describer)
-
-    @cached_property
-    def _happened_before(self) -> HappenedBefore:
-        return HappenedBefore(self._events)
+    def chain(self, effect: Event | Message) -> Iterator[Cause]:
+        """Yield the simulation steps that led to an event or to the arrival of a message, the latest first."""
+        assert self._trace is not None
+        return StepChain(self._events, self._trace, self.past.describer).to(effect)

@@ -9,20 +9,25 @@ from bisect import bisect_left, bisect_right
 from dataclasses import dataclass
 from typing import Any
 
+from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.event import Event
-from fencepost.model.kernel.scheduler import INCARNATION, NODE, SEQUENCE, Scheduler, Timer
+from fencepost.model.kernel.connection import Connection
+from fencepost.model.kernel.scheduler import ARGS, CALLBACK, INCARNATION, NODE, SEQUENCE, Scheduler, Timer
 from fencepost.model.kernel.transport import TO_SERVER, Item, Transport
 
 #: The pseudo-step in which the cluster was built.
 START = -1
+#: The longest time for which work in a node's queues and fsyncs counts as the handling of a message.
+_HANDLING_US = 30_000
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class Message:
     """A message between two nodes.
 
     arrived_us, arrived_step: when it reached the receiver's socket, where it may still be unread; None if it was lost.
     answers: for a response, its request.
+    read_us, read_step: when the receiver read it; None if it never did. read_event: the number of events before that.
     """
 
     source: int
@@ -33,6 +38,9 @@ class Message:
     answers: "Message | None" = None
     arrived_us: int | None = None
     arrived_step: int | None = None
+    read_us: int | None = None
+    read_step: int = START
+    read_event: int = 0
 
 
 class Trace:
@@ -55,7 +63,20 @@ class Trace:
         self._in_flight: dict[int, tuple[Item, Message]] = {}
         #: (connection, correlation id) -> the request
         self._requests: dict[tuple[Transport, int], Message] = {}
+        #: (receiver, id of the content) -> a message that waits for a paused or slow process
+        self._unread: dict[tuple[int, int], Message] = {}
+        self._reads: dict[int, list[Message]] = {}
         self.messages: list[Message] = []
+
+    @classmethod
+    def of(cls, execution: Execution) -> "Trace":
+        """Begin to trace a run that has not yet advanced."""
+        scheduler = execution.cluster.simulation.scheduler
+        trace = scheduler.tracer = cls(scheduler)
+        for event in execution.recorder.events:
+            trace.feed(event)
+        execution.recorder.subscribe(trace.feed)
+        return trace
 
     # --- recording ----------------------------------------------------------------------------------------------------
 
@@ -66,6 +87,12 @@ class Trace:
         if first:
             self._paused[len(self._entry_numbers)] = entry[NODE].node_id
         self._entry_numbers.append(first[0] if first else entry[SEQUENCE])
+        node = entry[NODE]
+        if self._unread and node is not None:
+            is_queued = node.waiting and entry[CALLBACK].__name__ == "_take_next"
+            for argument in node.waiting[0][1] if is_queued else entry[ARGS]:
+                if (message := self._unread.pop((node.node_id, id(argument)), None)) is not None:
+                    self._read(message)
 
     def sent(self, connection: Transport, direction: int, item: Item) -> None:
         if item[1] is not None:
@@ -79,10 +106,26 @@ class Trace:
             self._in_flight[id(item)] = item, message
 
     def arrived(self, connection: Transport, direction: int, item: Item) -> None:
-        _, message = self._in_flight.pop(id(item), (None, None))
-        if message is not None:
+        _, message = self._in_flight.get(id(item), (None, None))
+        if message is None:
+            return
+        if message.arrived_us is None:
             message.arrived_us, message.arrived_step = self._scheduler.now_us, len(self._entry_numbers) - 1
             self._arrivals[message.arrived_step] = message
+        if isinstance(connection, Connection) and connection.stuck[direction] is not None:
+            return  # it is delivered again when the reader resumes
+        del self._in_flight[id(item)]
+        receiver, incarnation = ((connection.server, connection.server_incarnation) if direction == TO_SERVER
+                                 else (connection.client, connection.client_incarnation))
+        if receiver.paused or receiver.waiting is not None:
+            self._unread[receiver.node_id, id(message.content)] = message
+        elif receiver.incarnation == incarnation:
+            self._read(message)
+
+    def _read(self, message: Message) -> None:
+        message.read_us, message.read_event = self._scheduler.now_us, len(self._event_steps)
+        message.read_step = len(self._entry_numbers) - 1
+        self._reads.setdefault(message.read_step, []).append(message)
 
     def feed(self, event: Event) -> None:
         """Assign the next event of the history to the current step."""
@@ -113,6 +156,19 @@ class Trace:
         """Return the step that triggered this one by sending the message or setting the timer."""
         message = self._arrivals.get(step)
         return message.sent_step if message is not None else bisect_left(self._scheduled, self._entry_numbers[step]) - 1
+
+    def trigger(self, step: int, event: int) -> Message | None:
+        """Return the message whose handling led to a step, or None if a timer or a fault did.
+
+        event: the index of an event. Messages that were read after it do not count.
+        """
+        time_us = self.time_us(step)
+        while step > START and time_us - self.time_us(step) <= _HANDLING_US:
+            read = [message for message in self._reads.get(step, ()) if message.read_event <= event]
+            if read:
+                return read[-1]
+            step = self.cause_of(step)
+        return None
 
     def paused_node(self, step: int) -> int | None:
         """Return the node whose pause delayed a step, if any."""

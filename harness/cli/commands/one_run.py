@@ -18,6 +18,7 @@ def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool
     from fencepost.harness.report.writing import report_failure
     from fencepost.harness.runs import run as runs
     from fencepost.harness.runs.cluster_under_test import cluster_under_test
+    from fencepost.harness.runs.explanation import explain
     from fencepost.harness.search.campaign import check_store
     from fencepost.harness.simulation.generated_cluster import with_generated_cluster
     from fencepost.harness.terminal import output
@@ -27,6 +28,7 @@ def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool
     check_store(store)
     with Progress() as watch:
         result = runs.run(spec, watch=watch)
+        explain(result, watch=watch)
     data = {
         **runs.report(result, not_modelled), "may_decide": asked.may_decide, "run_directory": None, "unstored": None}
     try:

@@ -14,6 +14,7 @@ from hypothesis.control import current_build_context
 
 from fencepost.harness.property.context import context
 from fencepost.harness.report.writing import report_failure
+from fencepost.harness.runs.explanation import explain
 from fencepost.harness.runs.run import RunResult, report, store_run
 
 #: Longer directory names are truncated. Names that then collide get a number.
@@ -27,6 +28,8 @@ def store_failed_run(result: RunResult, test: str) -> Path:
     """
     number = _current.number(test, result.digest)
     owner = test if number == 1 else f"{test} run {number}"
+    if _current.is_shown:
+        explain(result)
     directory = store_run(result, context.folder / context.store, name=_name(owner), test=owner)
     if _current.is_shown:
         report_failure(result, report(result))

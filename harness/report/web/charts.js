@@ -41,7 +41,7 @@ class LatencyRow extends RateRow {
   constructor(operations, events) {
     super(operations, events);
     this.label = "latency";
-    this.longest = Math.max(1000, ...this.done.map(each => each[2]));
+    this.longest = this.done.reduce((most, each) => Math.max(most, each[2]), 2);
     this.shortest = Math.max(
       1,
       Math.min(this.longest / 10, ...this.done.map(each => each[2]).filter(each => each > 0)),

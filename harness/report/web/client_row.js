@@ -2,9 +2,8 @@
 /* The row of a client: its operations with their outcome. */
 
 class ClientRow {
-  constructor(client, name, operations, events, tall) {
+  constructor(name, operations, events, tall) {
     this.label = name;
-    this.client = client;
     this.operations = operations;
     // A history without servers has room to show arguments and results.
     this.height = tall ? 26 : 16;
@@ -17,6 +16,7 @@ class ClientRow {
       begin,
       end,
     ]);
+    this.uses = [...new Set(this.spans.map(each => each[2]))];
   }
 
   draw(view, top) {
@@ -32,14 +32,10 @@ class ClientRow {
         context.strokeRect(left + 0.5, top + 0.5, room - 1, height - 1);
       }
       context.fillRect(left, top, room, height);
-      if (outcome === "fail" && room > 3) {
-        context.fillStyle = paint.texture("paused", paint.paper);
-        context.fillRect(left, top, room, height);
-      }
     }
     if (this.height < 20) return;
     for (const [[, , , begin, end], left, width] of visible(this.spans, view))
-      written(view, this.words(begin, end), left, width, top + height / 2);
+      written(view, [this.words(begin, end)], left + 2, width - 2, top + height / 2, paint.paper);
   }
 
   /** Describe an operation with its argument and its result. */

@@ -1,12 +1,12 @@
 "use strict";
-/* Marks on top of the rows: causes, messages, the selected event and search results. */
+/* Marks on top of the rows: steps, their messages, the selected event and search results. */
 
-/** With more messages in view, only those that led to the violation are drawn. */
-const MANY_ARROWS = 150;
+/** With more messages in view, only those of the steps are drawn, even if all are asked for. */
+const MANY_ARROWS = 300;
 
 /** Draw a line at each search result. */
 function drawSearch(timeline, view) {
-  timeline.context.fillStyle = timeline.paint.epochs[1];
+  timeline.context.fillStyle = timeline.paint.focus;
   timeline.context.globalAlpha = 0.35;
   let last = -1;
   for (const position of timeline.found) {
@@ -19,67 +19,70 @@ function drawSearch(timeline, view) {
   timeline.context.globalAlpha = 1;
 }
 
-/** Draw the messages that led to the violation, and the others if only a few are in view. */
+/** Draw the messages of the steps, and on demand all that the history implies. */
 function drawArrows(timeline, view) {
-  const {context, paint} = timeline,
-    past = new Set(timeline.violation ? timeline.violation.past : []);
-  const matter = ([from, to]) => past.has(from) && past.has(to);
-  const inView = timeline.picture.arrows.filter(
-    ([from, to]) => timeline.events[from][TIME] >= view.from && timeline.events[to][TIME] <= view.to,
-  );
-  const few = inView.length <= MANY_ARROWS ? inView.filter(each => !matter(each)) : [];
-  for (const [from, to] of [...few, ...timeline.picture.arrows.filter(matter)]) {
-    const matters = past.has(from) && past.has(to);
-    const [begin, y] = timeline.placeOf(from),
-      [end, below] = timeline.placeOf(to);
-    if (!begin || !end) continue;
-    context.strokeStyle = context.fillStyle = matters ? paint.ink : paint.faint;
-    context.lineWidth = matters ? 1.8 : 0.8;
-    context.globalAlpha = matters ? 1 : 0.6;
-    arrow(context, view.x(timeline.events[from][TIME]), y, view.x(timeline.events[to][TIME]), below);
+  const {context, paint, events} = timeline;
+  const draw = (fromRow, sent, toRow, read) => {
+    if (!fromRow || !toRow || fromRow === toRow) return;
+    const isDown = fromRow.top < toRow.top;
+    arrow(context, view.x(sent), fromRow.top + (isDown ? BAR : 0), view.x(read), toRow.top + (isDown ? 0 : BAR));
+  };
+  const inView = timeline.showsAllMessages
+    ? timeline.picture.arrows.filter(([from, to]) => events[from][TIME] >= view.from && events[to][TIME] <= view.to)
+    : [];
+  context.strokeStyle = context.fillStyle = paint.faint;
+  context.lineWidth = 0.8;
+  for (const [from, to] of inView.length <= MANY_ARROWS ? inView : [])
+    draw(timeline.rowOf(from), events[from][TIME], timeline.rowOf(to), events[to][TIME]);
+  context.strokeStyle = context.fillStyle = paint.ink;
+  context.lineWidth = 1.5;
+  for (const step of timeline.violation?.steps || []) {
+    if (!step.message) continue;
+    const [sender, sent, receiver, read] = step.message,
+      row = node => (node === step.node ? timeline.rowOfStep(step) : timeline.rowOfNode(node));
+    draw(row(sender), sent, row(receiver), read);
   }
-  context.globalAlpha = 1;
 }
 
-/** Draw the ancestors as dots, the summary's events as numbers, and the violation as a line. */
+/** Draw the violation as a line, and the badges in the gutters. Badges that would overlap move to the left. */
 function drawViolation(timeline, view) {
   const {context, paint, violation} = timeline;
   if (!violation) return;
-  for (const position of violation.past) {
-    const [row, y] = timeline.placeOf(position);
-    if (!row) continue;
-    context.fillStyle = paint.ink;
-    context.strokeStyle = paint.paper;
-    context.lineWidth = 1.5;
+  context.fillStyle = paint.broken;
+  context.fillRect(view.x(violation.time_us) - 1, AXIS, 2, timeline.height);
+  const leftmost = new Map(),
+    placed = [];
+  for (const {mark, time_us, row} of timeline.badges.toSorted((one, other) => other.time_us - one.time_us)) {
+    const x = view.x(time_us);
+    if (x < view.left - 1 || x > view.right + 1) continue;
+    const centre = Math.min(x, (leftmost.get(row) ?? Infinity) - 19);
+    leftmost.set(row, centre);
+    placed.push([mark, centre, row.top - GUTTER / 2 - 1]);
+    context.strokeStyle = paint.ink;
+    context.lineWidth = 1;
     context.beginPath();
-    context.arc(view.x(timeline.events[position][TIME]), y, 3.5, 0, 7);
-    context.fill();
+    context.moveTo(centre, row.top - GUTTER / 2);
+    context.lineTo(x, row.top + 2);
     context.stroke();
   }
-  const x = view.x(violation.time_us);
-  context.fillStyle = paint.broken;
-  context.fillRect(x - 1, AXIS, 2, timeline.height);
-  const taken = [];
-  const decisive = violation.events[violation.events.length - 1];
-  if (decisive !== undefined) pin(timeline, view, "!", decisive, taken, paint.broken);
-  // Draw the latest first, so that earlier marks move to the left where they overlap.
-  for (let place = violation.because.length - 1; place >= 0; place--)
-    pin(timeline, view, `${place + 1}`, violation.because[place][0], taken, paint.ink);
+  for (const each of placed) pin(timeline, ...each);
 }
 
 function drawSelected(timeline, view) {
-  if (timeline.selected === null) return;
-  const {context, paint} = timeline,
-    x = view.x(timeline.events[timeline.selected][TIME]),
-    [row, y] = timeline.placeOf(timeline.selected);
+  const row = timeline.selected === null ? null : timeline.rowOf(timeline.selected);
   if (!row) return;
-  context.strokeStyle = paint.colour("focus");
-  context.lineWidth = 2.5;
-  context.beginPath();
-  context.arc(x, y, 11, 0, 7);
-  context.stroke();
-  context.fillStyle = paint.colour("focus");
-  context.fillRect(x - 0.5, AXIS, 1, timeline.height);
+  timeline.context.fillStyle = timeline.paint.focus;
+  timeline.context.fillRect(view.x(timeline.events[timeline.selected][TIME]) - 1.5, row.top - 1, 3, BAR + 2);
+}
+
+/** Draw the texts that the rows have written, each on a patch of its own ground. */
+function drawTexts({context, texts}) {
+  for (const {text, left, middle, ground, colour} of texts) {
+    context.fillStyle = ground;
+    context.fillRect(left - 1, middle - 7, context.measureText(text).width + 2, 14);
+    context.fillStyle = colour;
+    context.fillText(text, left, middle + 0.5);
+  }
 }
 
 function arrow(context, x, y, toX, toY) {
@@ -95,27 +98,16 @@ function arrow(context, x, y, toX, toY) {
   context.fill();
 }
 
-function pin(timeline, view, text, position, taken, colour) {
-  const {context, paint} = timeline,
-    [row, y] = timeline.placeOf(position);
-  if (!row) return;
-  let x = view.x(timeline.events[position][TIME]);
-  if (x < view.left - 1 || x > view.right + 1) return;
-  x = Math.max(x, view.left + 9);
-  while (taken.some(([otherX, otherY]) => Math.abs(otherX - x) < 18 && Math.abs(otherY - y) < 16)) x -= 18;
-  taken.push([x, y]);
-  context.fillStyle = colour;
-  context.strokeStyle = paint.paper;
-  context.lineWidth = 1.5;
-  context.beginPath();
-  if (text === "!") context.rect(x - 8, y - 8, 16, 16);
-  else context.arc(x, y, 8.5, 0, 7);
-  context.fill();
-  context.stroke();
+function pin({context, paint}, mark, x, y) {
   context.save();
+  context.fillStyle = mark === "!" ? paint.broken : paint.ink;
+  context.beginPath();
+  if (mark === "!") context.rect(x - 8, y - 8, 16, 16);
+  else context.arc(x, y, 8, 0, 7);
+  context.fill();
   context.fillStyle = paint.paper;
   context.textAlign = "center";
   context.font = "bold 11px system-ui, sans-serif";
-  context.fillText(text, x, y + 0.5);
+  context.fillText(mark, x, y + 0.5);
   context.restore();
 }

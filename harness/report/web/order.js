@@ -8,7 +8,7 @@ function drawOrder(timeline, view, order) {
   const {context, paint} = timeline;
   const points = order.positions.map((position, place) => [
     view.x(order.points[place]),
-    timeline.placeOf(position)[1] + 4,
+    (timeline.rowOf(position)?.top ?? AXIS) + BAR / 2,
   ]);
   const pairs = points.slice(1).map((point, place) => [points[place], point]);
   if (order.closed && points.length > 1) pairs.push([points[points.length - 1], points[0]]);

@@ -9,7 +9,7 @@ const KEYS =
 
 const report = JSON.parse(document.getElementById("data").textContent);
 const places = Object.fromEntries(
-  ["words", "tools", "legend", "canvas", "details", "keys"].map(id => [id, document.getElementById(id)]),
+  ["words", "panels", "tools", "legend", "canvas", "details", "keys"].map(id => [id, document.getElementById(id)]),
 );
 let timeline = null,
   shown = 0,
@@ -40,25 +40,27 @@ async function open(number, wanted = {}) {
   if (timeline) timeline.close();
   shown = number;
   clock.own = Boolean(picture.own_time);
-  violation = picture.violations[wanted.violation] ? wanted.violation : 0;
+  const explained = picture.violations.findIndex(each => each.experiments);
+  violation = picture.violations[wanted.violation] ? wanted.violation : Math.max(explained, 0);
   timeline = new Timeline(places.canvas, picture, {
     chosen: position => choose(position, false),
     hovered: text => {
       places.keys.textContent = text || KEYS;
     },
+    arranged: each => legend(places.legend, each),
   });
   writeWords(picture);
+  writePanels(picture.violations[violation]);
   writeTools(picture);
-  legend(places.legend, timeline.paint, timeline.picture.nodes.length > 0);
   timeline.showViolation(picture.violations[violation] || null);
   places.canvas.setAttribute("aria-label", `Timeline of ${report.pictures[number].facts}`);
   if (wanted.to > wanted.from) timeline.show(wanted.from, wanted.to);
   const broken = picture.violations[violation];
+  // The last event of a violation may only mark a deadline, so the last step that has an event says more.
+  const steps = broken && !broken.headings && picture.events[broken.events.at(-1)]?.[TYPE] === "fault" ? broken.steps : [];
   const event = picture.events[wanted.event]
     ? wanted.event
-    : broken
-      ? broken.events[broken.events.length - 1]
-      : undefined;
+    : (steps.flatMap(step => step.events).at(-1) ?? broken?.events.at(-1));
   fill(places.details, element("p", {}, "Click an event to see its details."));
   if (event !== undefined) choose(event, false);
   document.documentElement.dataset.ready = "yes";
@@ -67,98 +69,14 @@ async function open(number, wanted = {}) {
 /** Select an event and show its details. */
 function choose(position, moves = true) {
   if (position === undefined) return; // a long history may have dropped it
-  const {picture} = timeline,
-    event = picture.events[position];
   timeline.select(position, moves);
-  const rows = [
-    ["time", seconds(event[TIME], 1)],
-    ["kind", event[TYPE]],
-  ];
-  const named = node => (picture.nodes.find(lane => lane.node === node) || {name: `node ${node}`}).name;
-  if (event[NODE] !== null) rows.push(["node", named(event[NODE])]);
-  if (event[PROCESS] !== null) rows.push(["process", event[PROCESS]]);
-  if (event[KEY] !== null) rows.push(["key", event[KEY]]);
-  if (event[ERROR] !== null) rows.push(["error", event[ERROR]]);
-  if (event[EPOCHS]) rows.push(["epochs", epochWords(event[EPOCHS])]);
-  if (event[VALUE] !== null && typeof event[VALUE] === "object" && !Array.isArray(event[VALUE]))
-    for (const [name, value] of Object.entries(event[VALUE])) rows.push([spaced(name), plain(value)]);
-  else if (event[VALUE] !== null) rows.push(["value", plain(event[VALUE])]);
-  rows.push(["event", event[INDEX]]);
-  fill(
-    places.details,
-    element("h2", {}, event[F]),
-    picture.means[event[F]] ? element("p", {}, picture.means[event[F]]) : null,
-    element("dl", {}, ...rows.flatMap(([name, value]) => [element("dt", {}, name), element("dd", {}, value)])),
-    element(
-      "p",
-      {},
-      element(
-        "a",
-        {
-          href: link(),
-          onclick: pressed => {
-            pressed.currentTarget.href = link();
-          },
-        },
-        "Link to this event",
-      ),
-    ),
-  );
+  writeEvent(timeline.picture, timeline.events[position]);
 }
 
-/** Write the rule, the violation and what led to it. */
-function writeWords(picture) {
-  const broken = picture.violations[violation],
-    verdict = element("span", {class: report.verdict}, report.verdict.toUpperCase());
-  const step = (mark, kind, words, position) =>
-    element(
-      "li",
-      {},
-      element("span", {class: `pin ${kind}`}, mark),
-      element("button", {class: "step", onclick: () => choose(position)}, words),
-    );
-  const {facts, notes} = report.pictures[shown];
-  if (!broken) {
-    fill(
-      places.words,
-      element("h1", {}, verdict, ` ${report.title}`),
-      element("p", {class: "facts"}, facts),
-      ...notes.map(note => element("p", {}, note)),
-    );
-    return;
-  }
-  const last = broken.events[broken.events.length - 1];
-  const [decision, cause] = broken.headings || ["Violation", "What led to it"];
-  fill(
-    places.words,
-    element("h1", {}, verdict, ` ${broken.rule} at ${seconds(broken.time_us)}`),
-    element("p", {class: "facts"}, facts),
-    ...notes.map(note => element("p", {}, note)),
-    broken.means ? element("h2", {}, "Rule") : null,
-    broken.means ? element("p", {}, broken.means) : null,
-    element("h2", {}, decision),
-    element("ol", {class: "decision"}, step("!", "broken", broken.message, last)),
-    broken.because.length ? element("h2", {}, cause) : null,
-    element("ol", {}, ...broken.because.map(([position, words], place) => step(place + 1, "", words, position))),
-    stepByStep(broken.steps || []),
-    ...orderWords(broken.orders || []),
-  );
-}
-
-/** Return the chain of causes as a collapsed list, the latest first. */
-function stepByStep(steps) {
-  const describe = ([position, words]) =>
-    position === null
-      ? element("span", {class: "step"}, words)
-      : element("button", {class: "step", onclick: () => choose(position)}, words);
-  return steps.length
-    ? element(
-        "details",
-        {},
-        element("summary", {}, "Step by step, latest first"),
-        element("ol", {}, ...steps.map(each => element("li", {}, describe(each)))),
-      )
-    : null;
+function chooseStep(step) {
+  if (step.events.length) return choose(step.events.at(-1));
+  timeline.select(null);
+  return writeMessage(timeline.picture, step);
 }
 
 document.addEventListener("keydown", event => {
@@ -172,7 +90,7 @@ window.addEventListener("hashchange", () =>
 );
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => {
   timeline.resize();
-  legend(places.legend, timeline.paint, timeline.picture.nodes.length > 0);
+  legend(places.legend, timeline);
 });
 for (const [type, width] of [
   ["beforeprint", 1050],
@@ -182,6 +100,6 @@ for (const [type, width] of [
     document.documentElement.dataset.theme = width ? "light" : "";
     timeline.printing = width;
     timeline.resize();
-    legend(places.legend, timeline.paint, timeline.picture.nodes.length > 0);
+    legend(places.legend, timeline);
   });
 open(address().picture in report.pictures ? address().picture : 0, address());

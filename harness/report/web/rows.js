@@ -1,10 +1,12 @@
 "use strict";
 /* The rows of the timeline, and how each is drawn.
    A row has a height, a label, and draw(view, top): view.x(time_us) is the place of a time, view.from and view.to
-   are the times shown. describe(time_us) returns the text for the row at that time. */
+   are the times shown. describe(time_us) returns the text for the row at that time. uses: its entries in the legend.
+   The badges of steps have a gutter of their own above a row, and texts are drawn last, so nothing covers a text. */
 
 const MAX_FAULT_ROWS = 6,
-  STRIPE = 11;
+  GUTTER = 19,
+  BAR = 18;
 
 /** Yield the [from, to] spans in view, each with its left edge and width. Thin spans that touch are merged. */
 function* visible(spans, view) {
@@ -20,148 +22,124 @@ function* visible(spans, view) {
   }
 }
 
-/** Draw a role in its epoch's colour: solid for a leader, pale for a follower, striped for a candidate. */
-function drawRole(view, role, epoch, left, top, width, height) {
+/** Write the first of the texts that fits, on top of everything else. Return whether one did. */
+function written(view, texts, left, width, middle, ground, colour = view.paint.ink) {
+  const text = width < 12 ? undefined : texts.find(each => view.context.measureText(each).width <= width - 8);
+  if (text !== undefined) view.texts.push({text, left: left + 4, middle, ground, colour});
+  return text !== undefined;
+}
+
+/** Draw the bar of a role: "leads", "follows", "elects", "outside" or "runs". */
+function drawRole(view, role, texts, left, top, width) {
+  const {context, paint} = view,
+    ground = {leads: paint.leads, outside: paint.line, runs: paint.panel}[role] || paint.follows;
+  for (const style of [ground, ...(role === "elects" ? [paint.texture("paused", paint.leads)] : [])]) {
+    context.fillStyle = style;
+    context.fillRect(left, top, width > 4 ? width - 1.5 : width, BAR);
+  }
+  written(view, texts, left, width, top + BAR / 2, ground, role === "leads" ? paint.paper : paint.ink);
+}
+
+/** Draw a node's faults in a strip below its bar, and write "down" where it has no bar. */
+function drawConditions(view, conditions, top) {
   const {context, paint} = view;
-  context.fillStyle = paint.paper;
-  context.fillRect(left, top, width, height);
-  context.fillStyle = paint.epoch(epoch);
-  context.globalAlpha = role === "leads" ? 1 : 0.28;
-  context.fillRect(left, top, width, height);
-  context.globalAlpha = 1;
-  if (role === "elects") {
-    context.fillStyle = paint.texture("elects", paint.epoch(epoch));
-    context.fillRect(left, top, width, height);
+  for (const [[, , state], left, width] of visible(conditions, view)) {
+    context.fillStyle = state === "down" ? paint.paper : paint.texture(state);
+    if (state !== "down") context.fillRect(left, top + BAR + 1, width, 6);
+    else {
+      context.fillRect(left, top, width, BAR);
+      context.fillStyle = paint.fault;
+      context.fillRect(left, top + BAR / 2, width, 1);
+      written(view, ["down"], left + 6, width - 6, top + BAR / 2, paint.paper, paint.faint);
+    }
   }
 }
 
-/** Draw text if it fits. */
-function fitted(view, text, left, width, middle, colour) {
-  const {context} = view;
-  if (width < 14 || context.measureText(text).width > width - 6) return false;
-  context.fillStyle = colour;
-  context.fillText(text, left + 4, middle);
-  return true;
-}
-
-/** Draw text with an outline, so that it is readable on any background. */
-function written(view, text, left, width, middle) {
-  const {context, paint} = view;
-  if (width < 14 || context.measureText(text).width > width - 6) return false;
-  context.strokeStyle = paint.paper;
-  context.lineWidth = 3;
-  context.lineJoin = "round";
-  context.strokeText(text, left + 4, middle);
-  return fitted(view, text, left, width, middle, paint.ink);
+function during(spans, time) {
+  return spans.filter(each => each[0] <= time && time <= each[1]);
 }
 
 class NodeRow {
   constructor(lane) {
     this.lane = lane;
     this.label = lane.name;
-    this.height = 24;
+    this.height = BAR + 9;
+    // A broker that only observes the quorum has no role of its own.
+    this.roles = lane.epoch && lane.roles.length ? lane.roles : [[0, Infinity, "runs"]];
+    this.uses = [...this.roles, ...lane.conditions].map(each => each[2]);
+  }
+
+  words([, , role, epoch]) {
+    if (role === "runs") return [];
+    const leader = this.lane.epoch === "controller epoch" ? "controller" : "leader",
+      name = {leads: leader, elects: "candidate", follows: "follower"}[role];
+    return [`${name}, ${this.lane.epoch} ${epoch}`, `${this.lane.epoch} ${epoch}`, `${epoch}`];
   }
 
   draw(view, top) {
-    const {context, paint} = view,
-      height = this.height - 4;
-    context.fillStyle = paint.faint;
-    context.fillRect(view.left, top + height / 2, view.right - view.left, 1);
-    for (const [[, , role, epoch], left, width] of visible(this.lane.roles, view)) {
-      drawRole(view, role, epoch, left, top, width, height);
-    }
-    for (const [[, , state], left, width] of visible(this.lane.conditions, view)) {
-      if (state === "down") continue;
-      const lower = state === "paused" ? height : height / 2;
-      if (state === "paused") {
-        context.globalAlpha = 0.6;
-        context.fillStyle = paint.panel;
-        context.fillRect(left, top, width, lower);
-        context.globalAlpha = 1;
-      }
-      context.fillStyle = paint.texture(state);
-      context.fillRect(left, top + height - lower, width, lower);
-    }
-    for (const [[, , role, epoch], left, width] of visible(this.lane.roles, view)) {
-      const words = {
-        leads: `leads, epoch ${epoch}`,
-        elects: `candidate, epoch ${epoch}`,
-        follows: `epoch ${epoch}`,
-      }[role];
-      if (!written(view, words, left + 10, width - 10, top + height / 2))
-        written(view, `${epoch}`, left, width, top + height / 2);
-    }
+    for (const [each, left, width] of visible(this.roles, view))
+      drawRole(view, each[2], this.words(each), left, top, width);
+    drawConditions(view, this.lane.conditions, top);
   }
 
-  /** Describe the node's state at a time. */
   describe(time) {
-    const at = spans => spans.find(each => each[0] <= time && time <= each[1]);
-    const role = at(this.lane.roles),
-      states = this.lane.conditions.filter(each => each[0] <= time && time <= each[1]);
-    const words = {leads: "leads", follows: "follows", elects: "is a candidate"};
-    return [role ? `${words[role[2]]} in epoch ${role[3]}` : null, ...states.map(each => each[2])]
-      .filter(each => each)
-      .join(", ");
+    const roles = during(this.roles, time).flatMap(each => this.words(each).slice(0, 1));
+    return [...roles, ...during(this.lane.conditions, time).map(each => each[2])].join(", ");
   }
 }
 
-class FaultRow {
-  constructor(faults, label) {
-    this.faults = faults;
-    this.label = label;
-    this.height = 20;
+/** Spans with a text each: [from, to, text, position]. isFault: they are faults, and not outages. */
+class SpanRow {
+  constructor(spans, label, isFault) {
+    Object.assign(this, {spans, label, isFault});
+    this.height = BAR + 3;
   }
 
   draw(view, top) {
     const {context, paint} = view,
-      height = this.height - 4;
-    const shown = [...visible(this.faults, view)];
+      shown = [...visible(this.spans, view)],
+      ground = this.isFault ? paint.faulty : paint.panel;
     shown.forEach(([[, , words], left, width], place) => {
-      const free = (place + 1 < shown.length ? shown[place + 1][1] : view.right) - left;
-      context.fillStyle = paint.panel;
-      context.fillRect(left, top, Math.max(width, 3), height);
-      context.strokeStyle = paint.faint;
+      context.fillStyle = ground;
+      context.fillRect(left, top, Math.max(width, 3), BAR);
+      context.strokeStyle = this.isFault ? paint.fault : paint.faint;
       context.lineWidth = 1;
-      context.strokeRect(left + 0.5, top + 0.5, Math.max(width, 3) - 1, height - 1);
-      context.save();
-      context.beginPath();
-      context.rect(left, top, Math.max(free - 3, 0), height);
-      context.clip();
-      context.fillStyle = paint.ink;
-      const beside = width < 40 && context.measureText(words).width > width;
-      if (free > 40) context.fillText(words, left + 5 + (beside ? Math.max(width, 3) : 0), top + height / 2);
-      context.restore();
+      context.strokeRect(left + 0.5, top + 0.5, Math.max(width, 3) - 1, BAR - 1);
+      // The axis shows the times. A text that does not fit inside goes beside its span.
+      const text = words.replace(/ (from|at) \d+\.\d+ s.*$/, ""),
+        middle = top + BAR / 2,
+        right = left + Math.max(width, 3),
+        free = (place + 1 < shown.length ? shown[place + 1][1] : view.right) - right,
+        needed = context.measureText(text).width + 9;
+      written(view, [text], left, width, middle, ground) ||
+        written(view, [text], right, free, middle, paint.paper) ||
+        (place === 0 && left - needed >= view.left && written(view, [text], left - needed, needed, middle, paint.paper)) ||
+        (width > 60 && written(view, [shortened(context, text, width - 9)], left, width, middle, ground));
     });
   }
 
   describe(time) {
-    return this.faults
-      .filter(each => each[0] <= time && time <= each[1])
+    return during(this.spans, time)
       .map(each => each[2])
       .join("; ");
   }
 }
 
-/** Pack the faults into as few rows as possible without overlaps. */
+/** A few faults get a row each. More are packed into the rows without overlaps, as far as possible. */
 function faultRows(faults) {
   const rows = [];
   for (const fault of faults) {
-    const free = rows.find(row => row[row.length - 1][1] <= fault[0]);
+    const free = faults.length > MAX_FAULT_ROWS && rows.find(row => row.at(-1)[1] <= fault[0]);
     if (free) free.push(fault);
     else if (rows.length < MAX_FAULT_ROWS) rows.push([fault]);
-    else rows[rows.length - 1].push(fault);
+    else rows.at(-1).push(fault);
   }
-  return rows.map((row, place) => new FaultRow(row, place ? "" : "faults"));
+  return rows.map((row, place) => new SpanRow(row, place ? "" : "faults", true));
 }
 
-/** The row of controller outages, if there were any. */
-function outageRows(outages) {
-  return outages.length
-    ? [
-        new FaultRow(
-          outages.map(([from, to, , words]) => [from, to, words, null]),
-          "no controller",
-        ),
-      ]
-    : [];
+/** The row of outages, [from, to, service, text], if there were any. */
+function outageRows(outages, label) {
+  const spans = outages.map(([from, to, , words]) => [from, to, words, null]);
+  const apart = spans.filter((each, place) => spans.slice(0, place).every(other => other[1] <= each[0]));
+  return spans.length ? [new SpanRow(apart, label, false)] : [];
 }

@@ -4,18 +4,23 @@
 const LABELS = 166,
   AXIS = 22,
   GAP = 10,
-  NEAR = 9;
+  NEAR = 9,
+  /** With fewer operations, charts of their rate and latency would show nothing. */
+  CHARTED = 50;
 
 class Timeline {
-  /** picture: the unpacked data. chosen(position) is called on a click, hovered(text) when the mouse moves. */
-  constructor(canvas, picture, {chosen, hovered}) {
-    Object.assign(this, {canvas, picture, chosen, hovered});
+  /** picture: the unpacked data. chosen(position) is called on a click, hovered(text) when the mouse moves, and
+      arranged(timeline) when the rows change. */
+  constructor(canvas, picture, {chosen, hovered, arranged}) {
+    Object.assign(this, {canvas, picture, chosen, hovered, arranged});
     this.context = canvas.getContext("2d");
     this.events = picture.events;
     this.end = picture.end_us * 1.01 || 1;
     // The limit of zooming: microseconds, or the same fraction of a history with another unit.
     this.grain = clock.own ? this.end / 5000 : 1;
-    this.violation = picture.violations[0] || null;
+    this.violation = null;
+    this.showsAllLanes = false;
+    this.showsAllMessages = false;
     this.selected = null;
     this.found = [];
     this.order = 0;
@@ -48,58 +53,78 @@ class Timeline {
     this.selection.on(".zoom", null);
   }
 
-  /** Build the rows that pass the filters, group by group. */
-  arrange() {
-    const {picture, filter} = this,
-      {operations} = picture;
-    const kept = (name, value) => filter[name] === "" || filter[name] === String(value);
-    const shownOperations = operations.filter(each => kept("client", each[0]));
+  /** Return the groups of rows that pass the filters. Unless all are asked for, only those of the violation. */
+  groups() {
+    const {picture, filter, violation} = this,
+      steps = violation?.steps || [];
+    const isFolded =
+      violation?.nodes !== undefined && !this.showsAllLanes && Object.values(filter).every(each => each === "");
+    const kept = (name, value, matters) => (isFolded ? matters : filter[name] === "" || filter[name] === String(value));
+    const isAbout = lane => violation?.partitions?.includes(lane.key);
+    const replicas = picture.partitions.filter(isAbout).flatMap(lane => lane.replicas);
+    const involved = [...(violation?.nodes || []), ...steps.flatMap(step => [step.node, step.message?.[0], step.message?.[2]])];
+    const leads = lane => lane.epoch !== "ZooKeeper epoch" && lane.roles.some(each => each[2] === "leads");
+    const matters = lane =>
+      replicas.includes(lane.node)
+        ? lane.epoch && leads(lane)
+        : involved.includes(lane.node) || (!replicas.length && (leads(lane) || lane.epoch === "quorum epoch"));
+    const marked = [...(violation?.events || []), ...steps.flatMap(step => step.events)];
+    const operations = picture.operations.filter(each => isFolded || kept("client", each[0]));
     const byClient = new Map(picture.clients.map(([client]) => [client, []]));
-    for (const each of shownOperations) byClient.get(each[0]).push(each);
-    const partitions = picture.partitions
-      .filter(lane => kept("partition", lane.key))
-      .map(lane => new PartitionRow(lane));
-    // The subject of the violation comes first, so that it is in view.
-    const groups = [
-      [...faultRows(picture.faults), ...outageRows(picture.no_controller || [])],
-      partitions.filter(row => this.isAbout(row)),
-      picture.nodes.filter(lane => kept("node", lane.node)).map(lane => new NodeRow(lane)),
-      partitions.filter(row => !this.isAbout(row)),
-      picture.clients
-        .filter(([client]) => kept("client", client) && byClient.get(client).length)
-        .map(([client, name]) => new ClientRow(client, name, byClient.get(client), this.events, !picture.nodes.length)),
-      shownOperations.length
-        ? [new RateRow(shownOperations, this.events), new LatencyRow(shownOperations, this.events)]
-        : [],
-    ];
-    this.rows = [];
-    let top = AXIS + 6;
-    for (const group of groups.filter(each => each.length)) {
-      for (const row of group) {
-        row.top = top;
-        top += row.height;
-        this.rows.push(row);
-      }
-      top += GAP;
-    }
-    this.height = top + 6;
+    for (const each of operations) byClient.get(each[0]).push(each);
+    const clients = picture.clients.filter(([client]) => {
+      const own = byClient.get(client);
+      return own.length && (!isFolded || own.some(each => marked.includes(each[1]) || marked.includes(each[2])));
+    });
+    const partitions = picture.partitions.filter(lane => kept("partition", lane.key, isAbout(lane)));
+    const rowsOf = lanes => lanes.map(lane => partitionRows(lane, picture.nodes));
+    return [
+      faultRows(picture.faults),
+      ...rowsOf(partitions.filter(isAbout)),
+      [
+        ...picture.nodes.filter(lane => kept("node", lane.node, matters(lane))).map(lane => new NodeRow(lane)),
+        ...(isFolded && replicas.length ? [] : outageRows(picture.no_controller || [], "unavailable")),
+      ],
+      ...rowsOf(partitions.filter(lane => !isAbout(lane))),
+      clients.map(([client, name]) => new ClientRow(name, byClient.get(client), this.events, !picture.nodes.length)),
+      isFolded || operations.length < CHARTED
+        ? []
+        : [new RateRow(operations, this.events), new LatencyRow(operations, this.events)],
+    ].filter(group => group.length);
+  }
+
+  /** Build the rows, and find the place of each event and badge. */
+  arrange() {
+    const groups = this.groups();
+    this.rows = groups.flat();
     this.places = new Map();
     for (const row of this.rows) {
       if (row instanceof NodeRow) this.places.set(`node ${row.lane.node}`, row);
-      if (row instanceof PartitionRow) this.places.set(`partition ${row.lane.key}`, row);
+      if (row instanceof ReplicaRow) this.places.set(`replica ${row.node} ${row.lane.key}`, row);
       if (row instanceof ClientRow)
-        for (const [, begin, end] of row.operations) {
-          this.places.set(begin, row);
-          if (end !== null) this.places.set(end, row);
-        }
-      if (row instanceof FaultRow) for (const fault of row.faults) this.places.set(fault[3], row);
+        for (const position of row.operations.flatMap(each => each.slice(1))) this.places.set(position, row);
+      if (row instanceof SpanRow) for (const each of row.spans) this.places.set(each[3], row);
     }
+    const {violation} = this,
+      last = violation?.events.at(-1);
+    const steps = (violation?.steps || []).map((step, place) => ({...step, mark: `${place + 1}`, row: this.rowOfStep(step)}));
+    const broken = violation && {
+      mark: "!",
+      time_us: violation.time_us,
+      row: (last !== undefined && this.rowOf(last)) || this.rowOfNode(violation.node) || this.rows[0],
+    };
+    this.badges = [...steps, broken].filter(each => each?.row).reverse();
+    let top = AXIS + 6;
+    for (const group of groups) {
+      for (const row of group) {
+        row.top = top + (this.badges.some(each => each.row === row) ? GUTTER : 0);
+        top = row.top + row.height;
+      }
+      top += GAP;
+    }
+    this.height = top;
     this.resize();
-  }
-
-  /** Whether the violation is about this partition. */
-  isAbout(row) {
-    return this.violation !== null && this.violation.key === row.lane.key;
+    this.arranged(this);
   }
 
   resize() {
@@ -139,15 +164,13 @@ class Timeline {
 
   /** Show all that explains the violation; without one, the whole run. */
   showViolation(violation = this.violation) {
-    if (violation !== this.violation) this.order = 0;
     if (violation !== this.violation) {
+      this.order = 0;
       this.violation = violation;
       this.arrange();
     }
     if (!violation) return this.show(0, this.end);
-    const times = [...violation.because.map(([position]) => position), ...violation.events].map(
-      position => this.events[position][TIME],
-    );
+    const times = violation.steps.map(step => step.time_us);
     const from = Math.min(violation.time_us, ...times, ...(violation.span || [])),
       to = Math.max(violation.time_us, ...times, ...(violation.span || []));
     const margin = Math.max((to - from) * 0.12, 500 * this.grain);
@@ -158,7 +181,7 @@ class Timeline {
   showMoment() {
     if (!this.violation) return;
     const time = this.violation.time_us,
-      past = this.violation.past.map(position => this.events[position][TIME]);
+      past = this.violation.steps.map(step => step.time_us);
     const near = past.filter(each => each < time && time - each < this.end / 500);
     const before = Math.max(time - Math.min(time, ...near), 1000 * this.grain);
     this.show(time - before * 1.3, time + before * 0.5);
@@ -182,7 +205,7 @@ class Timeline {
         {from, to} = this.view();
       if (time < from || time > to) this.show(time - (to - from) / 2, time + (to - from) / 2);
       const {top} = this.canvas.getBoundingClientRect(),
-        y = top + this.placeOf(position)[1];
+        y = top + (this.rowOf(position)?.top ?? AXIS);
       if (y < 40 || y > window.innerHeight - 40) window.scrollBy({top: y - window.innerHeight / 2});
     }
     this.ask();
@@ -191,21 +214,23 @@ class Timeline {
   view() {
     const x = this.transform.rescaleX(this.scale),
       [from, to] = x.domain();
-    return {context: this.context, paint: this.paint, x, from, to, left: LABELS, right: this.width - 8};
+    return {context: this.context, paint: this.paint, x, from, to, left: LABELS, right: this.width - 8, texts: []};
   }
 
-  /** Return the row of an event and its vertical position. */
-  placeOf(position) {
+  /** Return the row of an event, if it is shown. */
+  rowOf(position) {
     const event = this.events[position],
       key = String(event[KEY] || "").split("/")[0];
-    const partition = this.places.get(`partition ${key}`),
-      node = this.places.get(`node ${event[NODE]}`);
-    if (this.places.has(position) && !(event[TYPE] === "fault" && node))
-      return [this.places.get(position), this.places.get(position).top + 6];
-    if (partition && partition.places.has(event[NODE]))
-      return [partition, partition.top + partition.offset(event[NODE]) + 4];
-    if (node) return [node, node.top + 10];
-    return [null, AXIS];
+    return this.places.get(position) || this.places.get(`replica ${event[NODE]} ${key}`) || this.rowOfNode(event[NODE]);
+  }
+
+  /** Return a node's own row, or else that of its first replica. */
+  rowOfNode(node) {
+    return this.places.get(`node ${node}`) || this.rows.find(row => row instanceof ReplicaRow && row.node === node);
+  }
+
+  rowOfStep(step) {
+    return (step.events.length ? this.rowOf(step.events.at(-1)) : this.rowOfNode(step.node)) || this.rows[0];
   }
 
   ask() {
@@ -230,22 +255,21 @@ class Timeline {
       if (row.top > below || row.top + row.height < above) continue;
       context.fillStyle = paint.ink;
       context.textAlign = "left";
-      context.fillText(shortened(context, row.label, LABELS - 28), 0, row.top + Math.min(row.height, 24) / 2 - 2);
       context.save();
-      context.beginPath();
-      context.rect(row instanceof NodeRow ? LABELS : 0, row.top - 2, this.width, row.height + 2);
-      context.clip();
-      row.draw(view, row.top);
+      if (row.isHeading) context.font = "bold 12px system-ui, sans-serif";
+      context.fillText(shortened(context, row.label, LABELS - 12), 0, row.top + Math.min(row.height, BAR) / 2);
       context.restore();
+      row.draw(view, row.top);
     }
     context.save();
     context.beginPath();
-    context.rect(LABELS, 0, this.width - LABELS, this.height);
+    context.rect(LABELS - 9, 0, this.width, this.height);
     context.clip();
     drawArrows(this, view);
-    drawSelected(this, view);
     if (this.violation && this.violation.orders) drawOrder(this, view, this.violation.orders[this.order]);
     drawViolation(this, view);
+    drawSelected(this, view);
+    drawTexts(view);
     context.restore();
     this.drawAxis(view, above);
   }
@@ -276,10 +300,8 @@ class Timeline {
     const view = this.view(),
       time = view.x.invert(x),
       near = view.x.invert(x + NEAR) - time;
-    const marked = new Set(
-      this.violation ? [...this.violation.past, ...this.violation.because.map(each => each[0])] : [],
-    );
-    const row = this.rows.find(each => each.top <= y && y < each.top + each.height);
+    const marked = new Set(this.violation?.steps.flatMap(step => step.events));
+    const row = this.rows.find(each => each.top - GUTTER <= y && y < each.top + each.height);
     let best = null,
       least = Infinity;
     for (
@@ -287,21 +309,11 @@ class Timeline {
       place < this.events.length && this.events[place][TIME] <= time + near;
       place++
     ) {
-      const [there, height] = this.placeOf(place);
-      if (there !== row || !row) continue;
-      const distance =
-        Math.abs(view.x(this.events[place][TIME]) - x) + Math.abs(height - y) - (marked.has(place) ? 100 : 0);
+      if (!row || this.rowOf(place) !== row) continue;
+      const distance = Math.abs(view.x(this.events[place][TIME]) - x) - (marked.has(place) ? 100 : 0);
       if (distance < least) [best, least] = [place, distance];
     }
-    if (row instanceof ClientRow && best === null) {
-      const inside = row.spans.find(each => each[0] <= time && time <= each[1]);
-      if (inside) best = inside[3];
-    }
-    if (row instanceof FaultRow) {
-      const inside = row.faults.find(each => each[0] <= time && time <= each[1]);
-      if (inside) best = inside[3];
-    }
-    return best;
+    return best ?? (row?.spans && during(row.spans, time)[0]?.[3]) ?? null;
   }
 
   click(event) {
@@ -333,5 +345,3 @@ function shortened(context, text, width) {
   while (shown.length > 3 && context.measureText(shown).width > width) shown = `${shown.slice(0, -2)}…`;
   return shown;
 }
-
-/** Draw a numbered mark on an event. Overlapping marks are placed side by side. */

@@ -1,9 +1,30 @@
 "use strict";
 /* The toolbar (run, violation, zoom, filters, search) and the keyboard shortcuts. */
 
+function button(words, pressed, attributes = {}) {
+  return element("button", {type: "button", onclick: pressed, ...attributes}, words);
+}
+
+/** The choice between the shrunk and the original run, and between the violations. */
+function choices(picture) {
+  const runs = report.pictures.map((each, number) =>
+    button(each.name, () => open(number), {"aria-pressed": String(number === shown)}),
+  );
+  const options = picture.violations.map((each, place) =>
+    element(
+      "option",
+      {value: place, selected: place === violation},
+      `${place + 1} of ${picture.violations.length}: ${each.rule} at ${seconds(each.time_us)}`,
+    ),
+  );
+  const change = event => open(shown, {violation: Number(event.target.value)});
+  return [
+    ...(runs.length > 1 ? runs : []),
+    options.length > 1 ? element("select", {"aria-label": "Violation", onchange: change}, ...options) : null,
+  ];
+}
+
 function writeTools(picture) {
-  const button = (words, pressed, attributes = {}) =>
-    element("button", {type: "button", onclick: pressed, ...attributes}, words);
   const choice = (name, label, options) =>
     options.length < 2
       ? null
@@ -16,7 +37,7 @@ function writeTools(picture) {
               timeline.arrange();
             },
           },
-          element("option", {value: ""}, `all ${label}`),
+          element("option", {value: ""}, label),
           ...options.map(([value, words]) => element("option", {value}, words)),
         );
   const found = element("span", {class: "facts", role: "status"});
@@ -32,42 +53,29 @@ function writeTools(picture) {
       if (event.key === "Enter") next(timeline.found, event.shiftKey ? -1 : 1);
     },
   });
-  const violations =
-    picture.violations.length < 2
-      ? null
-      : element(
-          "select",
-          {
-            class: "violations",
-            "aria-label": "Violation",
-            onchange: event => {
-              violation = Number(event.target.value);
-              writeWords(picture);
-              timeline.showViolation(picture.violations[violation]);
-              choose(picture.violations[violation].events.at(-1), false);
-            },
-          },
-          ...picture.violations.map((each, place) =>
-            element(
-              "option",
-              {value: place, selected: place === violation},
-              `${place + 1} of ${picture.violations.length}: ${each.rule} at ${seconds(each.time_us)}`,
-            ),
-          ),
-        );
+  const toggle = (name, label) =>
+    element(
+      "label",
+      {},
+      element("input", {
+        type: "checkbox",
+        onchange: event => {
+          timeline[name] = event.target.checked;
+          timeline.arrange();
+        },
+      }),
+      label,
+    );
   places.tools.replaceChildren(
     ...[
-      ...(report.pictures.length < 2
-        ? []
-        : report.pictures.map((each, number) =>
-            button(each.name, () => open(number), {"aria-pressed": String(number === shown)}),
-          )),
-      violations,
+      element("h2", {}, "Timeline"),
       picture.violations.length ? button("What led to it", () => timeline.showViolation()) : null,
       picture.violations.length ? button("Violation", () => timeline.showMoment()) : null,
       button("Whole run", () => timeline.show(0, timeline.end)),
       button("+", () => timeline.closer(2), {"aria-label": "Zoom in"}),
       button("−", () => timeline.closer(0.5), {"aria-label": "Zoom out"}),
+      picture.violations.length && picture.nodes.length ? toggle("showsAllLanes", "all lanes") : null,
+      picture.arrows.length ? toggle("showsAllMessages", "all messages") : null,
       choice(
         "node",
         "nodes",
@@ -128,6 +136,6 @@ const keys = {
 function steps() {
   const {violation: broken, picture} = timeline;
   return broken
-    ? [...new Set([...broken.past, ...broken.because.map(each => each[0])])].sort((one, other) => one - other)
+    ? [...new Set([...broken.steps.flatMap(step => step.events), ...broken.events])].sort((one, other) => one - other)
     : picture.faults.map(fault => fault[3]);
 }

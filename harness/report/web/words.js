@@ -64,10 +64,3 @@ function plain(value) {
 function spaced(name) {
   return name.replaceAll("_", " ");
 }
-
-/** Format epochs: "controller epoch 3". */
-function epochWords(epochs) {
-  return Object.entries(epochs || {})
-    .map(([name, epoch]) => `${spaced(name)} ${epoch}`)
-    .join(", ");
-}

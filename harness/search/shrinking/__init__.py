@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.harness.report.writing import SHRUNK, report_failure, stored_run, write_report
+from fencepost.harness.runs.explanation import explain
 from fencepost.harness.runs.replay import SAME, SINCE, model_of, stored_results, stored_spec
 from fencepost.harness.runs.run import report, run, store_run
 from fencepost.harness.search.campaign import Campaign
@@ -62,6 +63,8 @@ def shrink_spec(
         # Later events cancelled the violation, so stop the run at the violation.
         whole = run(shrinker.spec, until_rules=(shrinker.rule,))
     finished = not interrupted and shrinker.seconds_left > 0
+    if not interrupted:
+        explain(whole, shrinker.rule)
     try:
         store_run(whole, store, name=name + SHRUNK, shrunk_from=digest)
         unstored = report_failure(whole, {**report(whole), "shrunk_from": digest})

@@ -75,7 +75,7 @@ def test_a_session_starts_at_the_violation_and_why_explains_it(zombie: StoredRun
     event = zombie.events[zombie.violations[0]["events"][-1]]
     assert session.prompt == f"{event.time_us / 1_000_000:.3f} s  {event.index + 1}/{len(zombie.events)}> "
     in_short, steps = ask("why").split("  step by step, latest first\n")
-    assert f"    {zombie_name(zombie)} was paused (a GC pause) from " in in_short
+    assert f". {zombie_name(zombie)} was paused (a GC pause) from " in in_short
     first, second, *others = steps.splitlines()
     assert f"{zombie_name(zombie)} sent {accepted_request(zombie)} to " in first
     assert f"{zombie_name(zombie)} resumed and handled work that its pause had delayed" in second
@@ -180,7 +180,8 @@ def test_why_a_broker_leads(zombie: StoredRun, quorum: StoredRun) -> None:
     for run, partition in ((zombie, "orders-1"), (quorum, "orders-0")):
         _, ask = session_on(run)
         _, decision, *_ = ask(f"next event became-the-leader {partition}", "why").splitlines()
-        assert f" wrote [Partition {partition} leader " in decision
+        assert " wrote leader " in decision
+        assert f" for {partition} " in decision
 
 
 def test_a_fault_has_no_cause_in_the_run(zombie: StoredRun) -> None:

@@ -3,7 +3,6 @@
 import json
 import re
 import shutil
-from dataclasses import replace
 from html import unescape
 from pathlib import Path
 from typing import Any
@@ -13,13 +12,10 @@ import pytest
 from browser import opened
 from command_line import Command, in_process
 from locations import FORMAT_1
-from zombie_controller import zombie_run
 
-from fencepost.harness.analysis.causes import Causes
 from fencepost.harness.report import writing
-from fencepost.harness.report.picture import picture
-from fencepost.harness.report.steps import MAX_EVENTS, steps_to_violations
-from fencepost.harness.report.writing import CheckedRun, report_page, run_picture, stored_run, write_report
+from fencepost.harness.report.picture import explained_violations, picture
+from fencepost.harness.report.writing import CheckedRun, report_page, stored_run, write_report
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, OK, Event
 
@@ -61,7 +57,7 @@ def command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str])
 
 
 def test_lanes_show_each_nodes_own_view() -> None:
-    data = picture(HEADER, _zombie(), _results()["violations"])
+    data = picture(HEADER, _zombie(), [])
     one, two = data["nodes"]
     assert one["roles"] == [[20, 60, "follows", 1], [60, 95, "leads", 2]]
     assert two["roles"] == [[10, 95, "leads", 1]]
@@ -72,22 +68,16 @@ def test_lanes_show_each_nodes_own_view() -> None:
     assert data["faults"] == [[40, 90, "broker 2 was paused (a GC pause) at 0.000 s, for less than 1 ms", 5]]
 
 
-def test_a_small_replayable_run_has_the_chain_of_causes(tmp_path: Path) -> None:
-    run = stored_run(zombie_run(tmp_path))
-    steps = steps_to_violations(run.directory, MAX_EVENTS)
-    assert len(steps) == len(run.results["violations"])
-    position, words = run_picture(replace(run, steps=steps))["violations"][0]["steps"][0]
-    assert run.events[position].f == "control-request"
-    assert " sent LeaderAndIsr to " in words
-    assert steps_to_violations(run.directory, MAX_EVENTS + 1) == (), "it would take too long"
-    assert steps_to_violations(FORMAT_1 / "zk-1", 1) == (), "another model's run goes another way"
+def test_the_messages_are_inferred_from_pairs_of_events() -> None:
+    assert picture(HEADER, _zombie(), [])["arrows"] == [(9, 10)]
 
 
-def test_ancestors_are_exactly_the_events_that_happened_before() -> None:
-    causes = Causes(HEADER, _zombie())
-    assert causes.ancestors([10], 20) == [0, 5, 6, 7, 8, 9, 10]
-    assert causes.ancestors([10], 3) == [8, 9, 10]
-    assert causes.messages == [(9, 10)]
+def test_results_without_steps_get_those_of_the_history_and_a_panel() -> None:
+    (violation,) = explained_violations(HEADER, _zombie(), _results()["violations"])
+    assert " accepted LeaderAndIsr from broker 2" in violation["steps"][-1]["words"]
+    (panel,) = violation["panels"]
+    assert {name: cells[-1] for name, cells in panel["rows"]} == {
+        "broker 1": ("controller in epoch 2", "leads"), "broker 2": ("controller in epoch 1", "wrong")}
 
 
 def test_a_history_that_is_too_long_is_cut_to_what_matters(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""The summary of a violation: which events it selects, and how it describes them."""
+"""The steps to a violation, from the history alone: which events it selects, and how it describes them."""
 
 import pytest
 from summaries import HEADER, because, faulty_history
@@ -6,24 +6,26 @@ from summaries import HEADER, because, faulty_history
 from fencepost.histories.recorder import Recorder
 
 
-def test_summary_lists_the_relevant_faults_and_changes():
+def test_steps_list_the_relevant_faults_and_changes():
     events = faulty_history().events
     accepted = next(event.index for event in events if event.f == "request-accepted")
     lines = because(HEADER, events, 12_404_000, 101, "orders-0", [accepted])
-    assert lines == [
+    assert lines[:5] == [
         "controller 101 was paused (a GC pause) from 3.020 s to 12.390 s",
+        "controller 102 became the active controller in epoch 4 at 4.000 s",
         "broker 2 was without power from 5.000 s to 6.000 s",
         "broker 2 lost 1 unsynced record of orders-0, from offset 57 on, in a power loss at 5.000 s",
         "broker 2 became the leader of orders-0 (leader epoch 5, ISR [2], start offset 57) at 6.100 s",
     ]
+    assert lines[5].startswith("broker 2 accepted ")
 
 
-def test_summary_of_a_controller_violation_lists_controller_elections():
+def test_steps_of_a_controller_violation_list_controller_elections():
     lines = because(HEADER, faulty_history().events, 12_404_000, 102, None, [])
     assert "controller 102 became the active controller in epoch 4 at 4.000 s" in lines
 
 
-def test_summary_is_empty_before_the_first_event():
+def test_steps_are_empty_before_the_first_event():
     assert because(HEADER, faulty_history().events, 500_000, 2, "orders-0", []) == []
 
 
@@ -68,7 +70,7 @@ def test_partitions_in_words(kind, nodes, links, words):
     assert lines == [f"{words} from 1.000 s to 1.500 s"]
 
 
-def test_summary_lists_an_expired_session():
+def test_steps_list_an_expired_session():
     recorder = Recorder()
     recorder.observe(500_000, "broker-registered", 1, None, {"session": 7, "owner": 7}, None, {"broker_epoch": 5})
     recorder.observe(600_000, "broker-registered", 3, None, {"session": 8, "owner": 8}, None, {"broker_epoch": 6})
@@ -78,20 +80,20 @@ def test_summary_lists_an_expired_session():
         "the ZooKeeper session of broker 1 expired at 1.000 s"]
 
 
-def test_summary_lists_the_last_truncations():
+def test_steps_list_the_last_truncations():
     recorder = Recorder()
     for place, end_offset in enumerate((40, 30, 20)):
-        recorder.observe(1_000_000 + place, "log-truncate", 3, "orders-0", {
+        recorder.observe(1_000_000 + 100_000 * place, "log-truncate", 3, "orders-0", {
             "topic_id": "x", "old_end_offset": end_offset + 9, "end_offset": end_offset, "high_watermark": end_offset,
         }, None, {"leader_epoch": 2})
     assert because(HEADER, recorder.events, 2_000_000, 1, "orders-0", []) == [
-        "broker 3 truncated orders-0 from offset 39 to 30 at 1.000 s",
-        "broker 3 truncated orders-0 from offset 29 to 20 at 1.000 s"]
+        "broker 3 truncated orders-0 from offset 39 to 30 at 1.100 s",
+        "broker 3 truncated orders-0 from offset 29 to 20 at 1.200 s"]
     assert because(HEADER, recorder.events, 2_000_000, 1, "orders-1", []) == []
 
 
 def disk_line(f, value, **fields):
-    """Return the summary's line for one event about the disk of broker 2."""
+    """Return the step for one event about the disk of broker 2."""
     recorder = Recorder()
     if f == "disk-lost":
         recorder.observe(5_000_000, f, 2, fields.get("key", "orders-0/x"), value, None, None)
@@ -146,7 +148,7 @@ def test_lost_small_files_are_described(value, words):
      "operators set a=b for the topic orders from 5.000 s to 6.000 s"),
     ("delete-topic", {"topic": "clicks"}, None), ("elect-leader", {"partition": "orders-1", "election": "x"}, None),
 ])
-def test_summary_lists_admin_requests_only_for_the_partition(kind, fields, words):
+def test_steps_list_admin_requests_only_for_the_partition(kind, fields, words):
     recorder = Recorder()
     recorder.fault(4_000_000, "kill", 2, {"fault": 0, "nodes": [2], "duration_us": 1})
     recorder.fault(5_000_000, kind, None, {"fault": 1, "nodes": [], "duration_us": 1_000_000, **fields})

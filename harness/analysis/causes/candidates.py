@@ -1,0 +1,317 @@
+"""The events and messages that could be steps to a violation, each with a score.
+
+A score adds up independent signs of a cause: the checker named the event, it lies on the path of messages to the
+violation, it contradicts the state of the cluster, it came late, it keeps failing, no passing run has it, or it is
+among the last things that happened to the subject. The scores only rank the candidates. They prove nothing.
+"""
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from fencepost.harness.analysis.causes.contrast import PassingRun, repetitions, unmatched
+from fencepost.harness.analysis.causes.exchanges import (
+    Exchanges,
+    error_of,
+    is_control,
+    is_for_zookeeper,
+    is_late,
+    is_steady,
+    mentions,
+)
+from fencepost.harness.analysis.causes.subject import Subject
+from fencepost.harness.analysis.causes.trace import Message, Trace
+from fencepost.harness.analysis.facts.past import CONTRARY, UNUSUAL, Past, Remark, fields_of, records_of
+from fencepost.harness.analysis.facts.remarks import remarks_on
+from fencepost.harness.analysis.sentences import record_partition
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
+from fencepost.histories.plurals import count
+
+#: How much an observation says by its kind alone. Those that are not listed are state changes, and get `_CHANGE`.
+_CHANGE = 2.0
+_WEIGHTS = {
+    **dict.fromkeys((
+        "raft-append", "raft-fetch", "raft-high-watermark", "metadata-applied", "high-watermark", "authorised",
+        "log-append", "produce-answered", "zk-append", "zk-apply", "zk-answered", "zk-session", "zk-session-attached",
+        "zk-watch", "zk-snapshot", "derived-state", "promise", "group-heartbeats", "node-stopped", "node-paused",
+        "node-resumed", "request-accepted", "control-request", "controller-ready", "broker-state"), 0.0),
+    **dict.fromkeys((
+        "node-started", "log-opened", "follower-start", "isr-changed", "raft-vote-granted", "migration-state",
+        "migration-written", "broker-list", "coordinator-loading", "offset-commit-accepted", "raft-voters",
+        "broker-changed", "group-member-expired", "broker-registered"), 1.0),
+    **dict.fromkeys((
+        "controller-claimed", "migration-claimed", "disk-lost", "log-truncate", "leader-start", "leader-seen"), 3.0),
+}
+#: The operations of administrators begin with these words.
+_ADMINISTRATION = ("delete-", "alter-", "reassign", "elect-", "add-", "remove-", "unregister-", "create-acl")
+#: The number of routine events and of others that are examined, counted back from the violation.
+_EXAMINED = 500
+#: A request that fails this often is being retried.
+_RETRIES = 4
+#: The maximum number of messages that are followed backwards.
+_HOPS = 14
+
+
+@dataclass(slots=True)
+class Candidate:
+    """An event, or a message that left no event.
+
+    position: the index of the event, or the number of events before the message.
+    message: the one that the node was handling; with `is_sent`, the one that it sent. error: that of its response.
+    """
+
+    time_us: int
+    node: int | None
+    position: int
+    score: float
+    event: Event | None = None
+    message: Message | None = None
+    is_sent: bool = False
+    remarks: list[Remark] = field(default_factory=list)
+    error: str | None = None
+
+
+def weight_of(event: Event) -> float:
+    """Return how much an event says by its kind and its error; 0 for a routine event."""
+    if event.type != OBSERVE:
+        return 2.0 if event.type != INVOKE and event.f.startswith(_ADMINISTRATION) else 0.0
+    is_refusal = event.error not in (None, "NONODE", "NODEEXISTS")
+    is_deletion = event.f == "metadata-write" and any(kind.startswith("Remove") for kind, _ in records_of(event))
+    return _WEIGHTS.get(event.f, _CHANGE) + 1.5 * is_refusal + 3 * is_deletion
+
+
+def notable(subject: Subject, events: Sequence[Event]) -> list[Event]:
+    """Return the state changes and refusals that concern the subject."""
+    return [one for one in events if one.type == OBSERVE and weight_of(one) and subject.closeness(one) >= 0.7]
+
+
+class Candidates:
+    """Scores the candidates of one violation.
+
+    needed: for each fault that was left out in an experiment, whether the violation needs it.
+    """
+
+    def __init__(
+        self, past: Past, subject: Subject, traced: tuple[Trace, Exchanges] | None, passing: Sequence[PassingRun],
+        needed: Mapping[int, bool],
+    ) -> None:
+        self._past, self._subject, self._traced, self._needed = past, subject, traced, needed
+        self._events = [event for event in past.events if event.index < subject.end]
+        self._found: dict[int | tuple[Message, bool], Candidate] = {}
+        self._add_events()
+        self._add_faults()
+        if traced is not None:
+            self._add_requests(traced[1])
+        elif subject.is_overdue:
+            self._add_repeated_errors()
+        for event in subject.evidence:
+            is_last = event is subject.evidence[-1] and not subject.is_overdue
+            if event.f != "metadata-applied" or self._origin(event) is None:
+                self._of_event(event).score += 5 if is_last else 3
+            self._follow(event, 4 if is_last else 2.5)
+        takeovers = list(past.earlier(subject.end, "controller-claimed"))
+        if subject.is_overdue and len(takeovers) > 1:
+            self._of_event(takeovers[0]).score += 2
+        self._add_recency()
+        for strong in self.ranked()[:2]:
+            if strong.event is not None and strong.event.type == OBSERVE and strong.event not in subject.evidence:
+                self._follow(strong.event, 2)
+        cited = (remark.cites for strong in self.ranked()[:3] for remark in strong.remarks if remark.cites is not None)
+        for event in {event.index: event for event in cited}.values():
+            self._of_event(event).score += 3
+        own = notable(subject, self._events) if passing else []
+        for run in passing:
+            for event in unmatched(own, notable(subject, run.events)):
+                self._of_event(event).score += 1.5 / len(passing)
+
+    def ranked(self) -> list[Candidate]:
+        """Return the candidates, the best first."""
+        return sorted(self._found.values(), key=lambda one: (-one.score, one.position))
+
+    def _of_event(self, event: Event) -> Candidate:
+        if event.index not in self._found:
+            remarks, message = remarks_on(self._past, event, self._subject.partitions), None
+            if self._traced is not None and event.type == OBSERVE:
+                message = self._traced[1].handled(event)
+                remarks += self._traced[1].remarks(message) if message is not None else ()
+            score = (weight_of(event) + _strength(remarks)) * self._subject.closeness(event)
+            self._found[event.index] = Candidate(
+                event.time_us, event.node, event.index, score, event, message, remarks=remarks)
+        return self._found[event.index]
+
+    def _add_events(self) -> None:
+        left = {True: _EXAMINED, False: _EXAMINED}
+        reported: set[tuple[str | None, str]] = set()
+        for event in self._events:
+            if event.f == "leader-seen":  # every real broker reports each leadership; only the first is a change
+                if (event.key, str(event.epochs)) not in reported:
+                    self._of_event(event)
+                reported.add((event.key, str(event.epochs)))
+        repeated = set(repetitions(event for event in self._events if weight_of(event)))
+        for event in reversed(self._events):
+            is_routine = not weight_of(event)
+            if event.type == FAULT or event.f == "leader-seen" or not left[is_routine] or (
+                    is_routine and event.type != OBSERVE):
+                continue
+            if self._subject.closeness(event) >= 0.3:
+                left[is_routine] -= 1
+                candidate = self._of_event(event)
+                if event.index in repeated:
+                    candidate.score *= 0.5
+                elif not is_routine and any(abs(event.time_us - one) <= 500 for one in self._subject.times_us):
+                    candidate.score += 1.5
+
+    def _add_faults(self) -> None:
+        faults = [fault for fault in self._past.describer.faults if fault.time_us <= self._subject.last_us]
+        for age, fault in enumerate(reversed(faults)):
+            is_needed = self._needed.get(fields_of(fault).get("fault", -1))
+            closeness = self._subject.closeness(fault)
+            score = 0 if is_needed is False else 4 + 2 * closeness if is_needed else 5.5 * closeness
+            self._found[fault.index] = Candidate(
+                fault.time_us, fault.node, fault.index, score * 0.97 ** age, fault)
+
+    def _of_message(self, message: Message, is_sent: bool = False) -> Candidate:
+        """Return the candidate for the reading of a request, or for its sending. A refused one counts when it fails."""
+        assert self._traced is not None
+        trace, exchanges = self._traced
+        if (message, is_sent) not in self._found:
+            response = exchanges.response(message)
+            if not is_sent:
+                made = Candidate(message.read_us or 0, message.destination, message.read_event, 0, None, message,
+                                 remarks=list(exchanges.remarks(message)))
+            elif response is not None and response.read_us is not None and error_of(response):
+                made = Candidate(response.read_us, message.source, response.read_event, 0, None, message, True)
+            else:
+                made = Candidate(message.sent_us, message.source, trace.events_of(message.sent_step).stop, 0, None,
+                                 message, True, list(exchanges.sender_remarks(message)))
+            if response is not None and not is_late(response):
+                made.remarks += exchanges.remarks(response)
+            made.error = error_of(response)
+            self._found[message, is_sent] = made
+        return self._found[message, is_sent]
+
+    def _closeness(self, request: Message, topics: Collection[str]) -> float:
+        subject = self._subject
+        if mentions(request, subject.topics):
+            return 1
+        if request.source in (self._past.header.get("clients") or ()) or mentions(request, topics):
+            return 0.2
+        if is_for_zookeeper(request):
+            return 0.8 if not subject.keys and request.source in subject.nodes else 0.3
+        if request.source in subject.nodes or request.destination in subject.nodes:
+            return 0.8
+        return 0.6 if subject.has_broker(request.source) or subject.has_broker(request.destination) else 0.3
+
+    def _add_requests(self, exchanges: Exchanges) -> None:
+        subject, topics = self._subject, self._topics()
+        last_orders: dict[tuple[int, type], tuple[Message, float]] = {}
+        for request, series in exchanges.notable():
+            if (request.read_us or 0) > subject.last_us:
+                continue
+            error, closeness = error_of(exchanges.response(request)), self._closeness(request, topics)
+            is_order = is_control(request) and type(request.content).__name__ != "UpdateMetadataRequest"
+            weight = (0 if is_steady(request) else 2 if is_order else 0.7) * (1 + (error is not None)) + bool(error)
+            candidate = self._of_message(request, is_sent=is_for_zookeeper(request))
+            candidate.score += (weight + _strength(candidate.remarks)) * closeness
+            if request is series[0] and subject.is_overdue:
+                for remark in _retries([one.sent_us for one in series], error, subject.time_us):
+                    retried = self._of_message(request, is_sent=True)
+                    retried.remarks.append(remark)
+                    retried.score += remark.weight * max(closeness, 0.6) + 1
+            if subject.is_overdue and error and closeness == 1 and exchanges.is_last(request) and len(series) == 1 and (
+                    not is_control(request) and not hasattr(request.content, "request")):
+                abandoned = self._of_message(request, is_sent=True)
+                abandoned.remarks.append(Remark(UNUSUAL, "it never sent that request again"))
+                abandoned.score += 2 + _strength(abandoned.remarks)
+            if is_control(request) and request.destination in subject.nodes and closeness >= 0.8:
+                last_orders[request.destination, type(request.content)] = request, 2.5 if is_order else 1
+        for request, bonus in last_orders.values() if subject.is_overdue else ():
+            self._of_message(request).score += bonus
+            self._of_message(request, is_sent=True).score += bonus + 1.5
+
+    def _topics(self) -> Collection[str]:
+        return {str(event.key).rpartition("-")[0] for event in self._past.all("log-opened")}
+
+    def _add_repeated_errors(self) -> None:
+        series: dict[tuple[object, ...], list[Event]] = {}
+        for event in self._events:
+            if event.error not in (None, "NONODE") and event.type != FAULT and self._subject.closeness(event) >= 0.7:
+                kind = event.node, event.f, event.key, event.error, fields_of(event).get("path")
+                series.setdefault(kind, []).append(event)
+        for first, *others in series.values():
+            remarks = list(_retries([one.time_us for one in (first, *others)], first.error, self._subject.time_us))
+            self._of_event(first).remarks += remarks
+            self._of_event(first).score += _strength(remarks)
+
+    def _follow(self, event: Event, bonus: float) -> None:
+        """Follow a fact backwards: to the write that stated it, and along the messages that led to that write."""
+        origin = self._origin(event)
+        if origin is not None:
+            self._of_event(origin).score += bonus
+            event = origin
+        if self._traced is None:
+            return
+        trace = self._traced[0]
+        step, position = trace.step_of(event.index), event.index
+        for hop in range(_HOPS):
+            message = (None if hop else self._traced[1].handled(event)) or trace.trigger(step, position)
+            for index in trace.events_of(step):
+                other = self._past.events[index]
+                if index != event.index and index < self._subject.end and weight_of(other):
+                    self._of_event(other).score += bonus * 0.6 * self._subject.closeness(other)
+            if message is None:
+                return
+            outside = (*(self._past.header.get("zookeepers") or ()), *(self._past.header.get("clients") or ()))
+            if not is_steady(message) and message.answers is None and message.source not in outside:
+                if not is_for_zookeeper(message):
+                    self._of_message(message).score += bonus * 0.6
+                if not hasattr(message.content, "request"):  # a broker only forwards those
+                    self._of_message(message, is_sent=True).score += bonus * 0.8
+                bonus *= 0.8
+            elif message.answers is not None and not (
+                    is_steady(message) or is_control(message.answers) or is_for_zookeeper(message)
+                    or message.destination in outside or hasattr(message.answers.content, "request")):
+                self._of_message(message).score += bonus * 0.8
+            step, position = message.sent_step, trace.events_of(message.sent_step).stop
+
+    def _origin(self, event: Event) -> Event | None:
+        """Return the event that first stated the fact that this event repeats."""
+        past, value = self._past, fields_of(event)
+        if event.f == "metadata-applied":
+            # A ZooKeeper-mode controller records its write when the reply arrives, which is later.
+            before = event.index if event.node in past.quorum else self._subject.end
+            return next((write for write in past.earlier(before, "metadata-write")
+                         if write.value.get("end_offset") == value.get("end_offset")), None)
+        if event.f in ("leader-start", "follower-start", "log-opened"):
+            return next((write for write in past.earlier(event.index, "metadata-write")
+                         if any(record_partition(record) == event.key for _, record in records_of(write))), None)
+        return None
+
+    def _add_recency(self) -> None:
+        """Prefer what happened to the subject just before and after it went wrong. Events within 20 ms count as one."""
+        onset_us = self._subject.onset_us
+        found = [one for one in self._found.values()
+                 if one.score >= 1.4 and (one.event is None or one.event.type != FAULT)]
+        for side in (True, False):
+            bonus, last_us = 3.0, None
+            for one in sorted((one for one in found if (one.time_us <= onset_us + 1_000) == side),
+                              key=lambda one: abs(one.time_us - onset_us)):
+                if last_us is not None and abs(last_us - one.time_us) > 20_000:
+                    bonus *= 0.7
+                last_us = one.time_us
+                one.score += bonus * min(1, one.score / 2)
+
+
+def _strength(remarks: Sequence[Remark]) -> float:
+    """Return the weight of the strongest remark, and a little for the others."""
+    weights = sorted((remark.weight for remark in remarks), reverse=True)
+    return weights[0] + min(UNUSUAL, 0.3 * sum(weights[1:])) if weights else 0
+
+
+def _retries(times_us: Sequence[int], error: str | None, until_us: int) -> Iterator[Remark]:
+    """Remark on a request that failed again and again until shortly before the violation."""
+    times_us = [time_us for time_us in times_us if time_us <= until_us]
+    if error not in (None, "NONODE") and len(times_us) >= _RETRIES and (
+            until_us - times_us[-1] < (until_us - times_us[0]) / 2):
+        yield Remark(CONTRARY, f"the request was retried, and got {error} {count(len(times_us), 'time')}, from "
+                               f"{seconds(times_us[0])} to {seconds(times_us[-1])}")

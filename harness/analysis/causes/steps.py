@@ -1,0 +1,200 @@
+"""Chooses at most six steps that lead to a violation, and puts them into sentences."""
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from fencepost.harness.analysis.causes.candidates import Candidate, notable
+from fencepost.harness.analysis.causes.exchanges import (
+    Exchanges,
+    error_of,
+    is_late,
+    is_steady,
+    words_of,
+)
+from fencepost.harness.analysis.causes.subject import Subject
+from fencepost.harness.analysis.facts.past import CONTEXT, CONTRARY, UNUSUAL, Past, Remark, fields_of, records_of
+from fencepost.harness.analysis.sentences import event_sentence, records_words
+from fencepost.histories.durations import rounded_duration, seconds
+from fencepost.histories.event import FAULT, Event
+
+MAX_STEPS = 6
+#: What one node does within this time is one step.
+_BURST_US = 5_000
+#: The maximum number of events in a step (one more if that one is unusual), and of remarks about it.
+_MAX_CLAUSES, _MAX_REMARKS = 2, 3
+#: A candidate with a lower score is no step, and is not added to one.
+_MIN_SCORE = 2.0
+
+
+class Step(NamedTuple):
+    """One step to a violation.
+
+    time_us, node: when and where it happened. words: what happened, with the time. remarks: the circumstances.
+    kind: "fault", "event", or "contrary" if a remark says that the node acted against the state of the cluster.
+    events: the indexes of its events. position: the index of the last event up to the step.
+    message: (sender, sent_us, receiver, read_us) of the message that the node handled or sent.
+    """
+
+    time_us: int
+    node: int | None
+    kind: str
+    words: str
+    remarks: list[str]
+    events: list[int]
+    position: int
+    message: tuple[int, int, int, int] | None
+
+    @property
+    def line(self) -> str:
+        """The step with its remarks, in one line."""
+        return ". ".join([self.words, *(remark[:1].upper() + remark[1:] for remark in self.remarks)])
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the step as `results.json` stores it."""
+        return {**self._asdict(), "message": self.message and list(self.message)}
+
+
+def _is_fault(candidate: Candidate) -> bool:
+    return candidate.event is not None and candidate.event.type == FAULT
+
+
+def _kind(candidate: Candidate) -> tuple[Any, ...]:
+    """Return what repetitions of a candidate have in common."""
+    event = candidate.event
+    if event is None:
+        return type(candidate.message and candidate.message.content), candidate.error
+    return (event.f, event.key, event.error, fields_of(event).get("step"), fields_of(event).get("state"),
+            *(kind for kind, _ in records_of(event)[:1]))
+
+
+def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]]:
+    """Group the best candidates into steps, in time order. A repetition counts less; one step is a fault."""
+    steps: list[list[Candidate]] = []
+    left = {id(one): one for place, one in enumerate(ranked)
+            if one.score >= _MIN_SCORE and (place < 200 or _is_fault(one))}
+    scores = {name: one.score for name, one in left.items()}
+    while left and len(steps) < MAX_STEPS:
+        faults = [name for name, one in left.items() if _is_fault(one)]
+        needs_fault = faults and len(steps) == MAX_STEPS - 1 and not any(_is_fault(step[0]) for step in steps)
+        best = left.pop(max(faults if needs_fault else left, key=scores.__getitem__))
+        if scores[id(best)] < _MIN_SCORE:
+            break
+        if _is_fault(best) and sum(_is_fault(step[0]) for step in steps) >= max_faults:
+            continue
+        step = [best]
+        for other in list(left.values()):
+            if not _is_fault(other) and not _is_fault(best) and other.node == best.node and (
+                    abs(other.time_us - best.time_us) <= _BURST_US):
+                step.append(left.pop(id(other)))
+            elif _kind(other) == _kind(best) and not _is_fault(other):
+                is_retry = any("retried" in remark.words for remark in best.remarks)
+                scores[id(other)] *= 0.3 if is_retry else 0.6 if other.node == best.node else 0.75
+            elif other.event is not None and other.event.error == best.error is not None and any(
+                    "retried" in remark.words for remark in best.remarks):
+                scores[id(other)] *= 0.3
+            elif other.message is best.message is not None:
+                scores[id(other)] *= 0.75
+        steps.append(step)
+    return sorted(steps, key=lambda step: (step[0].time_us, step[0].position))
+
+
+def _is_implied(candidate: Candidate, others: Sequence[Candidate]) -> bool:
+    """Return whether another candidate says the same better: an event for its message, or the reverse for ZooKeeper."""
+    if candidate.event is not None:
+        return candidate.event.f in ("zk-answered", "control-request") and any(one.is_sent for one in others)
+    return not candidate.is_sent and any(
+        one.event is not None and one.message is candidate.message and one.event.f != "zk-answered"
+        and one.score >= candidate.score * 0.5 for one in others)
+
+
+class Wording:
+    """Puts the steps of one violation into sentences."""
+
+    def __init__(self, past: Past, subject: Subject, exchanges: Exchanges | None) -> None:
+        self._past, self._subject, self._exchanges = past, subject, exchanges
+
+    def steps(self, chosen: Sequence[Sequence[Candidate]]) -> list[Step]:
+        """Return the steps. If something is overdue, the last one says for how long nothing followed."""
+        steps = [self._step(candidates) for candidates in chosen]
+        subject = self._subject
+        if subject.is_overdue and subject.keys and steps and not any("retried" in step.line for step in steps):
+            changes = [one for one in notable(subject, self._past.events)
+                       if one.index < subject.end and subject.closeness(one) == 1]
+            last_us = max([steps[-1].time_us, *(one.time_us for one in changes)])
+            if subject.time_us - last_us > 1_000_000:
+                steps[-1].remarks.append(f"from {seconds(last_us)} on, nothing but routine traffic concerned "
+                                         f"{subject.keys[0]} for {rounded_duration(subject.time_us - last_us)}")
+        return steps
+
+    def _step(self, candidates: Sequence[Candidate]) -> Step:
+        best = candidates[0]
+        if best.event is not None and best.event.type == FAULT:
+            return Step(best.time_us, best.node, "fault", self.sentence(best.event), [], [best.position],
+                        best.position, None)
+        shown: dict[tuple[Any, ...], Candidate] = {}
+        for one in sorted(candidates, key=lambda one: -one.score):
+            is_unusual = any(remark.weight >= UNUSUAL for remark in one.remarks) and (
+                one.event is None or self._subject.closeness(one.event) >= 0.7)
+            is_close = one.score >= best.score * (0.25 if is_unusual else 0.5) and (one.event is not None or is_unusual)
+            if len(shown) < _MAX_CLAUSES + is_unusual and (is_close or not shown) and not _is_implied(one, candidates):
+                shown.setdefault(_kind(one), one)
+        clauses = sorted(shown.values(), key=lambda one: (one.position, one.event is not None))
+        first, *others = dict.fromkeys(map(self._clause, clauses))
+        who = "" if best.node is None else f"{self._past.names(best.node)} "
+        words = ", then ".join([first, *(other.removeprefix(who) for other in others)])
+        remarks = self._remarks(candidates, list(shown.values()))
+        message = next((one.message for one in shown.values() if one.message is not None), None)
+        return Step(
+            best.time_us, best.node, "contrary" if any(one.weight >= CONTRARY - 1 for one in remarks) else "event",
+            f"{words} at {seconds(best.time_us)}", [one.words for one in remarks],
+            [one.position for one in clauses if one.event is not None],
+            max(one.position - (one.event is None) for one in clauses),
+            None if message is None or message.read_us is None else (
+                message.source, message.sent_us, message.destination, message.read_us))
+
+    def _remarks(self, candidates: Sequence[Candidate], shown: Sequence[Candidate]) -> list[Remark]:
+        """Return the strongest remarks, after the message that the node was handling."""
+        messages = [one.message for one in shown]
+        sources = [*shown, *(one for one in candidates if one.event is None and one.message in messages)]
+        remarks = list({remark.words: remark for one in sources for remark in one.remarks}.values())
+        remarks = sorted(remarks, key=lambda remark: -remark.weight)[:_MAX_REMARKS]
+        for one in shown:
+            message = one.message
+            is_internal = message is not None and message.source in (self._past.header.get("zookeepers") or ())
+            if message is None or is_internal or any(other.event is None for other in shown):
+                continue
+            is_contrary = any(remark.weight >= CONTRARY - 1 for remark in one.remarks)
+            is_plain = message.answers is not None or hasattr(message.content, "request") or (
+                is_steady(message) and not type(message.content).__name__.startswith("Follower"))
+            is_telling = (is_contrary and not is_plain) or not (is_plain or is_steady(message))
+            if is_telling or error_of(message) or is_late(message):
+                words = f"{words_of(message, self._subject.topics)} from {self._past.names(message.source)}"
+                return [Remark(CONTEXT, f"it was handling {words}"), *remarks]
+        return remarks
+
+    def _clause(self, candidate: Candidate) -> str:
+        if candidate.event is not None:
+            return self.sentence(candidate.event)
+        message, names = candidate.message, self._past.names
+        assert message is not None
+        assert self._exchanges is not None
+        words, response = words_of(message, self._subject.topics), self._exchanges.response(message)
+        error = error_of(response)
+        if candidate.is_sent:
+            got = f" and got {error}" if error and response and response.read_us is not None else ""
+            return f"{names(message.source)} sent {words} to {names(message.destination)}{got}"
+        details = "" if response is None else words_of(response, self._subject.topics).partition(" response")[2]
+        answer = "" if response is None else f" and answered {error or f'without an error{details}'}"
+        return f"{names(message.destination)} received {words} from {names(message.source)}{answer}"
+
+    def sentence(self, event: Event) -> str:
+        """Describe an event. Of a metadata write, describe the records about the subject."""
+        subject = self._subject
+        records = [record for record in records_of(event)
+                   if subject.has_record(record[1]) or subject.has_broker(record[1].get("broker_id"))]
+        records = (records if subject.keys else []) or records_of(event)
+        if records and event.f == "metadata-applied":
+            return f"{self._past.names(event.node or 0)} committed {records_words(records)}"
+        if records:
+            event = event._replace(value={**event.value, "records": records})
+        return event_sentence(event, self._past.describer)

@@ -1,0 +1,107 @@
+"""What a violation is about, and how closely an event concerns that."""
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from fencepost.harness.analysis.causes.cause import is_partition
+from fencepost.harness.analysis.describer import fault_nodes
+from fencepost.harness.analysis.facts.past import Fields, Past, fields_of, records_of
+from fencepost.harness.analysis.sentences import record_partition, record_topic
+from fencepost.histories.event import FAULT, OBSERVE, Event
+from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.vocabulary.observations import SECTIONS
+
+_SECTION = {name: section for section, observations in SECTIONS.items() for name in observations}
+#: The names of rules that set a deadline. Their last event only marks the time, so it explains nothing.
+_DEADLINE = re.compile("Eventually|BoundedTime|Availability|Stray|Hanging")
+_NODE = re.compile(r"(?i)\b(?:node|broker|replica|controller|voter|leader|server)s? (\d+)\b")
+_TIME = re.compile(r"(\d+\.\d{3,6}) s\b")
+_SINCE = re.compile(r"(?i)(?:been|had|moved|has) [^.]*?since (\d+\.\d+) s\b")
+_PARTITION = re.compile(r"[\w.-]+-\d+")
+_CONTROL = ("controller-claimed", "migration-claimed", "migration-step", "broker-list")
+
+
+def _has_replicas(past: Past, key: str) -> bool:
+    """Return whether a key names a partition. A transactional id such as "app-0" only looks like one."""
+    return bool(past.all("leader-start", "leader-seen", "log-truncate", key=key))
+
+
+class Subject:
+    """The partitions, groups and nodes of one violation.
+
+    violation: as in `results.json`. is_overdue: something did not happen in time. evidence: the events that show it.
+    last_us, end: the time of the last event that can be a cause, and the index after it. onset_us: since when it has
+    been wrong. keys: its partitions, groups and transactional ids. times_us: those that its message mentions.
+    """
+
+    def __init__(self, past: Past, violation: Mapping[str, Any], evidence: Sequence[Event]) -> None:
+        self.time_us: int = violation["time_us"]
+        self.is_overdue = bool(_DEADLINE.search(violation["rule"])) or any(one.f == "quiet-end" for one in evidence)
+        self.last_us = self.time_us - self.is_overdue
+        self.end = next((one.index + 1 for one in reversed(past.events) if one.time_us <= self.last_us), 0)
+        self.evidence = [one for one in evidence if one.type != FAULT and one.index < self.end]
+        message = str(violation.get("message", ""))
+        self.times_us = [round(float(time) * 1_000_000) for time in _TIME.findall(message)]
+        since = _SINCE.search(message) if self.is_overdue else None
+        self.onset_us = self.time_us if since is None else round(float(since[1]) * 1_000_000)
+        self.keys = self._keys(past, violation.get("key"), message)
+        self.partitions = [key for key in self.keys if _has_replicas(past, key)]
+        self.topics = {key.rpartition("-")[0] if is_partition(key) and not past.all("txn", key=key) else key
+                       for key in self.keys}
+        message = re.split("Faults elsewhere|No fault|All faults", message)[0]
+        named = [violation.get("node"), *map(int, _NODE.findall(message)), *(one.node for one in self.evidence)]
+        self.nodes = {node for node in named if node is not None}
+        self.replicas = {one.node for key in self.partitions for one in past.all("log-opened", key=key)}
+        self._session_owners = past.describer.session_owners
+        self._sections = {_SECTION.get(one.f) for one in self.evidence}
+
+    def _keys(self, past: Past, key: str | None, message: str) -> list[str]:
+        keys = [key, *(one.key for one in self.evidence if one.f != "disk-lost")]
+        if any(keys) or not any(one.type == OBSERVE for one in self.evidence):
+            keys += [name for name in _PARTITION.findall(message) if _has_replicas(past, name)]
+        for owner in [one for one in keys if one is not None and not _has_replicas(past, one)]:
+            # A group or a transactional id is stored in a partition of an internal topic.
+            stored = (fields_of(one).get("partition") for one in past.events if one.key == owner)
+            keys.append(next((name for name in stored if str(name).startswith("__")), None))
+        return [one for one in dict.fromkeys(keys) if one is not None]
+
+    def has_record(self, record: Fields) -> bool:
+        """Return whether a metadata record is about one of the keys."""
+        partition = record_partition(record)
+        if partition is not None:
+            return partition in self.keys or (not self.partitions and record_topic(record) in self.topics)
+        return (record_topic(record) or record.get("resource_name")) in self.topics
+
+    def has_broker(self, broker: Any) -> bool:
+        """Return whether a broker is named by the violation or has one of its partitions."""
+        return isinstance(broker, int) and (broker in self.nodes or broker in self.replicas)
+
+    def closeness(self, event: Event) -> float:
+        """Return 1 for an event about the subject itself, less for one of its nodes, and 0 for an unrelated one."""
+        value = fields_of(event)
+        if event.f == "zk-session-expired":
+            return 0.9 if self.has_broker(self._session_owners.get(value.get("session", 0))) else 0.3
+        if event.type == FAULT:
+            nodes = fault_nodes(event)
+            if value.get("partition") in self.keys or value.get("topic") in self.topics or self.nodes & set(nodes):
+                return 1
+            is_near = not self.nodes or has_trait(event.f, Trait.SPLITS_CLUSTER) or any(map(self.has_broker, nodes))
+            return 0.8 if is_near else 0.4 if nodes else 0
+        key = None if event.key is None else event.key.partition("/")[0]
+        if key in self.keys or key in self.topics or any(self.has_record(one) for _, one in records_of(event)):
+            return 1
+        if not self.keys:
+            if event.type != OBSERVE or (key is not None and _SECTION.get(event.f) != "Processes and disks"):
+                return 0.3 if event.type != OBSERVE or event.node in self.nodes else 0
+            is_own = event.node in self.nodes or self.has_broker(value.get("broker"))
+            return 0.5 + 0.3 * is_own + 0.2 * (_SECTION.get(event.f) in self._sections)
+        if any(f"/{topic}/" in f"{value.get('path')}/" for topic in self.topics):
+            return 0.9
+        if key is not None or event.type != OBSERVE:
+            return 0
+        if event.f in _CONTROL or any(self.has_broker(one.get("broker_id")) for _, one in records_of(event)):
+            return 0.7
+        if _SECTION.get(event.f) in ("Raft", "ZooKeeper", "Derived state and promises"):
+            return 0.1
+        return 0.7 if any(map(self.has_broker, (event.node, value.get("broker"), value.get("to")))) else 0.3

@@ -1,0 +1,26 @@
+"""The state of the thing that broke, at the steps to a violation: logs, group members, transactions or controllers."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from fencepost.harness.analysis.causes.subject import Subject
+from fencepost.harness.analysis.facts.past import Past
+from fencepost.harness.report.panels.logs import log_panel
+from fencepost.harness.report.panels.moments import Moment
+from fencepost.harness.report.panels.tables import controller_panel, group_panel, transaction_panel
+
+#: The maximum number of partitions whose logs are shown.
+_MAX_LOGS = 2
+
+
+def panels(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
+    """Return the panels for a violation, the most important first. steps: as in `results.json`."""
+    moments = [Moment(str(number), step["time_us"], step["position"]) for number, step in enumerate(steps, 1)]
+    moments.append(Moment("!", subject.time_us, subject.end - 1))
+    found = [panel(past, key, moments) for key in subject.keys if key not in subject.partitions
+             for panel in (group_panel, transaction_panel)]
+    found += [log_panel(past, partition, moments, steps) for partition in subject.partitions[:_MAX_LOGS]]
+    is_deposed = any("no longer the controller" in remark for step in steps for remark in step["remarks"])
+    if is_deposed or not any(found):
+        found.append(controller_panel(past, subject, moments))
+    return [panel for panel in found if panel is not None]

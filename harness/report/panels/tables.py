@@ -1,0 +1,138 @@
+"""Tables with a column for each moment: who owned what in a group, a transaction's state, and who led which epoch."""
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from fencepost.harness.analysis.causes.subject import Subject
+from fencepost.harness.analysis.facts.past import Past, epoch_of
+from fencepost.harness.report.panels.moments import Moment, distinct
+
+#: A row's name -> (its text, "leads" | "wrong" | "")
+Cells = dict[str, tuple[str, str]]
+_MAX_COLUMNS, _MAX_ROWS = 5, 12
+
+
+def _table(title: str, moments: Sequence[Moment], state: Callable[[int], Cells]) -> dict[str, Any] | None:
+    """Return {title, columns: [{marks, time_us}], rows: [[name, [[text, style], ...]]]}, or None if it is empty."""
+    columns = [column for column in distinct(moments, state) if column[1]][-_MAX_COLUMNS:]
+    names = list(dict.fromkeys(name for _, cells in columns for name in cells))[:_MAX_ROWS]
+    return {
+        "kind": "table", "title": title,
+        "columns": [{"marks": [one.mark for one in group], "time_us": group[0].time_us} for group, _ in columns],
+        "rows": [[name, [cells.get(name, ("", "")) for _, cells in columns]] for name in names]} if names else None
+
+
+def _listed(partitions: Sequence[str]) -> str:
+    return ", ".join(partitions) or "nothing"
+
+
+def group_panel(past: Past, group: str, moments: Sequence[Moment]) -> dict[str, Any] | None:
+    """Return what the coordinator had assigned to each member, and what each consumer believed it owned."""
+    return _table(f"Who owned what in the group {group}", moments, lambda index: {
+        **_assigned(past, group, index + 1), **_believed(past, group, index + 1), **_offsets(past, group, index + 1)})
+
+
+def _assigned(past: Past, group: str, before: int) -> Cells:
+    last = past.last(before, "group-assignment", "consumer-group-changed", key=group)
+    if last is None:
+        return {}
+    if last.f == "group-assignment":
+        epoch = f"generation {epoch_of(last, 'generation')}"
+        members = {member: f"assigned {_listed(owned)}" for member, owned in last.value["assignment"].items()}
+    else:
+        epoch = f"group epoch {epoch_of(last, 'group_epoch')}"
+        members = {member: f"epoch {one['epoch']}, assigned {_listed(one['assigned'])}"
+                   + (f", revoking {_listed(one['revoking'])}" if one["revoking"] else "")
+                   for member, one in last.value["members"].items()}
+    for removal in past.earlier(before, "group-member-removed", key=group):
+        if removal.index > last.index:
+            members[removal.value["member"]] = f"removed ({removal.value['why']})"
+    return {"coordinator": (f"{past.names(last.node or 0)}, {epoch}", "leads"),
+            **{f"member {member}": (text, "") for member, text in members.items()}}
+
+
+def _believed(past: Past, group: str, before: int) -> Cells:
+    owned: dict[str, dict[str, None]] = {}
+    epochs: dict[str, str] = {}
+    for event in past.all("consumer-rebalanced", "partition-owned", key=group):
+        if event.index >= before:
+            break
+        if event.f == "partition-owned":
+            for partitions in owned.values():
+                partitions.pop(event.value["partition"], None)
+            if event.value["owner"] is not None:
+                owned.setdefault(event.value["owner"], {})[event.value["partition"]] = None
+            continue
+        consumer, changed = str(event.value["consumer"]), dict.fromkeys(event.value["partitions"])
+        held = owned.get(consumer, {})
+        owned[consumer] = held | changed if event.value["how"] == "assigned" else {
+            one: None for one in held if one not in changed}
+        epochs[consumer] = f" in epoch {epoch_of(event, 'generation')}, as {event.value['member']}"
+    owners = Counter(partition for partitions in owned.values() for partition in partitions)
+    return {f"consumer {name}": (f"believes it owns {_listed(list(partitions))}{epochs.get(name, '')}",
+                                 "wrong" if any(owners[one] > 1 for one in partitions) else "")
+            for name, partitions in owned.items()}
+
+
+def _offsets(past: Past, group: str, before: int) -> Cells:
+    commit = past.last(before, "offset-commit-accepted", "txn-offsets-accepted", key=group)
+    if commit is None:
+        return {}
+    offsets = ", ".join(f"{partition} at {offset}" for partition, offset in commit.value["offsets"].items())
+    generation = epoch_of(commit, "generation")
+    sender = f" by {commit.value['member']} in generation {generation}" if commit.value.get("member") else ""
+    is_stale = 0 <= generation < epoch_of(commit, "current_generation") or commit.value.get(
+        "current_member_of_instance") not in (None, commit.value.get("member"))
+    return {"last commit": (offsets + sender, "wrong" if is_stale else "")}
+
+
+def transaction_panel(past: Past, transactional_id: str, moments: Sequence[Moment]) -> dict[str, Any] | None:
+    """Return the state that the coordinator had last written for a transactional id."""
+    def state(index: int) -> Cells:
+        last = past.last(index + 1, "txn-state-written", key=transactional_id)
+        return {} if last is None else {
+            "coordinator": (f"{past.names(last.node or 0)}, epoch {epoch_of(last, 'coordinator_epoch')}", "leads"),
+            "state": (f"{last.value['state']}, with {_listed(last.value['partitions'])}", ""),
+            "producer": (f"id {epoch_of(last, 'producer_id')}, epoch {epoch_of(last, 'producer_epoch')}", "")}
+    return _table(f"The transactions of {transactional_id}", moments, state)
+
+
+def controller_panel(past: Past, subject: Subject, moments: Sequence[Moment]) -> dict[str, Any] | None:
+    """Return each node's role and epoch in its own view."""
+    ensemble, brokers = past.header.get("zookeepers") or (), past.header.get("brokers") or ()
+    is_about_ensemble = bool(subject.nodes) and subject.nodes <= set(ensemble) and not past.quorum
+    nodes = ensemble if is_about_ensemble else [
+        *past.quorum, *(broker for broker in brokers if ensemble or broker in subject.nodes)]
+    return _table("Who believed in which epoch", moments, lambda index: {
+        past.names(node): belief for node in nodes if (belief := _belief(past, node, index + 1))[0]})
+
+
+def _belief(past: Past, node: int, before: int) -> tuple[str, str]:
+    process = past.last(before, "node-started", "node-stopped", "node-paused", "node-resumed", node=node)
+    if process is not None and process.f == "node-stopped":
+        return "down", ""
+    start = past.last(before, "node-started", node=node)
+    office, state, obeyed = (
+        event if event is not None and (start is None or event.index > start.index) else None for event in (
+            past.last(before, "controller-claimed", "controller-renounced", node=node),
+            past.last(before, "raft-state", "zk-state", node=node),
+            next((one for one in past.earlier(before, "request-accepted", node=node)
+                  if epoch_of(one, "controller_epoch") >= 0), None)))
+    parts, style = ["paused"] if process is not None and process.f == "node-paused" else [], ""
+    if state is not None:
+        role, voted = state.value["state"], state.value.get("voted")
+        epoch = max(epoch_of(state), epoch_of(state, "current_epoch"))
+        parts.append(f"{role} in epoch {epoch}" + (f", voted for {voted}" if voted and role != "leader" else ""))
+        style = "leads" if role in ("leader", "leading") else ""
+        if node in past.quorum:
+            mark = past.last(before, "raft-high-watermark", node=node)
+            parts.append(f"log end {past.metadata_end(node, before)}"
+                         + (f", high watermark {mark.value['high_watermark']}" if mark else ""))
+    if office is not None and office.f == "controller-claimed":
+        parts.append("active" if state else f"controller in epoch {epoch_of(office, 'controller_epoch')}")
+        style = "wrong" if past.successor(node, before) else "leads"
+    elif obeyed is not None and state is None:
+        parts.append(f"obeys {past.names(obeyed.value['from'])} in epoch {epoch_of(obeyed, 'controller_epoch')}")
+        style = "wrong" if past.successor(obeyed.value["from"], obeyed.index) else ""
+    return "; ".join(parts), style

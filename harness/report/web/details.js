@@ -1,0 +1,91 @@
+"use strict";
+/* The side panel: the fields of the selected event as tables. */
+
+/** Kafka's special values, by the end of the field's name. */
+const SENTINELS = [
+  [/leader$|leader_id$/, {"-1": "none", "-2": "unchanged"}],
+  [/^acks$/, {"-1": "all"}],
+  [/epoch$|generation$|offset$|version$|watermark$|producer_id$/, {"-1": "none"}],
+];
+/** Longer lists are cut, and tables with more rows are folded. */
+const MAX_ITEMS = 50,
+  OPEN_ROWS = 8;
+
+function isNested(value) {
+  return value !== null && typeof value === "object";
+}
+
+/** A value without parts, in words. isChange: it is a field of a change record, where null means no change. */
+function scalar(name, value, isChange) {
+  if (value === null || value === undefined) return isChange ? "unchanged" : "none";
+  if (typeof value === "boolean") return value ? "yes" : "no";
+  if (typeof value === "number" && name.endsWith("_us") && !clock.own) return span(value);
+  return SENTINELS.find(([pattern]) => pattern.test(name))?.[1][value] ?? String(value);
+}
+
+/** A table with a row for each field. */
+function fieldTable(fields, isChange = false) {
+  const rows = fields.slice(0, MAX_ITEMS).map(([name, value, label]) => {
+    const title = label ?? spaced(name.replace(/_us$/, "")),
+      shown = valueOf(name, value, isChange);
+    if (!(shown instanceof Node)) return element("tr", {}, element("th", {}, title), element("td", {}, shown));
+    const parts = element("details", {open: shown.rows.length <= OPEN_ROWS || isChange || label ? "" : null});
+    parts.append(element("summary", {}, title), shown);
+    return element("tr", {}, element("td", {colspan: 2}, parts));
+  });
+  const more = fields.length - rows.length;
+  return element("table", {}, ...rows, more ? element("tr", {}, element("td", {}, `and ${more} more`)) : null);
+}
+
+/** A value as text or, if it has nested parts, as a table. */
+function valueOf(name, value, isChange) {
+  if (!isNested(value)) return scalar(name, value, isChange);
+  const entries = Object.entries(value);
+  if (!entries.length) return "empty";
+  if (!Array.isArray(value)) return fieldTable(entries, name.endsWith("ChangeRecord"));
+  if (!value.some(isNested))
+    return value.slice(0, MAX_ITEMS).join(", ") + (value.length > MAX_ITEMS ? ` and ${value.length - MAX_ITEMS} more` : "");
+  // A metadata record is [type, fields], or [offset, type, fields].
+  const isRecord = item => Array.isArray(item) && /Record$/.test(item.at(-2)) && isNested(item.at(-1));
+  return fieldTable(value.map((item, place) => (isRecord(item) ? [item.at(-2), item.at(-1), item.at(-2)] : [`${place + 1}`, item])));
+}
+
+function nodeName(picture, node) {
+  return (picture.nodes.find(lane => lane.node === node) || {name: `node ${node}`}).name;
+}
+
+function writeEvent(picture, event) {
+  const value = event[VALUE],
+    given = [
+      ["time", seconds(event[TIME], 1)],
+      ["kind", event[TYPE]],
+      ["node", event[NODE] === null ? null : nodeName(picture, event[NODE])],
+      ["process", event[PROCESS]],
+      ["key", event[KEY]],
+      ["error", event[ERROR]],
+      ...(isNested(value) && !Array.isArray(value) ? [] : [["value", value]]),
+    ].filter(([, fact]) => fact !== null);
+  const fields = isNested(value) && !Array.isArray(value) ? Object.entries(value) : [];
+  const renew = pressed => {
+    pressed.currentTarget.href = link();
+  };
+  fill(
+    places.details,
+    element("h2", {}, event[F]),
+    picture.means[event[F]] ? element("p", {}, picture.means[event[F]]) : null,
+    fieldTable([...given, ...Object.entries(event[EPOCHS] || {}), ...fields, ["event", event[INDEX]]]),
+    element("p", {}, element("a", {href: link(), onclick: renew}, "Link to this event")),
+  );
+}
+
+/** Show a step that is a message, and has no event. */
+function writeMessage(picture, step) {
+  const [sender, sent, receiver, read] = step.message || [];
+  const fields = [
+    ["from", nodeName(picture, sender)],
+    ["sent", seconds(sent, 1)],
+    ["to", nodeName(picture, receiver)],
+    ["read", seconds(read, 1)],
+  ];
+  fill(places.details, element("h2", {}, "message"), element("p", {}, step.words), step.message && fieldTable(fields));
+}

@@ -1,0 +1,103 @@
+"use strict";
+/* The top of the page: the rule, the violation, the steps that led to it, and the experiments. */
+
+function capital(text) {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+/** The badge of a step or, with "!", of the violation. */
+function badge(mark) {
+  return element("span", {class: mark === "!" ? "pin broken" : "pin"}, mark);
+}
+
+/** Write the top of the page. */
+function writeWords(picture) {
+  const broken = picture.violations[violation],
+    {facts, notes} = report.pictures[shown];
+  const title = broken ? `${broken.rule} at ${seconds(broken.time_us)}` : report.title;
+  const head = [
+    element(
+      "div",
+      {class: "title"},
+      element("h1", {}, element("span", {class: report.verdict}, report.verdict.toUpperCase()), ` ${title}`),
+      element("span", {class: "choices"}, ...choices(picture)),
+    ),
+    element("p", {class: "facts"}, facts),
+    ...notes.map(note => element("p", {}, note)),
+  ];
+  if (!broken) return fill(places.words, ...head);
+  const [what, why] = broken.headings || ["Violation", "What led to it"];
+  const message = element("button", {class: "step", onclick: () => choose(broken.events.at(-1))}, broken.message);
+  const chain = element(
+    "section",
+    {},
+    element(
+      "dl",
+      {class: broken.headings ? "lead long" : "lead"},
+      ...(broken.means ? [element("dt", {}, "Rule"), element("dd", {}, broken.means)] : []),
+      element("dt", {class: "invalid"}, what),
+      element("dd", {class: "violation"}, message),
+    ),
+    broken.steps.length ? element("h2", {}, why) : null,
+    element("ol", {class: "steps"}, ...broken.steps.map(stepItem)),
+    ...orderWords(broken.orders || []),
+  );
+  const side = broken.headings ? null : experimentWords(broken);
+  return fill(places.words, ...head, element("div", {class: side ? "columns" : ""}, chain, side));
+}
+
+function stepItem(step, place) {
+  const [, words, time] = step.words.match(/^(.*?)(?: at (\d+\.\d+ s))?$/s);
+  const remarks = step.remarks.map(remark => `${capital(remark)}.`).join(" ");
+  return element(
+    "li",
+    {class: step.kind},
+    badge(place + 1),
+    element("time", {}, time || seconds(step.time_us)),
+    element(
+      "div",
+      {},
+      element("button", {class: "step", onclick: () => chooseStep(step)}, capital(words)),
+      remarks ? element("p", {class: "remarks"}, remarks) : null,
+    ),
+  );
+}
+
+/** The results of the experiments, and where the run parts from the nearest one that passes. */
+function experimentWords({experiments, untried, parting}) {
+  const heading = element("h2", {}, "Experiments");
+  if (!experiments?.length) {
+    const why = untried
+      ? "This run is too large to be varied; fencepost shrink makes it small enough."
+      : experiments
+        ? "The run has no fault or operation to vary."
+        : "This violation was not replayed or varied.";
+    const claim = "The steps are the most likely ones; they were not shown to be necessary.";
+    return element("aside", {}, heading, element("p", {}, `${why} ${claim}`));
+  }
+  const list = (title, outcome, words) => {
+    const found = experiments.filter(each => each.outcome === outcome);
+    return found.length ? [element("h3", {}, title), bullets(found.map(words))] : [];
+  };
+  return element(
+    "aside",
+    {},
+    heading,
+    ...list("The run passes", "passes", each => each.change),
+    ...list("It still fails", "fails", each => each.change),
+    ...list("It breaks another rule", "fails otherwise", each => `${each.change}: ${each.rules.join(", ")}`),
+    untried ? element("p", {}, `${untried} more would have taken too long.`) : null,
+    ...(parting
+      ? [
+          element("h2", {}, `The runs part at ${seconds(parting.time_us)}`),
+          element("p", {}, `The nearest passing run is the one ${parting.run}.`),
+          ...(parting.failing.length ? [element("h3", {}, "Only in this run"), bullets(parting.failing)] : []),
+          ...(parting.passing.length ? [element("h3", {}, "Only in the passing run"), bullets(parting.passing)] : []),
+        ]
+      : []),
+  );
+}
+
+function bullets(lines) {
+  return element("ul", {}, ...lines.map(line => element("li", {}, line)));
+}

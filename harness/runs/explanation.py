@@ -1,0 +1,69 @@
+"""Explains a failing simulated run: replays it with a trace, and varies it if it is small."""
+
+from typing import Any
+
+from fencepost.harness.analysis.causes import Causes
+from fencepost.harness.analysis.causes.contrast import PassingRun
+from fencepost.harness.analysis.causes.trace import Trace
+from fencepost.harness.analysis.facts.past import fields_of
+from fencepost.harness.runs.experiments import FAILS, PASSES, Budget, Experiment, try_variation, variations
+from fencepost.harness.runs.run import RunResult, step_fields, violations_of
+from fencepost.harness.runtime.gc_tuning import infrequent_gc
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
+from fencepost.harness.simulation.execution import Execution
+
+#: The work for the replay and all experiments together (see `Budget`).
+WORK = 250_000
+#: A run with more faults before its violation is not varied, because few of them would be needed. Shrink it first.
+MAX_FAULTS = 8
+
+
+def explain(result: RunResult, rule: str | None = None, watch: ProgressListener = NO_PROGRESS) -> None:
+    """Explain the first violation of `rule`, or the first of all. `report` and `store_run` then include that."""
+    violations = violations_of(result.results)
+    violation = next((one for one in violations if rule in (None, one["rule"])), None)
+    if violation is None or not WORK:
+        return
+    watch.begin("explaining")
+    with infrequent_gc():
+        budget = Budget(WORK)
+        causes = Causes(result.header, result.events, _trace(result, violation["time_us"], budget))
+        experiments, untried = _experiments(result, causes, violation, budget)
+        result.explained = {violations.index(violation): explanation(causes, violation, experiments, untried)}
+
+
+def explanation(
+    causes: Causes, violation: dict[str, Any], experiments: list[Experiment], untried: int
+) -> dict[str, Any]:
+    """Return the fields of a violation in `results.json` that explain it."""
+    passing = [PassingRun(one.variation.words, one.events) for one in experiments if one.outcome == PASSES]
+    needed = {one.variation.without: one.outcome != FAILS for one in experiments if one.variation.without is not None}
+    return {**step_fields(causes.steps(violation, passing, needed)),
+            "experiments": [one.to_data() for one in experiments], "untried": untried,
+            "parting": causes.parting(violation, passing)}
+
+
+def _trace(result: RunResult, until_us: int, budget: Budget) -> Trace | None:
+    """Replay the run up to a time. Return None if that is too much work, or if the replay differs."""
+    execution = Execution(result.spec)
+    trace = Trace.of(execution)
+    try:
+        if not budget.run(execution, until_us + 1):
+            return None
+    except Exception:  # The model crashed, as it did in the run itself.
+        return None
+    replayed = execution.recorder.events
+    return trace if all(one == other for one, other in zip(replayed, result.events, strict=False)) else None
+
+
+def _experiments(
+    result: RunResult, causes: Causes, violation: dict[str, Any], budget: Budget
+) -> tuple[list[Experiment], int]:
+    """Return the experiments that have a result, and the number of the others."""
+    describer, time_us = causes.past.describer, violation["time_us"]
+    faults = {fields_of(fault).get("fault", -1) for fault in describer.faults if fault.time_us <= time_us}
+    changes = list(variations(result.spec, describer, time_us))
+    tried = [try_variation(change, violation["rule"], faults, budget) if budget.left > 0 else None
+             for change in (changes if len(faults) <= MAX_FAULTS else ())]
+    experiments = [one for one in tried if one is not None]
+    return experiments, len(changes) - len(experiments)
