@@ -262,6 +262,7 @@ class OffsetCommitAccepted(Reader):
     """A store appended an offset commit. Only commits in Kafka have the fields after `store`.
 
     record_offsets: committed partition -> the offset of its record in `partition` of __consumer_offsets.
+    protocol: "consumer" in a group of that protocol, where the generation is a member epoch.
     """
 
     reads = ("offset-commit-accepted",)
@@ -272,6 +273,7 @@ class OffsetCommitAccepted(Reader):
     member: str | None = None
     instance: str | None = None
     current_member_of_instance: str | None = None
+    protocol: str | None = None
 
 
 class ZooKeeperOffsetCommit(OffsetCommitAccepted):

@@ -23,6 +23,10 @@ from fencepost.checkers.kafka.derived.indexes import Indexes
 from fencepost.checkers.kafka.derived.logs import DerivedFromLogs
 from fencepost.checkers.kafka.derived.metadata import Images, ZkCaches
 from fencepost.checkers.kafka.derived.stable_offsets import StableOffsets
+from fencepost.checkers.kafka.groups.convergence import Convergence
+from fencepost.checkers.kafka.groups.coordinators import ConsumerGroupStates
+from fencepost.checkers.kafka.groups.delivery import Delivery
+from fencepost.checkers.kafka.groups.ownership import Ownership
 from fencepost.checkers.kafka.metadata.authorisation import AclEnforced
 from fencepost.checkers.kafka.metadata.broker_admission import BrokerAdmission
 from fencepost.checkers.kafka.metadata.consistency import MetadataConsistency
@@ -87,6 +91,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     MetadataEntries, OffsetDeletions, LatestOffsets,
     TransactionReads, ExactlyOnce, ReplacedProducers, TransactionProgress,
     Markers, TransactionalOffsets, TransactionTimeouts,
+    ConsumerGroupStates, Ownership, Delivery, Convergence,
     Refusals, ReadLogs, KeptWrites, ReportedLeaders, ReportedEpochs, Services, StaleRequests,
     ClientMetadata, InvalidRequestRefused, FalseRefusals,
     DuringFaults, DuringMigration, Liveness, ZkLiveness, UnfinishedWork,

@@ -14,6 +14,8 @@ from collections.abc import Iterator, Sequence
 
 from fencepost.harness.debugger.cluster_state import ClusterState, topic_in
 from fencepost.histories.errors import InputError
+from fencepost.model.broker.groups.consumer.conversion import by_name
+from fencepost.model.broker.groups.consumer.state import ConsumerGroup
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.protocol.group import partition_name
 from fencepost.model.raft.metadata_log import LOG_FILE
@@ -92,17 +94,21 @@ def _topics(state: ClusterState, only: str | None, server: int | None) -> Iterat
 
 def _groups(state: ClusterState, only: str | None) -> list[str]:
     rows = []
-    everywhere = [one for broker in state.cluster.running_brokers().values() for one in broker.coordinator.served()]
+    everywhere = [(home, group, broker.image) for broker in state.cluster.running_brokers().values()
+                  for home, group in broker.coordinator.served()]
     # A deposed coordinator may still serve a group, so the one with the highest epoch is used.
-    newest = {group.group_id: (home, group) for home, group in sorted(everywhere, key=lambda one: one[0].epoch)}
+    newest = {one[1].group_id: one for one in sorted(everywhere, key=lambda one: one[0].epoch)}
     known = sorted(newest)
     if only is not None and only not in known:
         raise InputError(f"kafka-consumer-groups --group {only}: no broker coordinates this group now; "
                          f"there are {', '.join(known) or 'none'}")
-    for _, (home, group) in sorted(newest.items()):
+    for _, (home, group, image) in sorted(newest.items()):
         if only not in (None, group.group_id):
             continue
-        owners = {place: member.member_id for member in group.members.values() for place in member.assignment}
+        if isinstance(group, ConsumerGroup):
+            owners = {place: name for name, one in group.current.items() for place in by_name(one.partitions, image)}
+        else:
+            owners = {place: member.member_id for member in group.members.values() for place in member.assignment}
         offsets = {place: commit.offset for (owner, place), commit in home.latest.items() if owner == group.group_id}
         for place in sorted({*owners, *offsets}):
             offset, end = offsets.get(place), _log_end(state, partition_name(place))

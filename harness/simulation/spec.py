@@ -32,11 +32,12 @@ from fencepost.model.configuration.effective import (
     EffectiveConfig,
     effective_config,
 )
-from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASE_OF_MODE, TRANSACTION_VERSION
+from fencepost.model.configuration.known import DYNAMIC_QUORUM, GROUP_PROTOCOLS, RELEASE_OF_MODE, TRANSACTION_VERSION
 from fencepost.model.configuration.properties_file import Property
 from fencepost.model.configuration.shape import FIRST_CLIENT_ID, Shape
 from fencepost.model.configuration.shape import MAX_ZOOKEEPERS as MAX_ZOOKEEPERS
 from fencepost.model.kernel.randomness import Stream
+from fencepost.model.protocol.consumer_group import CLASSIC
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.generators.selection import ALL
@@ -244,6 +245,8 @@ def config_of(spec: RunSpec) -> EffectiveConfig:
     if spec.mode in ON_ZOOKEEPER and int(servers.setdefault(TRANSACTION_VERSION, "1")) > 1:
         raise InputError(f"{TRANSACTION_VERSION}={servers[TRANSACTION_VERSION]}: this needs Kafka 4.0, which has no "
                          "ZooKeeper; use it with --mode kraft")
+    if spec.mode in ON_ZOOKEEPER:
+        servers[GROUP_PROTOCOLS] = CLASSIC  # Kafka 3.9 has the other protocol only as a preview in KRaft mode
     return effective_config(
         spec.profile, servers, spec.shape.brokers, consumer, spec.zookeeper_properties, spec.producer_properties,
         spec.consumer_properties)

@@ -256,7 +256,8 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             "A group's leader assigned the partitions.", value="assignment: member→partitions",
             epochs="generation, coordinator_epoch", key="group"),
         "group-member-removed": Observation(
-            "A member was removed.", value="member, instance, why: left/session-timeout/replaced",
+            "A member was removed.",
+            value="member, instance, why: left/session-timeout/rebalance-timeout/replaced",
             epochs="generation, coordinator_epoch", key="group"),
         "group-member-expired": Observation(
             "A member's timer expired.", value="member, timer: session/rebalance, waited_us, timeout_us, partition",
@@ -265,19 +266,19 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             "A consumer began or ceased heartbeats.", value="member, sending", key="group"),
         "consumer-group-changed": Observation(
             "A coordinator wrote or loaded a group of the consumer protocol.",
-            value="why, member, partition, topics, members, held",
+            value="why, member, state, partition, topics, members, held",
             epochs="group_epoch, assignment_epoch, coordinator_epoch", key="group",
             details="The whole group: topics is name→[id, partitions], and held is partition→member. Each member has "
-            "{epoch, state, protocol, instance, topics, target, assigned, revoking}. After a downgrade it has none."),
+            "{epoch, previous_epoch, state, protocol, instance, topics, target, assigned, revoking}."),
         "member-epoch-sent": Observation(
             "A coordinator sent a member a new epoch or assignment.", value="member, partition, end_offset",
             epochs="member_epoch, coordinator_epoch", key="group"),
         "member-refused": Observation(
-            "A coordinator refused a heartbeat of the consumer protocol.", value="member, instance, from",
+            "A coordinator refused a heartbeat of the consumer protocol.", value="member, instance, owned, from",
             epochs="member_epoch, current_member_epoch, coordinator_epoch", key="group"),
         "consumer-state": Observation(
             "A consumer's membership changed.",
-            value="consumer, member, protocol, topics, state: subscribed/joining/joined/left/closed", key="group"),
+            value="consumer, member, protocol, topics, state: subscribed/joining/joined/leaving/left/closed", key="group"),
         "consumer-rebalanced": Observation(
             "A consumer gained or gave up partitions.",
             value="consumer, member, how: assigned/revoked/lost, partitions, topic_ids, committed",
@@ -285,7 +286,7 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             details="consumer names one consumer object. committed: the commit for this revocation succeeded."),
         "offset-commit-accepted": Observation(
             "An offset commit was appended.",
-            value="member, instance, offsets, current_member_of_instance, record_offsets, partition",
+            value="member, instance, offsets, current_member_of_instance, record_offsets, partition, protocol",
             epochs="generation, current_generation, coordinator_epoch", key="group",
             details="record_offsets has, for each committed partition, the offset of its record in `partition` of "
             "__consumer_offsets. With offsets in ZooKeeper the ensemble committed it; there are no epochs, "

@@ -76,7 +76,8 @@ class KafkaApis:
         self._all_topics: tuple[int, _Topics] = -1, {}
         self.authorizer = composer(Authorizer)(node, config, image)
         self.replica_manager = composer(ReplicaManager)(node, config, composer, image, isr_channel)
-        self.coordinator = composer(GroupCoordinator)(node, config, self.replica_manager.coordinator_log, image)
+        self.coordinator = composer(GroupCoordinator)(
+            node, config, self.replica_manager.coordinator_log, image, composer)
         self.replica_manager.partition_listeners.append(self.coordinator)
         self.producer_ids = ProducerIdManager(node, producer_id_channel)
         self.transactions = composer(TransactionCoordinator)(
@@ -132,6 +133,7 @@ class KafkaApis:
             group.OffsetFetchRequest: self._handle_offset_fetch,
             group.OffsetDeleteRequest: self._handle_offset_delete,
             group.DeleteGroupRequest: self._handle_delete_group,
+            consumer_group.ConsumerGroupHeartbeatRequest: self._handle_consumer_group_heartbeat,
             consumer_group.ListGroupsRequest: self._handle_list_groups,
             consumer_group.DescribeGroupRequest: self._handle_describe_group,
             AdminRequest: self._handle_admin,
@@ -301,6 +303,19 @@ class KafkaApis:
             self.coordinator.handle_delete_group(request, reply)
         else:
             reply.send(group.DeletionResponse(errors.GROUP_AUTHORIZATION_FAILED))
+
+    def _handle_consumer_group_heartbeat(
+        self, request: consumer_group.ConsumerGroupHeartbeatRequest, reply: Reply
+    ) -> None:
+        authorise, principal = self.authorizer.authorise, request.principal
+        if not self._config.has_consumer_protocol:
+            reply.send(consumer_group.ConsumerGroupHeartbeatResponse(errors.UNSUPPORTED_VERSION))
+        elif not self._may_read_group(principal, request.group):
+            reply.send(consumer_group.ConsumerGroupHeartbeatResponse(errors.GROUP_AUTHORIZATION_FAILED))
+        elif all(authorise(principal, "DESCRIBE", "topic", topic) for topic in request.topics or ()):
+            self.coordinator.handle_consumer_group_heartbeat(request, reply)
+        else:
+            reply.send(consumer_group.ConsumerGroupHeartbeatResponse(errors.TOPIC_AUTHORIZATION_FAILED))
 
     def _handle_list_groups(self, request: consumer_group.ListGroupsRequest, reply: Reply) -> None:
         """List only the groups that the principal may describe."""

@@ -3,7 +3,7 @@
 from typing import Any
 
 from fencepost.model.broker.groups.classic.state import STABLE
-from fencepost.model.broker.groups.partition import GroupPartition
+from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
 from fencepost.model.broker.groups.records import OffsetKey, escaped
 from fencepost.model.protocol.group import partition_name
 
@@ -28,9 +28,14 @@ def coordinator_rows(shard: GroupPartition, is_just_loaded: bool) -> dict[str, A
     return rows
 
 
+def consumer_group_rows(shard: GroupPartition) -> dict[str, Any]:
+    """Return the groups of the consumer protocol as the records that they amount to."""
+    return {str(key): str(value) for group in shard.consumer_groups.values() for key, value in group.records().items()}
+
+
 def instance_rows(shard: GroupPartition) -> tuple[dict[str, Any], dict[str, Any]]:
     """Return the groups' indexes of static members, and the same rows from a scan of their members."""
-    groups = shard.groups.items()
+    groups: list[tuple[str, AnyGroup]] = [*shard.groups.items(), *shard.consumer_groups.items()]
     return (
         {f"instance/{name}/{instance}": member_id
          for name, group in groups for instance, member_id in group.static_members.items()},

@@ -33,6 +33,8 @@ KAFKA_DEFAULT_ORIGIN = "Kafka's defaults"
 DYNAMIC_QUORUM = "fencepost.quorum.dynamic"
 #: The protocol of transactions: 2 is KIP-890, and 0 and 1 are the older one. In Kafka, this is a feature level.
 TRANSACTION_VERSION = "transaction.version"
+#: The group protocols that coordinators accept.
+GROUP_PROTOCOLS = "group.coordinator.rebalance.protocols"
 #: The number of entries in log.dirs.
 LOG_DIRECTORIES = "fencepost.log.directories"
 

@@ -54,6 +54,12 @@ def _property(name: str, unit: str, default: Any, campaign: Any, low: int | None
     return field(default=scaled(default), metadata=metadata)
 
 
+def assignor_names(text: str) -> tuple[str, ...]:
+    """Return the protocol names of a list of assignors, which may be classes: `a.RangeAssignor` is `range`."""
+    names = (name.strip().rpartition(".")[2].lower().removesuffix("assignor") for name in text.split(","))
+    return tuple(name.replace("cooperativesticky", "cooperative-sticky") for name in names if name)
+
+
 @dataclass(frozen=True, slots=True)
 class KafkaConfig:
     """A broker's or controller's configuration (protocol defaults of 3.9 and 4.0)."""
@@ -136,6 +142,13 @@ class KafkaConfig:
     group_min_session_timeout_us: int = _ms("group.min.session.timeout.ms", 6000, 600)
     group_max_session_timeout_us: int = _ms("group.max.session.timeout.ms", 1_800_000, 180_000)
     group_initial_rebalance_delay_us: int = _ms("group.initial.rebalance.delay.ms", 3000, 300)
+    group_rebalance_protocols: str = _text("group.coordinator.rebalance.protocols", "classic,consumer")
+    group_consumer_session_timeout_us: int = _ms("group.consumer.session.timeout.ms", 45_000, 3000, low=1)
+    group_consumer_heartbeat_interval_us: int = _ms("group.consumer.heartbeat.interval.ms", 5000, 300, low=1)
+    group_consumer_assignment_interval_us: int = _ms("group.consumer.assignment.interval.ms", 1000, 100)
+    group_consumer_assignors: str = _text("group.consumer.assignors", "uniform,range")
+    group_consumer_max_size: int = _number("group.consumer.max.size", 2**31 - 1, low=1)
+    group_consumer_migration_policy: str = _text("group.consumer.migration.policy", "bidirectional")
     # Transactions. transaction.version is a feature, which `kafka-storage format` or `kafka-features` sets.
     transaction_version: int = _number("transaction.version", 2)
     transaction_state_log_num_partitions: int = _number("transaction.state.log.num.partitions", 50, 2, low=1)
@@ -167,6 +180,16 @@ class KafkaConfig:
     partition_metadata_work_us: int = _us("fencepost.work.partition.metadata.us")
     replica_role_work_us: int = _us("fencepost.work.replica.role.us")
     controller_znode_work_us: int = _us("fencepost.work.controller.znode.us")
+
+    @property
+    def has_consumer_protocol(self) -> bool:
+        """Whether coordinators accept the consumer group protocol (KIP-848)."""
+        return "consumer" in self.group_rebalance_protocols.lower()
+
+    @property
+    def group_consumer_assignor_names(self) -> tuple[str, ...]:
+        """The names of the coordinator's assignors. The first is the default."""
+        return assignor_names(self.group_consumer_assignors) or ("uniform",)
 
     @property
     def super_user_names(self) -> tuple[str, ...]:

@@ -154,7 +154,7 @@ class GroupBroker(Node):
         for topic in ("orders", "clicks"):
             self.image.apply(TopicRecord(topic, f"{topic}@1"), 0)
         made: Any = self.composer(GroupCoordinator)
-        self.coordinator: GroupCoordinator = made(self, self.config, self.log, self.image)
+        self.coordinator: GroupCoordinator = made(self, self.config, self.log, self.image, self.composer)
         self.log.listener = self.coordinator
 
     composer: Composer

@@ -110,7 +110,7 @@ class ClientOffsets(BaseChecker):
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded", "group-generation"})
     consumes = frozenset({
         "offset-commit-accepted", "coordinator-loaded", "group-generation", "commit-offsets", "delete-topic",
-        "offset-expired", "offset-deleted", "txn-offsets-accepted", *OFFSET_FETCHES})
+        "offset-expired", "offset-deleted", "txn-offsets-accepted", "consumer-group-changed", *OFFSET_FETCHES})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -122,6 +122,8 @@ class ClientOffsets(BaseChecker):
         self._fetched: dict[tuple[str, int], list[tuple[Event, Event]]] = {}
         self._deletions: dict[str, list[Event]] = {}
         self._tombstones: dict[tuple[str, int], list[Event]] = {}
+        #: The events after which a consumer group may be a classic one, with other generations.
+        self._conversions: dict[tuple[str, int], list[Event]] = {}
         self._loads: dict[tuple[str, int], int] = {}
         self._partition_of: dict[str, str] = {}
         self._transactional: set[tuple[str, str]] = set()
@@ -151,6 +153,9 @@ class ClientOffsets(BaseChecker):
             self._joins.setdefault((key, epoch), []).append(event)
         elif event.f == "txn-offsets-accepted":
             self._transactional.update((key, partition) for partition in OffsetCommitAccepted(event).offsets)
+        elif event.f == "consumer-group-changed":
+            if event.value["why"] in ("downgrade", "deletion"):
+                self._conversions.setdefault((key, epoch), []).append(event)
         elif event.f in ("offset-expired", "offset-deleted"):
             if event.error is None:
                 self._tombstones.setdefault((key, epoch), []).append(event)
@@ -216,8 +221,10 @@ class ClientOffsets(BaseChecker):
             for event in joins]
         operations += [
             Operation(event.time_us, event.time_us, "reset", None, None, event.node)
-            for event in self._tombstones_of(group, epoch, None)]
+            for event in (*self._tombstones_of(group, epoch, None), *self._conversions.get((group, epoch), ()))]
         for accepted in self._accepted.get((group, epoch), {}).values():
+            if OffsetCommitAccepted(accepted.observed).protocol is not None:
+                continue
             generation = OptionalEpochs(accepted.observed).generation
             until = accepted.observed if accepted.ret is None else accepted.ret
             operations.append(Operation(

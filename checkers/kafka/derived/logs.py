@@ -16,6 +16,7 @@ from typing import Any
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.derived.producer_batches import ProducerBatches
 from fencepost.checkers.kafka.derived.rows import DERIVED_STATE, RowChecker, Rows
+from fencepost.checkers.kafka.groups.rules import REPLAY
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.checkers.state.shared import SharedState
@@ -40,7 +41,7 @@ class DerivedFromLogs(RowChecker):
     """Each report costs one pass over the replica's log."""
 
     name = "derived-from-logs"
-    rules = (LOG_STATE, GROUP_STATE, TRANSACTION_STATE)
+    rules = (LOG_STATE, GROUP_STATE, TRANSACTION_STATE, REPLAY)
     consumes = frozenset({DERIVED_STATE, "log-append", "log-opened", "log-truncate", "producers-expired"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
@@ -69,7 +70,7 @@ class DerivedFromLogs(RowChecker):
             self._expired.pop(self._log(event), None)
         elif value["what"] == "log":
             self._check_log(event, self._log(event))
-        elif value["what"] in ("groups", "loaded groups"):
+        elif value["what"] in ("groups", "loaded groups", "consumer groups"):
             self._check_groups(event)
         elif value["what"] == "transactions":
             self._check_transactions(event)
@@ -160,6 +161,10 @@ class DerivedFromLogs(RowChecker):
         log = self._coordinator_log(event)
         if log.deleted:
             return  # The coordinator may not know yet that its log is gone.
+        if event.value["what"] == "consumer groups":
+            expected = _replay_consumer_groups(log.kept_entries())
+            self.compare(REPLAY, event, event.value["rows"], expected, "a replay of its log")
+            return
         rows, expected = event.value["rows"], self._replay_offsets(event, log) | _replay_groups(log.kept_entries())
         if event.value["what"] == "groups":
             expected = {name: row for name, row in expected.items() if name in rows or " offset/" in name}
@@ -186,13 +191,20 @@ def _replay_epochs(entries: Sequence[LogEntry], cached: Sequence[Sequence[int]])
     return _epoch_rows(epochs)
 
 
+def _replay_consumer_groups(entries: Sequence[LogEntry]) -> Rows:
+    """Return the last value of each key of a consumer group: `group#table`, or `group#table#member`."""
+    records = (entry.record.partition("=") for entry in entries)
+    rows = {key: value for key, is_keyed, value in records if is_keyed and "#" in key}
+    return {key: value for key, value in rows.items() if value != _TOMBSTONE}
+
+
 def _replay_groups(entries: Sequence[LogEntry]) -> Rows:
     """Replay the groups. Their records are `group=g3[member:a-0+a-1,...]`; an offset's is `group/partition=...`."""
     rows: Rows = {}
     groups: dict[str, str] = {}
     for entry in entries:
         key, is_keyed, value = entry.record.partition("=")
-        if is_keyed and "/" not in key:
+        if is_keyed and "/" not in key and "#" not in key:
             groups[key] = value
     for group, value in groups.items():
         if value != _TOMBSTONE:

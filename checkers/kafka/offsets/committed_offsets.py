@@ -92,7 +92,7 @@ class CommittedOffsets(Generations):
     consumes = frozenset({
         "offset-commit-accepted", "coordinator-loaded", "high-watermark", "group-generation", "group-assignment",
         "group-member-removed", "node-started", "commit-offsets", "fetch-offsets", "final-offsets", "offset-expired",
-        "offset-deleted", "txn-offsets-accepted",
+        "offset-deleted", "txn-offsets-accepted", "consumer-group-changed",
     })
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
@@ -116,7 +116,7 @@ class CommittedOffsets(Generations):
             "high-watermark": self._high_watermark, "group-generation": self._generation,
             "group-assignment": self._assignment, "group-member-removed": self._member_removed,
             "node-started": self._started, "offset-expired": self._tombstone, "offset-deleted": self._tombstone,
-            "txn-offsets-accepted": self._accepted,
+            "txn-offsets-accepted": self._accepted, "consumer-group-changed": self._converted,
         }
 
     def feed(self, event: Event) -> None:

@@ -71,6 +71,10 @@ class Generations(BaseChecker):
         """
         self._groups = {key: group for key, group in self._groups.items() if key[1] != event.node}
 
+    def _converted(self, event: Event) -> None:
+        """Forget a group that is, or has just been, a consumer group. `groups.coordinators` checks those."""
+        self._groups.pop((event.key or "", event.node, OptionalEpochs(event).coordinator_epoch), None)
+
     def _generation(self, event: Event) -> None:
         group, value = self._group(event), event.value
         group.generation = (event.epochs or {}).get("generation")
@@ -106,7 +110,7 @@ class Generations(BaseChecker):
     def _check_membership(self, event: Event, commit: OffsetCommitAccepted) -> None:
         group, member, epochs = self._group(event), commit.member, OptionalEpochs(event)
         generation, current = epochs.generation, epochs.current_generation
-        if generation < 0:
+        if generation < 0 or commit.protocol is not None:
             return
         accepted = (f"Broker {event.node}, the coordinator of group {event.key} in epoch {epochs.coordinator_epoch}, "
                     f"accepted a commit from member {member} of generation {generation} at {seconds(event.time_us)}")

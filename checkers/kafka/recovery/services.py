@@ -51,7 +51,7 @@ FINAL_ERRORS = (
 #: refreshes its metadata, rejoins or reconnects.
 STALE = (
     "NOT_LEADER_OR_FOLLOWER", "FENCED_LEADER_EPOCH", "NOT_COORDINATOR", "DISCONNECTED", "ILLEGAL_GENERATION",
-    "UNKNOWN_MEMBER_ID", "REBALANCE_IN_PROGRESS", "FENCED_INSTANCE_ID",
+    "UNKNOWN_MEMBER_ID", "REBALANCE_IN_PROGRESS", "FENCED_INSTANCE_ID", "STALE_MEMBER_EPOCH",
 )
 #: Preferred elections move coordinators even in a healthy cluster. So this error is ignored if a load ends later.
 LOADING = "COORDINATOR_LOAD_IN_PROGRESS"

@@ -47,7 +47,7 @@ class UnfinishedWork(BaseChecker):
     consumes = frozenset({
         "heal", "recovered", "quiet-end", "reassign", "metadata-applied", "group-generation", "group-assignment",
         "coordinator-loaded", "coordinator-unloaded", "leader-start", "follower-start", "replica-stopped",
-        "node-stopped", "request-unanswered",
+        "node-stopped", "request-unanswered", "consumer-group-changed",
     })
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
@@ -81,7 +81,7 @@ class UnfinishedWork(BaseChecker):
             self._on_end(event)
         elif event.f == "request-unanswered":
             self._on_unanswered(event)
-        elif event.f == "group-assignment":
+        elif event.f in ("group-assignment", "consumer-group-changed"):
             self._generations[event.key] = None
         elif event.f == "group-generation":
             generations = self._generations.setdefault(event.key, [])

@@ -205,7 +205,9 @@ def _slack(header: dict[str, Any]) -> dict[str, bool]:
         "replica": has_slack(
             min(timing["replica_lag_time_max_us"], timing["replica_socket_timeout_us"]),
             timing["replica_fetch_wait_max_us"] + timing["replica_fetch_backoff_us"]),
-        "member": has_slack(_us(properties["session.timeout.ms"]), _us(properties["heartbeat.interval.ms"])),
+        "member": has_slack(_us(properties["session.timeout.ms"]), _us(properties["heartbeat.interval.ms"])) and (
+            not header.get("reports_rebalances") or has_slack(
+                timing["group_consumer_session_timeout_us"], timing["group_consumer_heartbeat_interval_us"])),
     }
 
 

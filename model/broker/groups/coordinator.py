@@ -1,7 +1,8 @@
 """The group coordinator: handles requests for the groups whose __consumer_offsets partition this broker leads.
 
-`GroupLoader` loads the partitions, `GroupOffsets` handles offsets, and `GroupMembership` handles members and
-generations. The broker has already authorised each request. A group is served only after its partition is loaded.
+`GroupLoader` loads the partitions, `GroupOffsets` handles offsets, `GroupMembership` handles classic groups, and
+`ConsumerGroups` those of the consumer protocol. The broker has already authorised each request. A group is served only
+after its partition is loaded.
 """
 
 from typing import Any
@@ -9,17 +10,22 @@ from typing import Any
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.groups.classic.membership import GroupMembership
-from fencepost.model.broker.groups.classic.state import Group, Member
-from fencepost.model.broker.groups.description import described_group, listed_group
-from fencepost.model.broker.groups.partition import GroupPartition
+from fencepost.model.broker.groups.classic.state import Group
+from fencepost.model.broker.groups.consumer.groups import ConsumerGroups
+from fencepost.model.broker.groups.consumer.records import ConsumerKey
+from fencepost.model.broker.groups.description import described_consumer_group, described_group, listed_group
+from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
 from fencepost.model.broker.groups.transactional_offsets import TransactionalOffsets
 from fencepost.model.configuration.modelled import KafkaConfig
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.consumer_group import (
     CLASSIC,
+    ConsumerGroupHeartbeatRequest,
+    ConsumerGroupHeartbeatResponse,
     DescribeGroupRequest,
     DescribeGroupResponse,
     ListGroupsResponse,
@@ -42,16 +48,18 @@ class GroupCoordinator(TransactionalOffsets):
     """All groups that one broker coordinates. `image` is the broker's live image."""
 
     def __init__(
-        self, node: Node, config: KafkaConfig, log: CoordinatorLog, image: MetadataImage
+        self, node: Node, config: KafkaConfig, log: CoordinatorLog, image: MetadataImage, composer: Composer
     ) -> None:
         super().__init__(node, config, log, image)
-        self.membership = GroupMembership(node, config, self)
+        self.membership = composer(GroupMembership)(node, config, self)
+        self.consumer_groups = composer(ConsumerGroups)(node, config, image, self, self.membership)
 
     def describe(self) -> dict[str, Any]:
         """The groups that are served here, as plain data."""
         return {
             group.group_id: {
-                "state": group.state, "generation": group.generation, "members": list(group.members),
+                "state": group.state, "members": list(group.members),
+                "generation": group.generation if isinstance(group, Group) else group.metadata.epoch,
                 "coordinator_epoch": shard.epoch,
                 "offsets": {
                     partition_name(partition): value.offset
@@ -60,9 +68,10 @@ class GroupCoordinator(TransactionalOffsets):
             for shard, group in self.served()
         }
 
-    def served(self) -> list[tuple[GroupPartition, Group]]:
+    def served(self) -> list[tuple[GroupPartition, AnyGroup]]:
         """Return (offsets partition, group) for every loaded group."""
-        return [(shard, group) for shard in self._shards.values() if shard.loaded for group in shard.groups.values()]
+        return [(shard, shard.group(name)) for shard in self._shards.values() if shard.loaded
+                for name in (*shard.groups, *shard.consumer_groups)]
 
     def handle_find_coordinator(self, request: FindCoordinatorRequest, reply: Reply) -> None:
         """Handle FindCoordinator: answer with the leader of the group's partition in this broker's image."""
@@ -75,8 +84,13 @@ class GroupCoordinator(TransactionalOffsets):
 
     def handle_join_group(self, request: JoinGroupRequest, reply: Reply) -> None:
         shard, error = self.loaded_shard_of(request.group)
+        low_us, high_us = self._config.group_min_session_timeout_us, self._config.group_max_session_timeout_us
         if shard is None:
             reply.send(JoinGroupResponse(error))
+        elif not low_us <= request.session_timeout_us <= high_us:
+            reply.send(JoinGroupResponse(errors.INVALID_SESSION_TIMEOUT))
+        elif request.group in shard.consumer_groups:
+            self.consumer_groups.join(shard, shard.consumer_groups[request.group], request, reply)
         else:
             self.membership.join(shard, request, reply)
 
@@ -86,6 +100,8 @@ class GroupCoordinator(TransactionalOffsets):
         if shard is None:
             loading = error == errors.COORDINATOR_LOAD_IN_PROGRESS
             reply.send(SyncGroupResponse(errors.REBALANCE_IN_PROGRESS if loading else error))
+        elif request.group in shard.consumer_groups:
+            self.consumer_groups.sync(shard, shard.consumer_groups[request.group], request, reply)
         else:
             self.membership.sync(shard, request, reply)
 
@@ -94,6 +110,8 @@ class GroupCoordinator(TransactionalOffsets):
         shard, error = self.loaded_shard_of(request.group)
         if shard is None:
             reply.send(GroupResponse(None if error == errors.COORDINATOR_LOAD_IN_PROGRESS else error))
+        elif request.group in shard.consumer_groups:
+            self.consumer_groups.heartbeat(shard, shard.consumer_groups[request.group], request, reply)
         else:
             self.membership.heartbeat(shard, request, reply)
 
@@ -101,8 +119,18 @@ class GroupCoordinator(TransactionalOffsets):
         shard, error = self.loaded_shard_of(request.group)
         if shard is None:
             reply.send(GroupResponse(error))
+        elif request.group in shard.consumer_groups:
+            self.consumer_groups.leave(shard, shard.consumer_groups[request.group], request, reply)
         else:
             self.membership.leave(shard, request, reply)
+
+    def handle_consumer_group_heartbeat(self, request: ConsumerGroupHeartbeatRequest, reply: Reply) -> None:
+        shard, error = self.loaded_shard_of(request.group)
+        error = self.consumer_groups.request_error(request) or error
+        if shard is None or error is not None:
+            reply.send(ConsumerGroupHeartbeatResponse(error))
+        else:
+            self.consumer_groups.handle_heartbeat(shard, request, reply)
 
     def list_groups(self) -> ListGroupsResponse:
         """Return the groups that are served here, or an error while a partition loads."""
@@ -112,17 +140,28 @@ class GroupCoordinator(TransactionalOffsets):
 
     def handle_describe_group(self, request: DescribeGroupRequest, reply: Reply) -> None:
         shard, error = self.loaded_shard_of(request.group)
-        group = None if shard is None or request.protocol != CLASSIC else shard.groups.get(request.group)
-        reply.send(
-            DescribeGroupResponse(error or errors.GROUP_ID_NOT_FOUND) if group is None else described_group(group))
+        group = None if shard is None else shard.find_group(request.group)
+        if group is None or isinstance(group, Group) != (request.protocol == CLASSIC):
+            reply.send(DescribeGroupResponse(error or errors.GROUP_ID_NOT_FOUND))
+        elif isinstance(group, Group):
+            reply.send(described_group(group))
+        else:
+            reply.send(described_consumer_group(group, self.consumer_groups.assignor_of(group)))
+
+    def replay_consumer_record(self, shard: GroupPartition, key: ConsumerKey, value: object) -> None:
+        self.consumer_groups.replay(shard, key, value)
 
     def on_loaded(self, shard: GroupPartition) -> None:
         self.membership.on_loaded(shard)
+        self.consumer_groups.on_loaded(shard)
         super().on_loaded(shard)
 
     def on_unloaded(self, shard: GroupPartition) -> None:
         self.membership.on_unloaded(shard)
+        self.consumer_groups.on_unloaded(shard)
         super().on_unloaded(shard)
 
-    def on_member_alive(self, shard: GroupPartition, group: Group, member: Member) -> None:
-        self.membership.begin_session(shard, group, member)
+    def on_member_alive(self, shard: GroupPartition, group: AnyGroup, member_id: str) -> None:
+        """In a classic group, a commit renews the session."""
+        if isinstance(group, Group) and member_id in group.members:
+            self.membership.begin_session(shard, group, group.members[member_id])

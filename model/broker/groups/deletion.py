@@ -11,7 +11,8 @@ from collections.abc import Sequence
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.groups.classic.state import DEAD, EMPTY, Group
 from fencepost.model.broker.groups.offset_expiry import OffsetExpiry
-from fencepost.model.broker.groups.partition import GroupPartition, Write
+from fencepost.model.broker.groups.offsets import AnyKey
+from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition, Write
 from fencepost.model.broker.groups.records import GroupKey, OffsetKey
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.protocol import errors
@@ -27,7 +28,7 @@ class GroupDeletion(OffsetExpiry):
         if found is None:
             return
         shard, group = found
-        if any(topic in member.topics for topic, _ in request.partitions for member in group.members.values()):
+        if any(group.subscribes_to(topic) for topic, _ in request.partitions):
             reply.send(DeletionResponse(errors.GROUP_SUBSCRIBED_TO_TOPIC))
             return
         keys = [OffsetKey(request.group, partition) for partition in request.partitions]
@@ -47,19 +48,24 @@ class GroupDeletion(OffsetExpiry):
             reply.send(DeletionResponse(errors.NON_EMPTY_GROUP))
             return
         offsets = [key for key in shard.offset_keys() if key.group == request.group]
-        if not self._delete(shard, [*offsets, GroupKey(request.group)], "group", reply).refused:
+        keys = [GroupKey(request.group)] if isinstance(group, Group) else group.records()
+        if self._delete(shard, [*offsets, *keys], "group", reply).refused:
+            return
+        if isinstance(group, Group):
             group.state = DEAD
             del shard.groups[request.group]
+        else:
+            self.consumer_groups.drop(shard, group, "deletion")
 
-    def _find_group(self, group_id: str, reply: Reply) -> tuple[GroupPartition, Group] | None:
+    def _find_group(self, group_id: str, reply: Reply) -> tuple[GroupPartition, AnyGroup] | None:
         """Return the group and its partition, or respond with an error and return None."""
         shard, error = self.loaded_shard_of(group_id)
-        if shard is None or group_id not in shard.groups:
+        if shard is None or shard.find_group(group_id) is None:
             reply.send(DeletionResponse(error or errors.GROUP_ID_NOT_FOUND))
             return None
-        return shard, shard.groups[group_id]
+        return shard, shard.group(group_id)
 
-    def _delete(self, shard: GroupPartition, keys: Sequence[OffsetKey | GroupKey], why: str, reply: Reply) -> Write:
+    def _delete(self, shard: GroupPartition, keys: Sequence[AnyKey], why: str, reply: Reply) -> Write:
         write = self.append_tombstones(shard, keys)
         self.observe_deletion(shard, keys, write, why)
         write.then(self._answer_deletion, shard.index, shard.epoch, write, reply)

@@ -18,8 +18,10 @@ from typing import Any
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.model.broker.coordinator_log import CoordinatorLog, TransactionalWrite
-from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, Write
-from fencepost.model.broker.state_rows import coordinator_rows, instance_rows
+from fencepost.model.broker.groups.consumer.records import ConsumerKey
+from fencepost.model.broker.groups.consumer.store import ConsumerProtocolUse
+from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, ReplayError, Write
+from fencepost.model.broker.state_rows import consumer_group_rows, coordinator_rows, instance_rows
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import cancel
@@ -131,14 +133,14 @@ class GroupLoader:
         if shard is not None:
             self._unload(shard)
 
-    def _unload(self, shard: GroupPartition) -> None:
-        """Drop the partition's state, and answer waiting requests with NOT_COORDINATOR."""
+    def _unload(self, shard: GroupPartition, failure: str | None = None) -> None:
+        """Drop the partition's state, and answer waiting requests with NOT_COORDINATOR. failure: of its load."""
         del self._shards[shard.index]
         self.on_unloaded(shard)
         writes, shard.writes = shard.writes, []
         for write in writes:
             write.settle(errors.NOT_COORDINATOR)
-        self._observe("coordinator-unloaded", shard)
+        self._observe("coordinator-unloaded", shard, error=failure)
 
     # --- loading --------------------------------------------------------------------------------------------------
 
@@ -154,6 +156,12 @@ class GroupLoader:
             OFFSETS_TOPIC, shard.index, shard.end_offset, self._config.offsets_load_buffer_size,
             required_leader_epoch=shard.epoch)
         for record in records:
+            if isinstance(record.key, ConsumerKey):
+                try:
+                    self.replay_consumer_record(shard, record.key, record.value)
+                except ReplayError as failure:
+                    self._unload(shard, f"offset {record.offset}: {failure}")
+                    return
             self.replay(shard, record)
         if error is None and not records:
             shard.end_offset = end_offset
@@ -184,6 +192,9 @@ class GroupLoader:
     def _extent(shard: GroupPartition) -> dict[str, int]:
         return {"loaded_to": shard.end_offset, "log_end_offset": shard.end_offset}
 
+    def replay_consumer_record(self, shard: GroupPartition, key: ConsumerKey, value: object) -> None:
+        """Hook: apply a loaded record of a consumer group. Raises ReplayError if that is not possible."""
+
     def on_loaded(self, shard: GroupPartition) -> None:
         """Hook: the partition is now served."""
 
@@ -204,6 +215,18 @@ class GroupLoader:
             write.end_offset = shard.end_offset = write.base_offset + len(records)
             if not write.settled:
                 shard.writes.append(write)
+        return write
+
+    def await_commit(self, shard: GroupPartition) -> Write:
+        """Return a write without records that ends when all earlier ones are committed, or with their timeout."""
+        write = Write()
+        write.base_offset = write.end_offset = shard.end_offset
+        if shard.high_watermark >= shard.end_offset:
+            write.settle(None)
+        else:
+            shard.writes.append(write)
+            self._node.schedule(
+                self._config.offsets_commit_timeout_us, self._settle_write, shard, write, errors.REQUEST_TIMED_OUT)
         return write
 
     def _on_appended(self, error: str | None, base_offset: int, shard: GroupPartition, write: Write) -> None:
@@ -261,9 +284,13 @@ class GroupLoader:
         self._observe("derived-state", shard, {
             "what": "loaded groups" if is_just_loaded else "groups", "offset": shard.high_watermark,
             "rows": coordinator_rows(shard, is_just_loaded)})
+        if self._node.simulation.shared(ConsumerProtocolUse).is_used:
+            self._observe("derived-state", shard, {"what": "consumer groups", "rows": consumer_group_rows(shard)})
         rows, source = instance_rows(shard)
         if rows or source:
             self._observe("derived-state", shard, {"what": "static members", "rows": rows, "source": source})
 
-    def _observe(self, f: str, shard: GroupPartition, value: dict[str, Any] | None = None) -> None:
-        self._node.observe(f, key=f"{OFFSETS_TOPIC}-{shard.index}", value=value, coordinator_epoch=shard.epoch)
+    def _observe(
+        self, f: str, shard: GroupPartition, value: dict[str, Any] | None = None, error: str | None = None
+    ) -> None:
+        self._node.observe(f, f"{OFFSETS_TOPIC}-{shard.index}", value, error, coordinator_epoch=shard.epoch)

@@ -1,16 +1,17 @@
 """The expiry of unused committed offsets (KIP-211, KIP-496; GroupMetadata.removeExpiredOffsets).
 
-A group's offsets expire when it has been empty for `offsets.retention.minutes`. If the group never had members, or no
-member subscribes to the topic, that time counts from each commit. The coordinator's wall clock is used. A
-commit with a retention of its own expires when that has passed and the offset is not in use.
+A group's offsets expire when it has been empty for `offsets.retention.minutes`. That time counts from each commit if
+the group never had members, if no member subscribes to the topic, and always in the consumer protocol. The wall clock
+is used. A commit with a retention of its own expires when that has passed and the offset is not in use.
 
 Not modelled: deleting an empty group with its last offset, which would restart its generations.
 """
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.model.broker.groups.classic.state import EMPTY, STABLE, Group
+from fencepost.model.broker.groups.classic.state import EMPTY, STABLE
+from fencepost.model.broker.groups.consumer.state import ConsumerGroup
 from fencepost.model.broker.groups.offsets import GroupOffsets
-from fencepost.model.broker.groups.partition import GroupPartition
+from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
 from fencepost.model.broker.groups.records import OffsetKey, OffsetValue
 from fencepost.model.protocol.group import partition_name
 
@@ -21,11 +22,13 @@ class OffsetExpiry(GroupOffsets):
     def on_loaded(self, shard: GroupPartition) -> None:
         self._expire_later(shard)
 
-    def unused_since_us(self, group: Group, topic: str, commit: OffsetValue) -> int | None:
+    def unused_since_us(self, group: AnyGroup, topic: str, commit: OffsetValue) -> int | None:
         """Return when an offset's retention period began; None while the offset is in use (KAFKA-4682)."""
+        if isinstance(group, ConsumerGroup):
+            return None if group.subscribes_to(topic) else commit.commit_us
         if group.state == EMPTY:
             return commit.commit_us if group.emptied_us is None else group.emptied_us
-        if group.state == STABLE and not any(topic in member.topics for member in group.members.values()):
+        if group.state == STABLE and not group.subscribes_to(topic):
             return commit.commit_us
         return None
 
@@ -48,7 +51,7 @@ class OffsetExpiry(GroupOffsets):
         commit = shard.latest[key]
         if shard.stable.get(key) is not commit or shard.is_pending(key):
             return False  # not committed yet, or in a transaction (KAFKA-19163)
-        since_us = self.unused_since_us(shard.groups[key.group], key.partition[0], commit)
+        since_us = self.unused_since_us(shard.group(key.group), key.partition[0], commit)
         if since_us is None:
             return False
         expire_us = since_us + self._config.offsets_retention_us if commit.expire_us is None else commit.expire_us

@@ -1,4 +1,4 @@
-"""Handles OffsetCommit and OffsetFetch (OffsetMetadataManager, classic protocol).
+"""Handles OffsetCommit and OffsetFetch (OffsetMetadataManager).
 
 A commit is appended with acks=all and answered when it is committed. A fetch with requireStable sees it from the append
 on, and waits until the high watermark covers what it saw. Other fetches read only committed offsets. After the append,
@@ -14,13 +14,17 @@ from collections.abc import Sequence
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.groups.classic.instance_fencing import observe_unfenced
-from fencepost.model.broker.groups.classic.state import COMPLETING_REBALANCE, DEAD, EMPTY, Group, Member
+from fencepost.model.broker.groups.classic.state import COMPLETING_REBALANCE, DEAD, EMPTY, Group
+from fencepost.model.broker.groups.consumer.groups import ConsumerGroups
+from fencepost.model.broker.groups.consumer.records import GROUP, ConsumerKey
+from fencepost.model.broker.groups.consumer.state import ConsumerGroup
 from fencepost.model.broker.groups.loader import GroupLoader
-from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, WaitingFetch, Write
+from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition, KeyValue, WaitingFetch, Write
 from fencepost.model.broker.groups.records import GroupKey, OffsetKey, OffsetValue
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.protocol import errors
+from fencepost.model.protocol.consumer_group import CONSUMER
 from fencepost.model.protocol.group import (
     OffsetCommitRequest,
     OffsetCommitResponse,
@@ -30,9 +34,13 @@ from fencepost.model.protocol.group import (
     partition_name,
 )
 
+AnyKey = OffsetKey | GroupKey | ConsumerKey
+
 
 class GroupOffsets(GroupLoader):
     """The offsets of the groups in the loaded partitions."""
+
+    consumer_groups: ConsumerGroups
 
     # --- commits --------------------------------------------------------------------------------------------------
 
@@ -42,27 +50,27 @@ class GroupOffsets(GroupLoader):
         if shard is None:
             reply.send(OffsetCommitResponse(error))
             return
-        group = shard.groups.get(request.group)
-        if group is None and request.generation >= 0:
-            self._refuse_commit(shard, None, request, reply, errors.ILLEGAL_GENERATION)
+        if shard.find_group(request.group) is None and request.generation >= 0:
+            error = errors.GROUP_ID_NOT_FOUND if request.knows_member_epochs else errors.ILLEGAL_GENERATION
+            self._refuse_commit(shard, None, request, reply, error)
             return
         group = shard.group(request.group)
         error = self.commit_error(group, request)
         if error is not None:
             self._refuse_commit(shard, group, request, reply, error)
             return
-        member = group.members.get(request.member_id)
-        if member is not None:
-            self.on_member_alive(shard, group, member)
+        self.on_member_alive(shard, group, request.member_id)
         self._append_commit(shard, group, request, reply)
 
-    def commit_error(self, group: Group, request: OffsetCommitRequest) -> str | None:
+    def commit_error(self, group: AnyGroup, request: OffsetCommitRequest) -> str | None:
         """Return the error for a commit, or None (ClassicGroup.validateOffsetCommit).
 
         The checks are in this order: group state, instance id, member id, generation. While members rejoin, the old
         generation may still commit. Between the join and the assignment a commit is refused, but only as a hint to the
         member. It would be safe, because new owners read the offsets later; Kafka accepts transactional commits then.
         """
+        if isinstance(group, ConsumerGroup):
+            return self.consumer_groups.commit_error(group, request)
         if group.state == DEAD:
             return errors.COORDINATOR_NOT_AVAILABLE
         if request.generation < 0 and group.state == EMPTY:
@@ -87,26 +95,27 @@ class GroupOffsets(GroupLoader):
         """Return whether a commit has another generation than the group."""
         return generation != group.generation
 
-    def on_member_alive(self, shard: GroupPartition, group: Group, member: Member) -> None:
-        """Hook: the member has sent a valid commit, so it is alive."""
+    def on_member_alive(self, shard: GroupPartition, group: AnyGroup, member_id: str) -> None:
+        """Hook: a valid commit has named this member, which need not exist."""
 
     def _refuse_commit(
-        self, shard: GroupPartition, group: Group | None, request: OffsetCommitRequest, reply: Reply, error: str
+        self, shard: GroupPartition, group: AnyGroup | None, request: OffsetCommitRequest, reply: Reply, error: str
     ) -> None:
         self.observe_refusal(shard, group, request, error)
-        if group is not None:
+        if isinstance(group, Group):
             observe_unfenced(
                 self._node, group, "OffsetCommit", request.member_id, request.instance_id, error, reply)
         reply.send(OffsetCommitResponse(error, shard.epoch))
 
     def observe_refusal(
-        self, shard: GroupPartition, group: Group | None, request: OffsetCommitRequest, error: str
+        self, shard: GroupPartition, group: AnyGroup | None, request: OffsetCommitRequest, error: str
     ) -> None:
         """Record that the group has refused a commit."""
         self._node.observe(
             "offset-commit-refused", key=request.group, error=error,
             value={"member": request.member_id, "instance": request.instance_id}, generation=request.generation,
-            current_generation=-1 if group is None else group.generation, coordinator_epoch=shard.epoch)
+            current_generation=-1 if group is None else group.generation_of(request.member_id),
+            coordinator_epoch=shard.epoch)
 
     def commit_records(self, request: OffsetCommitRequest) -> list[KeyValue]:
         """Return the records for the offsets of a commit."""
@@ -119,7 +128,7 @@ class GroupOffsets(GroupLoader):
             for partition, offset, leader_epoch in request.offsets]
 
     def _append_commit(
-        self, shard: GroupPartition, group: Group, request: OffsetCommitRequest, reply: Reply
+        self, shard: GroupPartition, group: AnyGroup, request: OffsetCommitRequest, reply: Reply
     ) -> None:
         records = self.commit_records(request)
         if not records:
@@ -140,7 +149,7 @@ class GroupOffsets(GroupLoader):
         shard.settle(shard.high_watermark)
 
     def observe_commit(
-        self, f: str, shard: GroupPartition, group: Group, request: OffsetCommitRequest, write: Write, **more: object
+        self, f: str, shard: GroupPartition, group: AnyGroup, request: OffsetCommitRequest, write: Write, **more: object
     ) -> None:
         """Record the observation `f` for an appended commit, with `more` in its value."""
         instance = request.instance_id
@@ -151,10 +160,11 @@ class GroupOffsets(GroupLoader):
             "record_offsets": {
                 partition_name(entry[0]): write.base_offset + index for index, entry in enumerate(request.offsets)},
             "partition": f"{OFFSETS_TOPIC}-{shard.index}", **more,
+            **({"protocol": CONSUMER} if isinstance(group, ConsumerGroup) else {}),
         }
         self._node.observe(
             f, key=request.group, value=value, generation=request.generation,
-            current_generation=group.generation, coordinator_epoch=shard.epoch)
+            current_generation=group.generation_of(request.member_id), coordinator_epoch=shard.epoch)
 
     @staticmethod
     def _answer_commit(error: str | None, shard: GroupPartition, epoch: int, write: Write, reply: Reply) -> None:
@@ -168,7 +178,9 @@ class GroupOffsets(GroupLoader):
     def handle_offset_fetch(self, request: OffsetFetchRequest, reply: Reply) -> None:
         """Handle OffsetFetch. An unknown offset is -1, without an error."""
         shard, error = self.loaded_shard_of(request.group)
-        if shard is None:
+        if shard is not None and request.group in shard.consumer_groups:
+            error = self.consumer_groups.fetch_error(shard.consumer_groups[request.group], request)
+        if shard is None or error is not None:
             reply.send(OffsetFetchResponse(error))
             return
         offsets = shard.latest if request.require_stable else shard.stable
@@ -229,7 +241,7 @@ class GroupOffsets(GroupLoader):
             if shard.loaded and keys:
                 self.observe_deletion(shard, keys, self.append_tombstones(shard, keys), "topic")
 
-    def append_tombstones(self, shard: GroupPartition, keys: Sequence[OffsetKey | GroupKey]) -> Write:
+    def append_tombstones(self, shard: GroupPartition, keys: Sequence[AnyKey]) -> Write:
         """Append a tombstone for each key. Offsets are deleted at once; the caller deletes a group."""
         tombstones: list[KeyValue] = [(key, None) for key in keys]
         write = self.append(shard, tombstones)
@@ -237,11 +249,11 @@ class GroupOffsets(GroupLoader):
             self._take_offsets(shard, write, tombstones)
         return write
 
-    def observe_deletion(
-        self, shard: GroupPartition, keys: Sequence[OffsetKey | GroupKey], write: Write, why: str
-    ) -> None:
-        """Record each tombstone of the write, with its error if the log refused it."""
+    def observe_deletion(self, shard: GroupPartition, keys: Sequence[AnyKey], write: Write, why: str) -> None:
+        """Record the tombstone of each offset and group in the write, with its error if the log refused it."""
         for index, key in enumerate(keys):
+            if isinstance(key, ConsumerKey) and key.table != GROUP:
+                continue
             value = {
                 "of": partition_name(key.partition) if isinstance(key, OffsetKey) else None, "why": why,
                 "partition": f"{OFFSETS_TOPIC}-{shard.index}",

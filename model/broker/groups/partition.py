@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from fencepost.model.broker.groups.classic.state import Group
+from fencepost.model.broker.groups.consumer.state import ConsumerGroup
 from fencepost.model.broker.groups.records import GroupKey, GroupValue, OffsetKey, OffsetValue
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.scheduler import Timer
@@ -17,7 +18,12 @@ from fencepost.model.protocol.group import OffsetFetchResponse, TopicPartition
 
 #: (record key, record value)
 KeyValue = tuple[object, object]
+AnyGroup = Group | ConsumerGroup
 Offsets = dict[tuple[str, TopicPartition], OffsetValue]
+
+
+class ReplayError(Exception):
+    """A record of the log cannot be applied, so the partition cannot be served."""
 
 
 class Write:
@@ -72,11 +78,12 @@ class GroupPartition:
     epoch: the coordinator epoch, which is the leader epoch of the partition.
     end_offset: the offset after the last record that the coordinator read or wrote.
     high_watermark: the highest one that the coordinator has seen.
+    groups, consumer_groups: the classic groups, with those that only have offsets; those of the consumer protocol.
     """
 
     __slots__ = (
-        "end_offset", "epoch", "fetches", "groups", "high_watermark", "index", "latest", "loaded", "pending",
-        "record_offsets", "stable", "unsettled", "writes",
+        "consumer_groups", "end_offset", "epoch", "fetches", "groups", "high_watermark", "index", "latest", "loaded",
+        "pending", "record_offsets", "stable", "unsettled", "writes",
     )
 
     def __init__(self, index: int, epoch: int) -> None:
@@ -86,6 +93,7 @@ class GroupPartition:
         self.end_offset = 0
         self.high_watermark = 0
         self.groups: dict[str, Group] = {}
+        self.consumer_groups: dict[str, ConsumerGroup] = {}
         self.latest: Offsets = {}
         self.stable: Offsets = {}
         #: Where the record of each offset in `latest` is in the log.
@@ -97,8 +105,15 @@ class GroupPartition:
         self.writes: list[Write] = []
         self.fetches: list[WaitingFetch] = []
 
-    def group(self, group_id: str) -> Group:
-        """Return the group, and create it if it is new."""
+    def find_group(self, group_id: str) -> AnyGroup | None:
+        return self.consumer_groups.get(group_id) or self.groups.get(group_id)
+
+    def group(self, group_id: str) -> AnyGroup:
+        """Return the group of either protocol. A new one is a classic group."""
+        return self.consumer_groups.get(group_id) or self.classic_group(group_id)
+
+    def classic_group(self, group_id: str) -> Group:
+        """Return the classic group, and create it if it is new."""
         group = self.groups.get(group_id)
         if group is None:
             group = self.groups[group_id] = Group(group_id)
@@ -110,7 +125,8 @@ class GroupPartition:
             self.take_offset(record_offset, key, value)
         elif isinstance(key, GroupKey):
             if isinstance(value, GroupValue):
-                self.group(key.group).restore(value)
+                self.consumer_groups.pop(key.group, None)  # compaction may have removed its tombstones
+                self.classic_group(key.group).restore(value)
             else:
                 self.groups.pop(key.group, None)
         self.end_offset = record_offset + 1

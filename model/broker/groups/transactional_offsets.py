@@ -12,9 +12,8 @@ from typing import Any
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.coordinator_log import TransactionalWrite
-from fencepost.model.broker.groups.classic.state import Group
 from fencepost.model.broker.groups.deletion import GroupDeletion
-from fencepost.model.broker.groups.partition import GroupPartition
+from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
 from fencepost.model.broker.groups.records import OffsetKey, OffsetValue
 from fencepost.model.broker.partition_core import VerificationGuard
 from fencepost.model.protocol import errors
@@ -35,7 +34,7 @@ class TransactionalOffsets(GroupDeletion):
 
     # --- checks that model/bugs overrides -------------------------------------------------------------------------
 
-    def transactional_commit_error(self, group: Group | None, request: OffsetCommitRequest) -> str | None:
+    def transactional_commit_error(self, group: AnyGroup | None, request: OffsetCommitRequest) -> str | None:
         """Return the group's error for a commit, or None. One that names no member is not fenced (KAFKA-9365)."""
         if group is None and request.generation >= 0:
             return errors.ILLEGAL_GENERATION
@@ -75,9 +74,9 @@ class TransactionalOffsets(GroupDeletion):
         commit = OffsetCommitRequest(
             request.group, request.generation, request.member_id, request.instance_id, request.offsets,
             metadata=request.metadata, knows_member_epochs=True, owned_only=request.owned_only)
-        error = self.transactional_commit_error(shard.groups.get(request.group), commit)
+        error = self.transactional_commit_error(shard.find_group(request.group), commit)
         if error is not None:
-            self.observe_refusal(shard, shard.groups.get(request.group), commit, error)
+            self.observe_refusal(shard, shard.find_group(request.group), commit, error)
             then(error, *args)
             return
         records = self.commit_records(commit)

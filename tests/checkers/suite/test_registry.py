@@ -18,6 +18,8 @@ from fencepost.nemesis.kinds import KINDS
 DEFINED = [
     value for module in pkgutil.walk_packages(kafka.__path__, f"{kafka.__name__}.")
     for value in vars(import_module(module.name)).values()]
+REPORTING = {"reports_rebalances": True, "recovery_us": {"groups": 1, "clients": 1},
+             "properties": {"max.poll.interval.ms": "1", "metadata.max.age.ms": "1"}}
 NODES = {"voters": [101], "controllers": [101], "zookeepers": [201], "brokers": [1], "principals": ["User:a"]}
 
 

@@ -73,13 +73,10 @@ class GroupMembership(GroupRebalance):
 
     def join(self, shard: GroupPartition, request: JoinGroupRequest, reply: Reply) -> None:
         """Handle JoinGroup. The response has the current generation, or waits for the next one."""
-        low_us, high_us = self._config.group_min_session_timeout_us, self._config.group_max_session_timeout_us
         group = shard.groups.get(request.group)
-        if not low_us <= request.session_timeout_us <= high_us:
-            reply.send(JoinGroupResponse(errors.INVALID_SESSION_TIMEOUT))
-        elif group is None and request.member_id:
+        if group is None and request.member_id:
             reply.send(JoinGroupResponse(errors.UNKNOWN_MEMBER_ID))
-        elif not (group := shard.group(request.group)).supports(request.protocol_type, request.protocols):
+        elif not (group := shard.classic_group(request.group)).supports(request.protocol_type, request.protocols):
             reply.send(JoinGroupResponse(errors.INCONSISTENT_GROUP_PROTOCOL))
         elif request.member_id in group.pending_members:
             cancel(group.pending_members.pop(request.member_id))
@@ -87,15 +84,16 @@ class GroupMembership(GroupRebalance):
         elif request.member_id:
             self._join_again(shard, group, request, reply)
         elif request.requires_member_id and request.instance_id is None:
-            member_id = self.new_member_id(request)
+            member_id = self.new_member_id(request.client_id)
             group.pending_members[member_id] = self._node.schedule(
                 request.session_timeout_us, self._remove_pending, shard, group, member_id)
             reply.send(JoinGroupResponse(errors.MEMBER_ID_REQUIRED, member_id=member_id))
         else:
-            self._join_as_new(shard, group, self.new_member_id(request), request, reply)
+            member_id = self.new_member_id(request.instance_id or request.client_id)
+            self._join_as_new(shard, group, member_id, request, reply)
 
-    def new_member_id(self, request: JoinGroupRequest) -> str:
-        return f"{request.instance_id or request.client_id or 'member'}-{self._stream.bits(48):012x}"
+    def new_member_id(self, prefix: str) -> str:
+        return f"{prefix or 'member'}-{self._stream.bits(48):012x}"
 
     def _remove_pending(self, shard: GroupPartition, group: Group, member_id: str) -> None:
         cancel(group.pending_members.pop(member_id))

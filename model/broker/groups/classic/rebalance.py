@@ -263,10 +263,13 @@ class GroupRebalance:
                 self.begin_session(shard, group, member)
 
     def on_unloaded(self, shard: GroupPartition) -> None:
-        """Mark the groups as dead, and answer waiting members with NOT_COORDINATOR."""
         for group in shard.groups.values():
-            group.state = DEAD
-            cancel(group.join_timer)
-            for member in group.members.values():
-                self.answer_join(member, JoinGroupResponse(errors.NOT_COORDINATOR))
-                self.answer_sync(member, SyncGroupResponse(errors.NOT_COORDINATOR))
+            self.end_group(group, errors.NOT_COORDINATOR)
+
+    def end_group(self, group: Group, error: str) -> None:
+        """Mark a group as dead, and answer its waiting members with the error."""
+        group.state = DEAD
+        cancel(group.join_timer)
+        for member in group.members.values():
+            self.answer_join(member, JoinGroupResponse(error))
+            self.answer_sync(member, SyncGroupResponse(error))

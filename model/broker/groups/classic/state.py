@@ -144,6 +144,13 @@ class Group:
             return False
         return bool(protocol_type and common_protocols([protocols, *(one.protocols for one in self.members.values())]))
 
+    def generation_of(self, member_id: str) -> int:
+        """Return the generation that the member's commits should have."""
+        return self.generation
+
+    def subscribes_to(self, topic: str) -> bool:
+        return any(topic in member.topics for member in self.members.values())
+
     def have_all_joined(self) -> bool:
         return not self.pending_members and all(member.awaiting_join is not None for member in self.members.values())
 

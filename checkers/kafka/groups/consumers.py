@@ -1,0 +1,92 @@
+"""The base class of the checkers that follow what each consumer owns, from the events of clients."""
+
+from typing import Any
+
+from fencepost.checkers.core.observations import OptionalEpochs
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.event import Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
+
+CONSUMER_STATE, REBALANCED = "consumer-state", "consumer-rebalanced"
+
+
+class Consumer:
+    """One consumer object.
+
+    owned: partition -> the event in which it was assigned.
+    rebalanced, state: its last `consumer-rebalanced` and `consumer-state`. Real clients record only the first.
+    """
+
+    __slots__ = ("group", "member", "name", "node", "owned", "rebalanced", "state")
+
+    def __init__(self, event: Event) -> None:
+        self.name: str = event.value["consumer"]
+        self.group = event.key or ""
+        self.node = event.node
+        self.member = ""
+        self.owned: dict[str, Event] = {}
+        self.rebalanced: Event | None = None
+        self.state: Event | None = None
+
+    @property
+    def generation(self) -> int:
+        """The generation or member epoch of its last change of partitions."""
+        return -1 if self.rebalanced is None else OptionalEpochs(self.rebalanced).generation
+
+    @property
+    def status(self) -> str:
+        """The state of its membership, such as `joined`; "" if it reports none."""
+        return "" if self.state is None else str(self.state.value["state"])
+
+    def __str__(self) -> str:
+        return f"consumer {self.name} (member {self.member or 'without an id'})"
+
+
+class ConsumerChecker(BaseChecker):
+    """A subclass consumes `CONSUMES`, and passes these events to `follow`."""
+
+    CONSUMES = frozenset({CONSUMER_STATE, REBALANCED, "node-stopped"})
+    needs = frozenset({REBALANCED})
+
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        return bool(header.get("reports_rebalances")) or header.get("target") == "kafka"
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        #: The consumers that are not closed, by name.
+        self.consumers: dict[str, Consumer] = {}
+
+    def follow(self, event: Event) -> Consumer | None:
+        """Update the consumers, and return the one that the event is about."""
+        if event.f == "node-stopped":
+            self.consumers = {name: one for name, one in self.consumers.items() if one.node != event.node}
+            return None
+        value = event.value
+        consumer = self.consumers.setdefault(value["consumer"], Consumer(event))
+        consumer.member = value.get("member") or consumer.member
+        if event.f == CONSUMER_STATE:
+            consumer.state = event
+            if value["state"] == "closed":
+                del self.consumers[consumer.name]
+            return consumer
+        consumer.rebalanced = event
+        for partition in value["partitions"]:
+            if value["how"] == "assigned":
+                consumer.owned.setdefault(partition, event)
+            else:
+                consumer.owned.pop(partition, None)
+        return consumer
+
+    def consumers_of(self, group: str) -> list[Consumer]:
+        return [consumer for consumer in self.consumers.values() if consumer.group == group]
+
+    def has_lost_records(self, topic: str = OFFSETS_TOPIC) -> bool:
+        """Return whether committed records of the topic are lost. Other rules decide whether that is expected."""
+        return any(log.topic == topic and (log.known_losses or log.forked or log.pending)
+                   for log in self.state.ledger.partitions.values())
+
+
+def topic_of(partition: str) -> str:
+    return partition.rpartition("-")[0]

@@ -1,0 +1,197 @@
+"""GroupEventuallyConverges: after the faults, one consumer owns each subscribed partition.
+
+In the consumer protocol, the group must also be Stable, and each consumer must own its target. Example: a consumer
+never sends a heartbeat again after an error. It is removed, and goes on reading what another consumer now owns.
+
+A group is reported if it stays wrong, without any change, for a session and a request timeout into the second half of
+the recovery period; or if it is never right after the heal. The workload may go on changing the group meanwhile.
+
+Kafka does not promise these for a classic group, so they are not required:
+
+- A member whose JoinGroup has no response counts as absent until that request times out.
+- The changed subscription of a replaced static member takes effect only at the next rebalance.
+- The leader notices new partitions only when its metadata expires.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.observations import OptionalEpochs
+from fencepost.checkers.kafka.groups.consumers import Consumer, ConsumerChecker, topic_of
+from fencepost.checkers.kafka.groups.rules import CONVERGES
+from fencepost.checkers.kafka.groups.snapshots import GROUP_CHANGED, GroupSnapshot
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import OK, Event
+
+_SUBSCRIBED = ("subscribed", "joining", "joined")
+
+
+class _Group:
+    """What is known about one group.
+
+    changed: the last event of its coordinators or consumers. busy_until_us: when all its applications poll again.
+    snapshot: that of the newest coordinator, if it is a consumer group.
+    is_exempt: it is not checked, because it has consumers that report nothing, or because it was reported.
+    """
+
+    __slots__ = (
+        "busy_until_us", "changed", "coordinator_epoch", "has_converged", "is_exempt", "is_replaced", "snapshot")
+
+    def __init__(self, event: Event) -> None:
+        self.changed = event
+        self.busy_until_us = 0
+        self.coordinator_epoch = -1
+        self.snapshot: GroupSnapshot | None = None
+        self.has_converged = self.is_exempt = self.is_replaced = False
+
+
+class Convergence(ConsumerChecker):
+    """After the heal, each event costs one pass over the groups that have not converged or have long been quiet."""
+
+    name = "convergence"
+    rules = (CONVERGES,)
+    consumes = ConsumerChecker.CONSUMES | {
+        GROUP_CHANGED, "group-generation", "group-member-removed", "metadata-applied", "poll", "subscribe", "heal",
+        "quiet-end"}
+
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        return bool(header.get("reports_rebalances"))
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        self._bound_us: int = header["recovery_us"]["groups"] + header["recovery_us"]["clients"]
+        self._join_timeout_us = _us(header, "max.poll.interval.ms") + self._bound_us
+        self._metadata_age_us = _us(header, "metadata.max.age.ms") + self._bound_us
+        self._groups: dict[str, _Group] = {}
+        #: topic -> the last creation or deletion of one of its partitions; -> the fewest partitions that it has had
+        self._topic_changed_us: dict[str, int] = {}
+        self._fewest: dict[str, int] = {}
+        #: The heal, unless a permanent fault remains.
+        self._heal: Event | None = None
+
+    def before(self, event: Event) -> None:
+        heal = self._heal
+        if heal is None:
+            return
+        quiet_us = heal.value["quiet_us"]
+        for name, group in self._groups.items():
+            changed_us = max(group.changed.time_us, group.busy_until_us, heal.time_us)
+            is_quiet = event.time_us >= max(changed_us + self._bound_us, heal.time_us + quiet_us // 2)
+            if group.is_exempt or (group.has_converged and not is_quiet):
+                continue
+            problem = self._problem(name, group, event.time_us)
+            if problem is None:
+                group.has_converged = True
+            elif is_quiet or (event.f == "quiet-end" and event.time_us >= max(heal.time_us + quiet_us, changed_us)):
+                self._report(name, group, problem, is_quiet, event)
+
+    def feed(self, event: Event) -> None:
+        if event.f == "heal":
+            self._heal = None if event.value.get("outside") else event
+        elif event.f == "metadata-applied":
+            self._on_applied(event)
+        elif event.process is not None:
+            self._on_operation(event)
+        elif event.f == "node-stopped":
+            for consumer in self.consumers.values():
+                if consumer.node == event.node:
+                    self._groups[consumer.group].changed = event
+            self.follow(event)
+        elif event.f != "quiet-end":
+            self._on_group_event(self._groups.setdefault(event.key or "", _Group(event)), event)
+
+    def _on_group_event(self, group: _Group, event: Event) -> None:
+        epoch = OptionalEpochs(event).coordinator_epoch
+        if event.f in self.CONSUMES:
+            self.follow(event)
+        elif epoch < group.coordinator_epoch:
+            return
+        elif event.f == GROUP_CHANGED:
+            snapshot = GroupSnapshot(event)
+            group.snapshot, group.is_replaced = None if snapshot.is_dropped else snapshot, False
+        elif event.f == "group-generation":
+            group.snapshot, group.is_replaced = None, False
+        elif event.value["why"] == "replaced" and group.snapshot is None:
+            group.is_replaced |= group.changed.f != GROUP_CHANGED
+        group.changed, group.coordinator_epoch = event, max(epoch, group.coordinator_epoch)
+
+    def _on_operation(self, event: Event) -> None:
+        if event.type == OK:
+            group = self._groups.setdefault(event.key or event.value["group"], _Group(event))
+            group.is_exempt |= "consumer" not in event.value
+            if "busy_us" in event.value:
+                group.busy_until_us = max(group.busy_until_us, event.time_us + event.value["busy_us"])
+
+    def _on_applied(self, event: Event) -> None:
+        changes = self.state.metadata.changes
+        changed = {topic_of(one.partition.partition("/")[0]): None for one in (changes.partitions if changes else ())
+                   if one.before is None or one.after is None}
+        for topic in changed:
+            count = len(self._partitions_of(topic))
+            self._topic_changed_us[topic] = event.time_us
+            self._fewest[topic] = min(count, self._fewest.get(topic, count))
+
+    def _partitions_of(self, topic: str) -> list[str]:
+        names = (identity.partition("/")[0] for identity in self.state.metadata.partitions)
+        return sorted(name for name in names if topic_of(name) == topic)
+
+    # --- what should be the case ----------------------------------------------------------------------------------
+
+    def _problem(self, name: str, group: _Group, now_us: int) -> str | None:
+        """Return a clause that says how the group differs from a converged one, or None."""
+        consumers = [one for one in self.consumers_of(name) if self._is_present(one, now_us)]
+        for consumer in consumers:
+            if consumer.status != "joined":
+                return f"{consumer} has not joined"
+        topics = {topic: None for one in consumers if one.state for topic in one.state.value["topics"]}
+        if any(now_us - self._topic_changed_us.get(topic, -self._bound_us) < self._bound_us for topic in topics):
+            return None
+        for partition in (partition for topic in topics for partition in self._partitions_of(topic)):
+            owners = [str(consumer) for consumer in consumers if partition in consumer.owned]
+            if len(owners) > 1:
+                return f"{' and '.join(owners)} own {partition}"
+            if not owners and not group.is_replaced and self._is_noticed(partition, group, consumers, now_us):
+                return f"no consumer owns {partition}"
+        return self._target_problem(group.snapshot, consumers) if group.snapshot and consumers else None
+
+    def _is_present(self, consumer: Consumer, now_us: int) -> bool:
+        state = consumer.state
+        if state is None or consumer.status not in _SUBSCRIBED:
+            return False
+        is_classic_join = consumer.status == "joining" and state.value["protocol"] == "classic"
+        return not is_classic_join or now_us - state.time_us > self._join_timeout_us
+
+    def _is_noticed(self, partition: str, group: _Group, consumers: list[Consumer], now_us: int) -> bool:
+        """Return whether the group must know the partition. A coordinator looks for it in the consumer protocol."""
+        topic, _, index = partition.rpartition("-")
+        return (
+            int(index) < self._fewest[topic] or now_us - self._topic_changed_us[topic] > self._metadata_age_us
+            or (group.snapshot is not None
+                and any(one.state and one.state.value["protocol"] == "consumer" for one in consumers)))
+
+    @staticmethod
+    def _target_problem(snapshot: GroupSnapshot, consumers: list[Consumer]) -> str | None:
+        for consumer in consumers:
+            if consumer.member not in snapshot.members:
+                return f"{consumer} believes that it has joined, but it is not a member"
+            target, owned = snapshot.members[consumer.member]["target"], map(snapshot.by_id, consumer.owned)
+            if sorted(owned) != sorted(target) and snapshot.members[consumer.member]["protocol"] == "consumer":
+                return f"{consumer} owns {sorted(consumer.owned)}, and its target is {target}"
+        return None if snapshot.state == "Stable" else f"the group is {snapshot.state}"
+
+    def _report(self, name: str, group: _Group, problem: str, is_quiet: bool, event: Event) -> None:
+        assert self._heal is not None
+        group.is_exempt = True
+        if self.has_lost_records():
+            return
+        progress = f"Nothing has changed in the group since {seconds(group.changed.time_us)}" if is_quiet else (
+            "The group has kept changing since then")
+        last = [one.index for each in self.consumers_of(name) for one in (each.state, each.rebalanced) if one]
+        self.report(
+            CONVERGES, f"Group {name} has not converged at {seconds(event.time_us)}: {problem}. All faults had ended "
+            f"at {seconds(self._heal.time_us)}. {progress}", event, (group.changed.index, *last), key=name)
+
+
+def _us(header: dict[str, Any], name: str) -> int:
+    return round(float(header["properties"][name]) * 1000)

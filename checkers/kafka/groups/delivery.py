@@ -1,0 +1,205 @@
+"""Checks polls and commits against what each consumer owns. It needs only the clients' history.
+
+*NoRecordAfterRevocation.* Example: a poll has fetched records of orders-0. The consumer gives up the partition in the
+background, and the poll then returns them (KAFKA-20332).
+
+*AutoCommitNotAhead.* Example: offset 10 of orders-0 is committed while the poll that fetched the record at offset 9 has
+not returned. If the consumer dies now, the group never gets that record.
+
+*CleanHandOver.* Example: a consumer commits offset 7 for a revocation, and returns the record at 7 while it waits for
+the response. The next owner returns that record again (KAFKA-14196).
+
+Consumers are taken to start at the earliest offset. A partition is not checked if a client asked to delete its topic,
+or set its offset from outside the group.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import ACKS_ALL, OFFSET_DELETIONS, OFFSET_FETCHES
+from fencepost.checkers.kafka.checker import Target
+from fencepost.checkers.kafka.clients.log_operations import acknowledged_offset
+from fencepost.checkers.kafka.groups.consumers import REBALANCED, ConsumerChecker, topic_of
+from fencepost.checkers.kafka.groups.rules import AFTER_REVOCATION, HAND_OVER, NOT_AHEAD
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import INFO, INVOKE, OK, Event
+
+
+class _Partition:
+    """One partition in one group.
+
+    returned: offset -> the first poll that returned it. commits: (offset, the event that showed it committed).
+    read: consumer -> offset -> record, for what it has returned since it got the partition.
+    in_doubt: the members that have had an indeterminate commit since they got the partition.
+    handed: a revocation with a commit and what that owner had read, until the next owner returns records.
+    gaps: (the last offset of one owner, the first of the next, the revocation, the poll).
+    """
+
+    __slots__ = ("commits", "gaps", "handed", "in_doubt", "is_exempt", "read", "returned")
+
+    def __init__(self) -> None:
+        self.returned: dict[int, Event] = {}
+        self.commits: list[tuple[int, Event]] = []
+        self.read: dict[str, dict[int, str]] = {}
+        self.in_doubt: dict[str, None] = {}
+        self.handed: tuple[Event, dict[int, str]] | None = None
+        self.gaps: list[tuple[int, int, Event, Event]] = []
+        self.is_exempt = False
+
+
+class Delivery(ConsumerChecker):
+    """Takes constant time for each record, and one pass over each partition at the end."""
+
+    name = "delivery"
+    rules = (AFTER_REVOCATION, NOT_AHEAD, HAND_OVER)
+    targets = (Target.SIMULATION, Target.REAL_KAFKA)
+    consumes = ConsumerChecker.CONSUMES | {
+        "poll", "produce", "txn", "commit-offsets", "delete-topic", "offset-expired", *OFFSET_FETCHES,
+        *OFFSET_DELETIONS}
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        self._partitions: dict[tuple[str, str], _Partition] = {}
+        #: partition -> offset -> the acknowledgement of a record there
+        self._written: dict[str, dict[int, Event]] = {}
+        self._open: dict[int, Event] = {}
+        #: The groups that report their rebalances; those whose offsets a client asked to delete; those that are also
+        #: read in transactions; the topics that a client asked to delete.
+        self._reporting: dict[str, None] = {}
+        self._reset: dict[str, None] = {}
+        self._transactional: dict[str, None] = {}
+        self._deleted: dict[str, None] = {}
+
+    def _partition(self, group: str, partition: str) -> _Partition:
+        return self._partitions.get((group, partition)) or self._partitions.setdefault((group, partition), _Partition())
+
+    def feed(self, event: Event) -> None:
+        if event.process is not None:
+            self._on_operation(event, event.process)
+        elif event.f == "offset-expired":
+            self._partition(event.key or "", event.value["of"]).handed = None
+        else:
+            self.follow(event)
+            if event.f == REBALANCED:
+                self._on_rebalanced(event)
+
+    def _on_operation(self, event: Event, process: int) -> None:
+        key, value = event.key or "", event.value or {}
+        invocation = event if event.type == INVOKE else self._open.pop(process, event)
+        if event.type == INVOKE:
+            self._open[process] = event
+        if event.f == "commit-offsets":
+            self._on_commit(event)
+        elif event.f == "delete-topic":
+            self._deleted[key] = None
+        elif event.f in OFFSET_DELETIONS:
+            self._reset[key] = None
+        elif event.f == "txn":
+            self._transactional[value.get("group") or ""] = None
+        elif event.type != OK:
+            return
+        elif event.f == "poll":
+            self._on_poll(invocation, event)
+        elif event.f in OFFSET_FETCHES:
+            for partition, offset in value["offsets"].items():
+                self._partition(key, partition).commits.append((offset or 0, event))
+        elif value["acks"] == ACKS_ALL and (value.get("base_offset") is not None or value.get("offsets")):
+            self._written.setdefault(key, {}).update(
+                (acknowledged_offset(event, record), event) for record in value["records"])
+
+    def _on_commit(self, event: Event) -> None:
+        member = event.value.get("member") or ""
+        for name, offset in event.value["offsets"].items():
+            partition = self._partition(event.key or "", name)
+            partition.is_exempt |= not member
+            if event.type == OK:
+                partition.commits.append((offset, event))
+            elif event.type == INFO:
+                partition.in_doubt[member] = None
+            if partition.handed is not None and member != partition.handed[0].value["member"] and (
+                    offset <= max(partition.handed[1])):
+                partition.handed = None
+
+    def _on_rebalanced(self, event: Event) -> None:
+        group, value = event.key or "", event.value
+        self._reporting[group] = None
+        for name in value["partitions"] if value["how"] != "assigned" else ():
+            partition = self._partition(group, name)
+            read = partition.read.pop(value["consumer"], None)
+            is_in_doubt = value["member"] in partition.in_doubt or any(
+                one.f == "commit-offsets" and one.value.get("member") == value["member"] for one in self._open.values())
+            partition.in_doubt.pop(value["member"], None)
+            if read and value.get("committed") and not is_in_doubt:
+                partition.handed = event, read
+
+    def _on_poll(self, invocation: Event, event: Event) -> None:
+        """The threads of a real client may record a commit before the poll that it follows."""
+        group, name = event.value["group"], event.value.get("consumer")
+        consumer = self.consumers.get(name or "")
+        for key, records in event.value["records"].items():
+            partition = self._partition(group, key)
+            for offset, _ in records:
+                partition.returned.setdefault(offset, invocation if self.header.get("target") else event)
+            if name is None or not records:
+                continue
+            if consumer is None or key not in consumer.owned:
+                last = () if consumer is None or consumer.rebalanced is None else (consumer.rebalanced.index,)
+                self.report(
+                    AFTER_REVOCATION, f"At {seconds(event.time_us)} a poll of consumer {name} in group {group} "
+                    f"returned offset {records[0][0]} of {key}, but the consumer did not own that partition then",
+                    event, (invocation.index, *last), key=key)
+                continue
+            partition.read.setdefault(name, {}).update(records)
+            if partition.handed is not None and consumer.owned[key].index > partition.handed[0].index:
+                self._check_first_records(group, key, partition, event)
+
+    def _check_first_records(self, group: str, key: str, partition: _Partition, poll: Event) -> None:
+        assert partition.handed is not None
+        (revocation, read), partition.handed, records = partition.handed, None, poll.value["records"][key]
+        if group in self._reset or not self._is_checked(group, key):
+            return
+        partition.gaps.append((max(read), records[0][0], revocation, poll))
+        repeated = [offset for offset, record in records if read.get(offset) == record]
+        if repeated:
+            self.report(
+                HAND_OVER, f"{_handed(revocation, key)} At {seconds(poll.time_us)} consumer {poll.value['consumer']} "
+                f"returned offset {repeated[0]} again, although it should have begun after offset {max(read)}", poll,
+                (revocation.index,), key=key)
+
+    def _is_checked(self, group: str, key: str) -> bool:
+        return (group in self._reporting and group not in self._transactional and topic_of(key) not in self._deleted
+                and not self._partition(group, key).is_exempt and not self.has_lost_records()
+                and not self.has_lost_records(topic_of(key)))
+
+    def finish(self) -> Result:
+        for (group, key), partition in self._partitions.items():
+            if self._is_checked(group, key):
+                self._check_skipped(group, key, partition)
+        return super().finish() if self._reporting else self.not_applicable()
+
+    def _check_skipped(self, group: str, key: str, partition: _Partition) -> None:
+        """An offset without a known record may be a transaction's marker, which no poll returns."""
+        known = {**self._written.get(key, {}), **partition.returned}
+        offsets = sorted(known, reverse=True)
+        for committed, event in partition.commits:
+            while offsets and offsets[-1] in partition.returned and partition.returned[offsets[-1]].index < event.index:
+                offsets.pop()
+            if offsets and offsets[-1] < committed:
+                self.report(
+                    NOT_AHEAD, f"At {seconds(event.time_us)} group {group} had committed offset {committed} of {key}, "
+                    f"but no poll had returned the record at offset {offsets[-1]}. If the consumer stops then, the "
+                    "group never gets that record", event, (known[offsets[-1]].index,), key=key)
+                break
+        for last, first, revocation, poll in partition.gaps:
+            skipped = [one for one in range(last + 1, first) if one in known and one not in partition.returned]
+            if skipped:
+                self.report(
+                    HAND_OVER, f"{_handed(revocation, key)} At {seconds(poll.time_us)} consumer "
+                    f"{poll.value['consumer']} began at offset {first}, so no poll returned offset {skipped[0]}", poll,
+                    (revocation.index,), key=key)
+
+
+def _handed(revocation: Event, partition: str) -> str:
+    return (f"Consumer {revocation.value['consumer']} of group {revocation.key} committed its position and gave up "
+            f"{partition} at {seconds(revocation.time_us)}.")

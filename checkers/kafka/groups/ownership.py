@@ -1,0 +1,157 @@
+"""Compares what simulated consumers believe with what their coordinators have decided.
+
+*NoDoubleClientAssignment.* Example: a late heartbeat of m1 lists what it owned before it gained orders-0. The
+coordinator takes it for the revocation of orders-0, and m2 gets the partition while m1 still reads it.
+
+A removed member may go on reading, so its claims up to that epoch do not count. Neither do claims from before an
+upgrade or a downgrade. In a classic group, both consumers must take part in the same generation, because a static
+member that misses a rebalance stays in the group.
+
+*LeaveTakesEffect.* Example: a coordinator acknowledges LeaveGroup and keeps the member until its session expires.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.observations import OptionalEpochs
+from fencepost.checkers.kafka.groups.consumers import CONSUMER_STATE, REBALANCED, Consumer, ConsumerChecker, topic_of
+from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER, LEAVES, SPURIOUS
+from fencepost.checkers.kafka.groups.snapshots import GROUP_CHANGED, GroupSnapshot
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+
+#: (group, member id)
+_Member = tuple[str, str]
+
+
+class Ownership(ConsumerChecker):
+    """Each gain of a partition costs one look at the other consumers."""
+
+    name = "ownership"
+    rules = (DOUBLE_OWNER, LEAVES, SPURIOUS)
+    consumes = ConsumerChecker.CONSUMES | {
+        GROUP_CHANGED, "member-epoch-sent", "group-member-removed", "group-generation", "quiet-end"}
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        #: The highest epoch whose claims are void: of a member, and of all members of a group.
+        self._void: dict[_Member, int] = {}
+        self._void_in_group: dict[str, int] = {}
+        self._group_epochs: dict[str, int] = {}
+        #: member -> epoch -> the last event in which a consumer group sent it
+        self._sent: dict[_Member, dict[int, Event]] = {}
+        #: consumer of a classic group -> the gains of its partitions by others in a later generation
+        self._overtaken: dict[str, list[tuple[str, Event]]] = {}
+        #: member -> the event in which its consumer began to leave, until it has a response; -> its last removal
+        self._leaving: dict[_Member, Event] = {}
+        self._removed: dict[_Member, Event] = {}
+
+    def feed(self, event: Event) -> None:
+        group = event.key or ""
+        if event.f == REBALANCED:
+            self._on_rebalanced(event)
+        elif event.f == CONSUMER_STATE:
+            self.follow(event)
+            self._on_state(event, (group, event.value["member"]))
+        elif event.f == "node-stopped":
+            self.follow(event)
+            self._leaving = {member: began for member, began in self._leaving.items() if began.node != event.node}
+        elif event.f == GROUP_CHANGED:
+            self._on_changed(group, GroupSnapshot(event))
+        elif event.f == "member-epoch-sent":
+            self._sent.setdefault((group, event.value["member"]), {})[(event.epochs or {})["member_epoch"]] = event
+        elif event.f == "group-generation":
+            for member in event.value["replaced"]:
+                self._void[group, member] = OptionalEpochs(event).generation
+        elif event.f == "group-member-removed":
+            self._on_removed(event, (group, event.value["member"]))
+        else:
+            self._on_end(event)
+
+    # --- owners ---------------------------------------------------------------------------------------------------
+
+    def _on_changed(self, group: str, snapshot: GroupSnapshot) -> None:
+        if snapshot.why == "upgrade":
+            self._void_in_group[group] = snapshot.epoch - 1
+        elif snapshot.why == "downgrade":
+            self._void_in_group[group] = self._group_epochs.get(group, 0)
+        elif snapshot.why in ("creation", "deletion"):
+            self._void_in_group.pop(group, None)
+        elif snapshot.why == "static leave":
+            member = group, snapshot.event.value["member"]
+            self._void[member], self._removed[member] = snapshot.epoch, snapshot.event
+        self._group_epochs[group] = snapshot.epoch
+
+    def _is_void(self, consumer: Consumer) -> bool:
+        return consumer.generation <= max(
+            self._void.get((consumer.group, consumer.member), -1), self._void_in_group.get(consumer.group, -1))
+
+    def _is_in_consumer_group(self, consumer: Consumer) -> bool:
+        return consumer.generation in self._sent.get((consumer.group, consumer.member), ())
+
+    def _on_rebalanced(self, event: Event) -> None:
+        consumer = self.follow(event)
+        assert consumer is not None
+        if self._is_void(consumer) or event.value["how"] == "lost":
+            self._overtaken.pop(consumer.name, None)
+            return
+        for partition, gain in self._overtaken.pop(consumer.name, ()):
+            if OptionalEpochs(gain).generation == consumer.generation:
+                self._report_double(partition, gain, consumer, event)
+        for partition in event.value["partitions"] if event.value["how"] == "assigned" else ():
+            for other in self.consumers_of(consumer.group):
+                if other is not consumer and partition in other.owned and not self._is_void(other):
+                    self._check_gain(partition, event, consumer, other)
+
+    def _check_gain(self, partition: str, gain: Event, consumer: Consumer, other: Consumer) -> None:
+        topic = topic_of(partition)
+        ids = [event.value.get("topic_ids", {}).get(topic) for event in (gain, other.owned[partition])]
+        if (None in ids or ids[0] != ids[1]) and self.state.ledger.requests.deletions(topic):
+            return
+        in_consumer_group = [self._is_in_consumer_group(one) for one in (consumer, other)]
+        if all(in_consumer_group) or (not any(in_consumer_group) and consumer.generation == other.generation):
+            self._report_double(partition, gain, other, gain, other.owned[partition].index)
+        elif not any(in_consumer_group):
+            self._overtaken.setdefault(other.name, []).append((partition, gain))
+
+    def _report_double(self, partition: str, gain: Event, owner: Consumer, event: Event, *others: int) -> None:
+        if not self.has_lost_records():
+            self.report(
+                DOUBLE_OWNER, f"At {seconds(gain.time_us)} consumer {gain.value['consumer']} of group {gain.key} got "
+                f"{partition} in epoch {OptionalEpochs(gain).generation}. But {owner} had not given it up, and was "
+                "still a member", event, (gain.index, *others))
+
+    # --- leaving --------------------------------------------------------------------------------------------------
+
+    def _on_removed(self, event: Event, member: _Member) -> None:
+        self._void[member] = max(self._void.get(member, -1), OptionalEpochs(event).generation)
+        self._removed[member] = event
+        sent = max(self._sent.get(member, {}).values(), key=lambda one: one.index, default=None)
+        if event.value["why"] != "left" or sent is None or (
+                OptionalEpochs(sent).coordinator_epoch != OptionalEpochs(event).coordinator_epoch):
+            return
+        for consumer in self.consumers_of(member[0]):
+            if consumer.member == member[1] and consumer.state is not None and consumer.status == "joined":
+                self.report(
+                    SPURIOUS, f"At {seconds(event.time_us)} coordinator {event.node} removed {consumer} from group "
+                    f"{event.key} because of a late request to leave. The member had joined again at "
+                    f"{seconds(consumer.state.time_us)}", event, (consumer.state.index, sent.index))
+
+    def _on_state(self, event: Event, member: _Member) -> None:
+        if event.value["state"] == "leaving":
+            self._leaving[member] = event
+        elif event.value["state"] == "left" and (began := self._leaving.pop(member, None)) is not None:
+            removal = self._removed.get(member)
+            if event.error is None and (removal is None or removal.index < began.index):
+                self.report(
+                    LEAVES, f"At {seconds(event.time_us)} the leave of member {member[1]} from group {event.key} was "
+                    "acknowledged, but no coordinator had removed the member", event, (began.index,))
+
+    def _on_end(self, end: Event) -> None:
+        """A leave ends with a response or an error within the timeouts of two requests."""
+        due_us = end.time_us - 2 * self.header["recovery_us"]["clients"]
+        for (group, member), began in self._leaving.items():
+            if began.node is not None and max(began.time_us, self.state.faults.healthy_since((began.node,))) < due_us:
+                self.report(
+                    LEAVES, f"Member {member} of group {group} should have left at {seconds(began.time_us)}, but its "
+                    "client never sent the request", end, (began.index,), began.node, group)

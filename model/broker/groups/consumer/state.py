@@ -1,0 +1,117 @@
+"""The coordinator's state of a consumer group (ConsumerGroup): its records, two indexes, and its members' timers.
+
+Only the replay of a record changes the tables (`ConsumerGroupStore`).
+"""
+
+import re
+from collections.abc import Iterable
+from typing import Any
+
+from fencepost.model.broker.groups.consumer.records import (
+    CURRENT,
+    GROUP,
+    MEMBER,
+    STABLE,
+    TARGET,
+    TARGET_EPOCH,
+    ConsumerKey,
+    CurrentAssignment,
+    GroupEpoch,
+    MemberMetadata,
+    Target,
+    TargetEpoch,
+)
+from fencepost.model.kernel.scheduler import Timer, cancel
+from fencepost.model.protocol.consumer_group import TopicIdPartition
+
+#: A new group has this epoch, so that no member has the epoch of a join.
+_NEW_GROUP, _NO_TARGET = GroupEpoch(1), TargetEpoch(1)
+
+
+def subscribed_topics(member: MemberMetadata, existing: Iterable[str]) -> list[str]:
+    """Return the topics that a member names, and the `existing` ones that its regular expression matches."""
+    matches = [name for name in existing if re.fullmatch(member.regex, name)] if member.regex else ()
+    return list(dict.fromkeys((*member.topics, *matches)))
+
+
+class Session:
+    """What a coordinator knows about a member and does not write.
+
+    deadline_us: when the session expires. `timer` fires no later. heard_us: when it was last renewed.
+    rebalance_timer: removes a member that does not revoke, join or sync in time.
+    sequence: that of the member's newest request.
+    """
+
+    __slots__ = ("deadline_us", "heard_us", "rebalance_timer", "sequence", "timer")
+
+    def __init__(self) -> None:
+        self.deadline_us = self.heard_us = 0
+        self.sequence = -1
+        self.timer: Timer | None = None
+        self.rebalance_timer: Timer | None = None
+
+    def end(self) -> None:
+        cancel(self.timer)
+        cancel(self.rebalance_timer)
+
+
+class ConsumerGroup:
+    """A group whose coordinator computes the assignment.
+
+    tables: table -> member id, or "" -> the value of its last record. `members`, `targets` and `current` are three.
+    held: partition -> the member that has it assigned, or has not revoked it yet.
+    static_members: instance id -> its current member id.
+    """
+
+    __slots__ = ("current", "group_id", "held", "members", "sessions", "static_members", "tables", "targets")
+
+    def __init__(self, group_id: str) -> None:
+        self.group_id = group_id
+        self.members: dict[str, MemberMetadata] = {}
+        self.targets: dict[str, Target] = {}
+        self.current: dict[str, CurrentAssignment] = {}
+        #: In the order of their tombstones.
+        self.tables: dict[str, dict[str, Any]] = {
+            CURRENT: self.current, TARGET: self.targets, TARGET_EPOCH: {}, MEMBER: self.members, GROUP: {}}
+        self.held: dict[TopicIdPartition, str] = {}
+        self.static_members: dict[str, str] = {}
+        self.sessions: dict[str, Session] = {}
+
+    @property
+    def metadata(self) -> GroupEpoch:
+        metadata: GroupEpoch = self.tables[GROUP].get("", _NEW_GROUP)
+        return metadata
+
+    @property
+    def target_epoch(self) -> TargetEpoch:
+        target_epoch: TargetEpoch = self.tables[TARGET_EPOCH].get("", _NO_TARGET)
+        return target_epoch
+
+    @property
+    def state(self) -> str:
+        """Empty, Assigning, Reconciling or Stable."""
+        if not self.members:
+            return "Empty"
+        epoch = self.target_epoch.epoch
+        if self.metadata.epoch > epoch:
+            return "Assigning"
+        return "Stable" if all(
+            one.state == STABLE and one.epoch == epoch for one in self.current.values()) else "Reconciling"
+
+    def records(self) -> dict[ConsumerKey, object]:
+        """Return the last record of each key."""
+        return {ConsumerKey(self.group_id, table, member_id): value
+                for table, rows in self.tables.items() for member_id, value in sorted(rows.items())}
+
+    def target_of(self, member_id: str) -> tuple[TopicIdPartition, ...]:
+        return self.targets[member_id].partitions if member_id in self.targets else ()
+
+    def generation_of(self, member_id: str) -> int:
+        """Return the epoch that the member's commits should have; -1 if it is unknown."""
+        return self.current[member_id].epoch if member_id in self.current else -1
+
+    def topics_of(self, member_id: str) -> list[str]:
+        return subscribed_topics(self.members[member_id], (topic.name for topic in self.metadata.topics))
+
+    def subscribes_to(self, topic: str) -> bool:
+        return any(topic in subscribed_topics(member, (topic,)) for member in self.members.values())
