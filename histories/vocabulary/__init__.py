@@ -6,6 +6,6 @@ which know nothing else. `docs/reference/history-format.md` is generated from it
 
 from fencepost.histories.vocabulary.marks import MARKS
 from fencepost.histories.vocabulary.observations import OBSERVATIONS
-from fencepost.histories.vocabulary.operations import ENSEMBLE_OPERATIONS, OPERATIONS
+from fencepost.histories.vocabulary.operations import APPLICATION_OPERATIONS, ENSEMBLE_OPERATIONS, OPERATIONS
 
-__all__ = ["ENSEMBLE_OPERATIONS", "MARKS", "OBSERVATIONS", "OPERATIONS"]
+__all__ = ["APPLICATION_OPERATIONS", "ENSEMBLE_OPERATIONS", "MARKS", "OBSERVATIONS", "OPERATIONS"]

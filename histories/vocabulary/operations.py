@@ -46,6 +46,18 @@ OPERATIONS: dict[str, str] = {
         "end: commit/abort, end_us, fatal} (producer_id, producer_epoch, transaction_version). `ok` means committed."),
 }
 
+#: The requests of a real application, as its host sees them (`fencepost.harness.wire.operations`). Each attempt is an
+#: operation of its own. Every value also has {instance, connection, client_id, broker}.
+APPLICATION_OPERATIONS: dict[str, str] = {
+    "app-produce": "Key: partition. {batch, count, acks, producer, transactional_id}. `ok` adds {base_offset}.",
+    "app-fetch": "Key: partition. {offset, read_committed, batches: [[name, base offset, end offset]], aborted}.",
+    "app-commit": "Key: group. {offsets, member, generation, producer, transactional_id}. `ok` adds {refused}.",
+    "app-fetch-offsets": "Key: group. {offsets}.",
+    "app-assignment": "Key: group. {member, generation, partitions}.",
+    "app-init-producer": "Key: transactional id. {timeout_ms}. `ok` adds {producer}.",
+    "app-end-transaction": "Key: transactional id. {producer, commit}.",
+}
+
 #: The operations of ZooKeeper's own clients, in histories of the mode `zookeeper`. The key is the znode. The epochs of
 #: an `ok` have the client's `session` if it is certain. If ZooKeeper returns them, they also have the znode's
 #: `version`, the `zxid` of its last change and its `owner` (a session, or 0).

@@ -59,6 +59,13 @@ class _PartlyRefused(Reply):
 _Topics = dict[str, tuple[str, tuple[data.PartitionMetadata, ...]]]
 
 
+class ExtraHandlers:
+    """A run's further request handlers, such as those for real clients. Each maker is called when a listener opens."""
+
+    def __init__(self) -> None:
+        self.makers: list[Callable[[Node, KafkaApis], dict[type, Callable[[Any, Reply], None]]]] = []
+
+
 class KafkaApis:
     """One broker's replica manager, coordinators and authoriser, and the listener for their requests.
 
@@ -139,7 +146,13 @@ class KafkaApis:
             AdminRequest: self._handle_admin,
             **self._transaction_apis.handlers(),
         }
+        for make in self._node.simulation.shared(ExtraHandlers).makers:
+            self._requests.update(make(self._node, self))
         self._node.handlers.update(self._requests)
+
+    def handler_of(self, request: type) -> Callable[[Any, Reply], None]:
+        """Return the listener's handler for a type of request."""
+        return self._requests[request]
 
     def close_listener(self) -> None:
         """Stop serving clients and other brokers."""

@@ -60,10 +60,10 @@ class AdminControl:
         return self.forwarded(request)
 
     def _create_topic(self, arguments: dict[str, Any]) -> Result:
-        return self._topics.create(arguments, self._cluster.heartbeats)
+        return _unless_validating(self._topics.create(arguments, self._cluster.heartbeats), arguments)
 
     def _create_partitions(self, arguments: dict[str, Any]) -> Result:
-        return self._topics.create_partitions(arguments, self._cluster.heartbeats)
+        return _unless_validating(self._topics.create_partitions(arguments, self._cluster.heartbeats), arguments)
 
     def _alter_config(self, arguments: dict[str, Any]) -> Result:
         result = self._configuration.alter(arguments)
@@ -72,6 +72,11 @@ class AdminControl:
             minimum = self._configuration.default_min_insync_replicas() if value is None else int(value)
             result.records += self._replication.minimum_isr_changes(topic, minimum)
         return result
+
+
+def _unless_validating(result: Result, arguments: dict[str, Any]) -> Result:
+    """Drop the records if the request only asks whether it is valid."""
+    return Result(response=result.response) if arguments.get("validate_only") else result
 
 
 def _without_authorizer(_arguments: dict[str, Any]) -> Result:

@@ -8,6 +8,7 @@ accepted if Kafka knows their names, and have no effect.
 import re
 from typing import Any
 
+from fencepost.model.configuration.known import known_names
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.configuration.values import whole_number
 from fencepost.model.controller.result import Result, refused
@@ -22,14 +23,6 @@ ELR_FEATURE = "eligible.leader.replicas.version"
 
 _LEGAL_TOPIC_NAME = re.compile(r"[a-zA-Z0-9._-]{1,249}")
 
-TOPIC_CONFIGS = (
-    MIN_INSYNC_REPLICAS, UNCLEAN_LEADER_ELECTION_ENABLE, "cleanup.policy", "compression.type", "delete.retention.ms",
-    "file.delete.delay.ms", "flush.messages", "flush.ms", "index.interval.bytes", "local.retention.bytes",
-    "local.retention.ms", "max.compaction.lag.ms", "max.message.bytes", "message.timestamp.after.max.ms",
-    "message.timestamp.before.max.ms", "message.timestamp.type", "min.cleanable.dirty.ratio", "min.compaction.lag.ms",
-    "preallocate", "remote.storage.enable", "retention.bytes", "retention.ms", "segment.bytes", "segment.index.bytes",
-    "segment.jitter.ms", "segment.ms",
-)
 #: The numbers that a broker reads, and their lowest values. That of segment.bytes is the one of Kafka 3.9.
 _LOWEST = {
     "delete.retention.ms": 0, "flush.messages": 1, "flush.ms": 0, "min.compaction.lag.ms": 0, "segment.bytes": 14,
@@ -111,4 +104,4 @@ def is_valid_config(resource_type: str, name: str, value: str) -> bool:
         return all(policy.strip() in ("compact", "delete") for policy in value.split(",") if value)
     if name == UNCLEAN_LEADER_ELECTION_ENABLE:
         return value.lower() in ("true", "false")
-    return resource_type != "topic" or name in TOPIC_CONFIGS
+    return resource_type != "topic" or name in known_names("topic")

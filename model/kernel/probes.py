@@ -23,10 +23,11 @@ class Probes:
     sends, receipts, observations: the name of a message type or an observation -> its point. Callers report only those.
     """
 
-    __slots__ = ("_hook", "_synced", "_syncing", "observations", "receipts", "sends")
+    __slots__ = ("_hook", "_points", "_synced", "_syncing", "observations", "receipts", "sends")
 
     def __init__(self, points: Collection[str], hook: ProbeHook) -> None:
         self._hook = hook
+        self._points = frozenset(points)
         self.sends, self.receipts, self.observations, self._syncing, self._synced = (
             {point.removeprefix(prefix): point for point in points if point.startswith(prefix)}
             for prefix in ("sent:", "received:", "observed:", "syncing:", "synced:"))
@@ -44,6 +45,11 @@ class Probes:
     def observed(self, name: str, node_id: int) -> None:
         """Report an observation that the node has recorded."""
         self._hook(self.observations[name], node_id, None, None)
+
+    def reached(self, point: str, node_id: int, peer: int, socket: Socket) -> None:
+        """Report a point that a higher layer defines."""
+        if point in self._points:
+            self._hook(point, node_id, peer, socket)
 
     def fsync(self, file: "DurableFile", node_id: int, is_done: bool) -> None:
         """Report the beginning or the end of an fsync."""

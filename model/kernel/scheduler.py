@@ -76,6 +76,14 @@ class Scheduler:
         entry[SEQUENCE] = self.sequence
         heappush(self.heap, entry)
 
+    @property
+    def next_us(self) -> int:
+        """A time before which no callback is due."""
+        if self.heap and not (self.distant and self.heap[0][TIME_US] > self.horizon_us):
+            due_us: int = self.heap[0][TIME_US]
+            return due_us
+        return max(self.horizon_us, self.now_us) + 1
+
     def run_until(self, end_us: int) -> None:
         """Run all callbacks up to and including `end_us`. Then set the clock to `end_us`, unless `stopped` is set."""
         while self._run_heap(min(end_us, self.horizon_us)):

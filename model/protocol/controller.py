@@ -99,9 +99,9 @@ class AdminRequest:
 
     The operations and their arguments:
         create-topic       {name, partitions, replication_factor, configs: {name: value},
-                            optional assignments: [[id, ...], ...]}
+                            optional assignments: [[id, ...], ...], optional validate_only}
         delete-topic       {name}
-        create-partitions  {name, count}
+        create-partitions  {name, count, and on KRaft optional assignments and validate_only}
         alter-config       {resource_type: "topic"|"broker", resource_name, key, value}   value None deletes
         alter-client       like alter-config, for "user"|"client": AlterClientQuotas (49),
                            AlterUserScramCredentials (51)

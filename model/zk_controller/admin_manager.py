@@ -97,8 +97,8 @@ class ZkAdminManager:
             return
         broker_ids = sorted(int(name) for name in outcomes[1].result.value or ())
         assignments = self._assignments(arguments, broker_ids)
-        if isinstance(assignments, str):
-            done(AdminResponse(assignments))
+        if isinstance(assignments, str) or arguments.get("validate_only"):
+            done(AdminResponse(assignments if isinstance(assignments, str) else None))
             return
         name, configs = arguments["name"], arguments.get("configs") or {}
         topic = znodes.TopicZnode(f"{name}@{self._stream.bits(64):016x}", tuple(enumerate(assignments)))

@@ -9,6 +9,21 @@ SENT, RECEIVED, OBSERVED, SYNCING, SYNCED = "sent:", "received:", "observed:", "
 #: The beginning and the end of the fault that the trigger names in `after`. A skipped fault begins and ends at once.
 FAULT_BEGAN, FAULT_ENDED = "fault:began", "fault:ended"
 
+#: What the requests of a real application make a broker do. `here` is the broker, and `peer` the application's host.
+#: With a topic, a group or a transactional id at its end, as in `application:fetched:orders`, a point counts only that.
+APPLICATION = "application:"
+APPLICATION_POINTS = {
+    "producing": "a leader has a batch of the application, and appends it in the same step",
+    "acknowledged": "a leader has sent the acknowledgement of a batch, which has not arrived yet",
+    "acknowledged-in-transaction": "a leader has sent the acknowledgement of a transaction's batch",
+    "fetched": "a leader has sent records to the application",
+    "assigned": "a coordinator has sent partitions to a member of a group",
+    "committing": "a coordinator has begun to commit the application's offsets",
+    "committed": "a coordinator has sent the acknowledgement of committed offsets",
+    "ending-transaction": "a coordinator has begun to commit or abort a transaction",
+    "ended-transaction": "a coordinator has sent the acknowledgement of a transaction's end",
+}
+
 #: What an fsync makes durable: a log, a small file such as a vote, an epoch or a checkpoint, or either.
 FILES = ("log", "state", "any")
 
@@ -67,6 +82,11 @@ def is_general(point: str) -> bool:
     return ":" in point
 
 
+def is_of_application(point: str) -> bool:
+    """Return whether the name is one of `APPLICATION_POINTS`, with its prefix and perhaps a subject."""
+    return point.startswith(APPLICATION) and point.split(":")[1] in APPLICATION_POINTS
+
+
 def has_peer(point: str) -> bool:
     """Return whether a second node can be involved: the other end of a message, or of the named fault's message."""
-    return point.startswith((SENT, RECEIVED)) or point in (FAULT_BEGAN, FAULT_ENDED)
+    return point.startswith((SENT, RECEIVED, APPLICATION)) or point in (FAULT_BEGAN, FAULT_ENDED)

@@ -37,7 +37,15 @@ class Injector:
 
     def start(self) -> None:
         """Schedule the timed faults, and start to wait for the points of the others."""
-        for index, fault in enumerate(self._faults):
+        self._arm(0)
+
+    def add(self, faults: Sequence[Fault]) -> None:
+        """Append faults to a schedule that has started."""
+        self._faults += faults
+        self._arm(len(self._faults) - len(faults))
+
+    def _arm(self, first: int) -> None:
+        for index, fault in enumerate(self._faults[first:], first):
             if fault.at_us is not None:
                 self._cluster.schedule(max(0, fault.at_us - self._cluster.now_us), self._inject, index, Occurrence())
             elif fault.at_point is not None:

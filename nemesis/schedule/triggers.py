@@ -35,7 +35,7 @@ class Triggers:
         self._begun: dict[str, None] = {}
 
     def listen(self, triggers: Iterable[Trigger]) -> None:
-        """Ask the cluster to report the points of these triggers, and no others. Call it once."""
+        """Ask the cluster to report the points of these triggers, and no others."""
         points = dict.fromkeys(trigger.point for trigger in triggers if trigger.point not in (FAULT_BEGAN, FAULT_ENDED))
         if not all(map(is_general, points)):
             self._cluster.on_point(self._on_point)

@@ -8,7 +8,14 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.histories.suggestions import did_you_mean
-from fencepost.nemesis.core.events import general_points, has_peer, is_general
+from fencepost.nemesis.core.events import (
+    APPLICATION,
+    APPLICATION_POINTS,
+    general_points,
+    has_peer,
+    is_general,
+    is_of_application,
+)
 from fencepost.nemesis.core.failpoints import points_of
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
@@ -81,7 +88,11 @@ def _wrong_mode(fault: Fault, mode: str) -> str | None:
         return f"{kind.name} is a fault of {_modes(kind.modes)} mode; use it with --mode {kind.modes[0]}"
     for name, trigger in fault.triggers.items():
         points = general_points if is_general(trigger.point) else points_of
-        if trigger.point not in points(mode):
+        if trigger.point.startswith(APPLICATION):
+            if not is_of_application(trigger.point):
+                known = [APPLICATION + name for name in APPLICATION_POINTS]
+                return f"{name}: point {trigger.point!r:.60} is not known; {did_you_mean(trigger.point, known)}"
+        elif trigger.point not in points(mode):
             what = f"is never reached in {_modes((mode,))} mode" if trigger.point in points("migration") else (
                 "is not known")
             hint = did_you_mean(trigger.point, points(mode), listed_by=f"fencepost faults points --mode {mode}")

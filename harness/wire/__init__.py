@@ -1,0 +1,13 @@
+"""Kafka's wire protocol in front of the simulated cluster, so that any Kafka client can connect to it.
+
+From the inside out:
+
+- `codec`: bytes to messages and back.
+- `broker`: a request inside a simulated broker. `requests` translates each one to the model's requests.
+- `gateway`: the applications' hosts. Each real connection is one connection of the simulated network.
+- `execution`: a run as a pure function of its spec and its inputs (`recording`).
+- `server`: the only module that knows sockets and the wall clock.
+
+Everything below `server` follows the model's rules: it is deterministic, and its callbacks are functions with plain
+arguments, so that the debugger can copy a run. The package needs the extra `wire`.
+"""

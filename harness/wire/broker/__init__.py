@@ -1,0 +1,1 @@
+"""A request of a real client inside a simulated broker."""

@@ -1,0 +1,78 @@
+"""What all brokers of a run know about the world outside the simulation."""
+
+import hashlib
+
+from fencepost.harness.wire.codec.reader import Message
+from fencepost.harness.wire.spec import WIRE_PROPERTIES, WireSpec
+from fencepost.model.configuration.effective import EffectiveConfig
+
+#: Any 16 bytes, in Kafka's base64.
+CLUSTER_ID = "ZmVuY2Vwb3N0LXNpbXVsIQ"
+
+_MAX_GAPS = 20
+
+
+class SharedContext:
+    """The settings, the addresses, the real time and the UUIDs of topics.
+
+    properties: every broker property that has an effect. given: the names of those that the spec sets.
+    addresses: (application's host, broker) -> (host name, port).
+    gaps: why the run does not show what Kafka would have done; see `note_gap`.
+    """
+
+    def __init__(self, spec: WireSpec, config: EffectiveConfig) -> None:
+        self.mode = spec.run.mode
+        self.limits = spec.limits
+        self.config = config.kafka
+        self.properties = {**config.properties, **WIRE_PROPERTIES, **spec.properties}
+        self.given = (*spec.run.properties, *spec.properties)
+        self.addresses: dict[tuple[int, int], tuple[str, int]] = {}
+        self.gaps: list[str] = []
+        #: The real time at virtual time 0. It moves if virtual time is skipped, but the one for logs must not.
+        self._origin_ms = self._log_origin_ms = 0
+        self._uuids: dict[str, bytes] = {}
+        self._topic_ids: dict[bytes | None, str] = {}
+
+    def is_enabled(self, name: str) -> bool:
+        """Return the value of a boolean broker property."""
+        return self.properties[name].lower() == "true"
+
+    def note_gap(self, gap: str) -> None:
+        """Note that a limit was reached, or that a request failed in our code. A verdict cannot be `valid` then."""
+        if gap not in self.gaps and len(self.gaps) < _MAX_GAPS:
+            self.gaps.append(gap)
+
+    # --- time: the model counts microseconds from its start, and clients milliseconds from 1970 -----------------------
+
+    def set_clock(self, virtual_us: int, real_ms: int) -> None:
+        self._origin_ms = real_ms - virtual_us // 1000
+        self._log_origin_ms = self._log_origin_ms or self._origin_ms
+
+    def real_ms(self, wall_us: int) -> int:
+        """Return the real time for a reading of a node's wall clock."""
+        return self._origin_ms + wall_us // 1000
+
+    def log_time_us(self, timestamp_ms: int) -> int:
+        """Return a record's timestamp as the model's log keeps it. It may be negative."""
+        return (timestamp_ms - self._log_origin_ms) * 1000
+
+    def timestamp_ms(self, log_time_us: int) -> int:
+        """The inverse of `log_time_us`."""
+        return self._log_origin_ms + log_time_us // 1000
+
+    # --- topic ids: the model's are `name@number`, and those of clients are UUIDs -------------------------------------
+
+    def uuid_of(self, topic_id: str) -> bytes:
+        if topic_id not in self._uuids:
+            uuid = self._uuids[topic_id] = hashlib.blake2b(topic_id.encode(), digest_size=16).digest()
+            self._topic_ids[uuid] = topic_id
+        return self._uuids[topic_id]
+
+    def topic_id_of(self, uuid: bytes | None) -> str:
+        """Return the model's id for a UUID that a client was given, and "" for any other."""
+        return self._topic_ids.get(uuid, "")
+
+    def name_in(self, topic: Message) -> str:
+        """Return the name of the topic that a request names or identifies, even if it has been deleted since."""
+        name: str = topic.get("name") or self.topic_id_of(topic.get("topic_id")).rpartition("@")[0]
+        return name

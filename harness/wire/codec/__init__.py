@@ -1,0 +1,1 @@
+"""The encoding of requests, responses and record batches."""

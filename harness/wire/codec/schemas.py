@@ -1,0 +1,107 @@
+"""The layout of Kafka's messages, taken from kio, which generates it from Kafka's own message definitions.
+
+Only kio's schemas are used. Its native parser (0.6.5) aborts the process on an array length of 2^31, and refuses
+unknown tagged fields, which a broker must skip.
+"""
+
+import dataclasses
+import importlib
+import sys
+import types
+import typing
+from datetime import timedelta
+from functools import cache
+from typing import Any, NamedTuple
+
+from fencepost.histories.errors import InputError
+
+REQUEST, RESPONSE = "request", "response"
+STRUCT = "struct"
+
+_ZEROS: dict[str, Any] = {"string": "", "bytes": b"", "records": b"", "bool": False, "uuid": None, "error_code": None}
+_HYPOTHESIS = "hypothesis.strategies"
+
+
+class Field(NamedTuple):
+    """One field of a message.
+
+    kind: Kafka's type in kio's words, such as `int32` or `timedelta_i32`; `STRUCT` if the field has `fields`.
+    tag: the number of a tagged field (KIP-482), else None.
+    """
+
+    name: str
+    kind: str
+    fields: tuple["Field", ...]
+    is_array: bool
+    is_nullable: bool
+    tag: int | None
+    default: Any
+
+
+class Schema(NamedTuple):
+    """One version of a request or response. A flexible one has compact lengths and tagged fields."""
+
+    fields: tuple[Field, ...]
+    is_flexible: bool
+    has_flexible_header: bool
+
+
+@cache
+def require_kio() -> None:
+    """Import kio. Raises InputError if it is not installed.
+
+    kio registers its types with Hypothesis if that is installed, which takes longer than the start of a cluster. So
+    Hypothesis is hidden during the import.
+    """
+    loaded = {name: sys.modules[name] for name in (_HYPOTHESIS,) if name in sys.modules}
+    sys.modules[_HYPOTHESIS] = None  # type: ignore[assignment]
+    try:
+        importlib.import_module("kio.static.primitive")
+    except ImportError:
+        raise InputError("Kafka's wire protocol needs the package kio; pip install 'fencepost[wire]'") from None
+    finally:
+        del sys.modules[_HYPOTHESIS]
+        sys.modules.update(loaded)
+
+
+@cache
+def schema(api: str, version: int, direction: str) -> Schema:
+    """Return the schema of a message. api: kio's name, such as `list_offsets`. direction: `REQUEST` or `RESPONSE`."""
+    require_kio()
+    module = importlib.import_module(f"kio.schema.{api}.v{version}.{direction}")
+    message = next(
+        one for one in vars(module).values()
+        if getattr(one, "__module__", "") == module.__name__ and one.__type__.name == direction)
+    return Schema(_fields(message), message.__flexible__, message.__header_schema__.__flexible__)
+
+
+@cache
+def error_codes() -> dict[str | None, int]:
+    """Return the number of each error by its name in the model; None is 0."""
+    require_kio()
+    errors = importlib.import_module("kio.schema.errors").ErrorCode
+    return {None: 0, **{error.name.upper(): int(error) for error in errors}}
+
+
+def _fields(message: Any) -> tuple[Field, ...]:
+    return tuple(map(_field, dataclasses.fields(message)))
+
+
+def _field(item: "dataclasses.Field[Any]") -> Field:
+    inner: Any = item.type
+    is_nullable = typing.get_origin(inner) in (types.UnionType, typing.Union)
+    if is_nullable:
+        inner = typing.get_args(inner)[0]
+    is_array = typing.get_origin(inner) is tuple
+    if is_array:
+        inner = typing.get_args(inner)[0]
+    fields = _fields(inner) if dataclasses.is_dataclass(inner) else ()
+    kind = STRUCT if fields else item.metadata["kafka_type"]
+    default = item.default
+    if isinstance(default, timedelta):
+        default = default // timedelta(milliseconds=1)
+    elif kind == "datetime_i64":
+        default = -1
+    elif kind in (STRUCT, "error_code") or default is dataclasses.MISSING:
+        default = () if is_array else None if is_nullable or fields else _ZEROS.get(kind, 0)
+    return Field(item.name, kind, fields, is_array, is_nullable, item.metadata.get("tag"), default)

@@ -1,0 +1,94 @@
+"""Writes responses.
+
+A response is given as dicts and lists under kio's field names, with the fields of all versions. Each version takes the
+fields that it has, and the defaults of those that are missing. An error is given by its name, or None.
+"""
+
+from collections.abc import Mapping
+from typing import Any
+
+from fencepost.harness.wire.codec.reader import MAX_STRING_BYTES, NO_UUID, NUMBERS, MalformedError
+from fencepost.harness.wire.codec.schemas import RESPONSE, STRUCT, Field, error_codes, schema
+
+Values = Mapping[str, Any]
+
+_INT16, _INT32 = NUMBERS["int16"].pack, NUMBERS["int32"].pack
+
+
+def response_frame(api: str, version: int, correlation_id: int, values: Values) -> bytes:
+    """Return a response with its length and header. Raises MalformedError if it repeats a string that is too long."""
+    layout = schema(api, version, RESPONSE)
+    out = bytearray(4) + _INT32(correlation_id)
+    if layout.has_flexible_header:
+        out.append(0)
+    _struct(out, layout.fields, values, layout.is_flexible)
+    out[:4] = _INT32(len(out) - 4)
+    return bytes(out)
+
+
+def write_varint(out: bytearray, value: int) -> None:
+    """Append an unsigned varint."""
+    while value > 0x7F:
+        out.append(value & 0x7F | 0x80)
+        value >>= 7
+    out.append(value)
+
+
+def _struct(out: bytearray, fields: tuple[Field, ...], values: Values, is_flexible: bool) -> None:
+    tagged = []
+    for field in fields:
+        value = values.get(field.name, field.default)
+        if field.tag is None:
+            _field(out, field, value, is_flexible)
+        elif value != field.default:
+            tagged.append((field.tag, field, value))
+    if is_flexible:
+        write_varint(out, len(tagged))
+        for tag, field, value in sorted(tagged):
+            content = bytearray()
+            _field(content, field, value, True)
+            write_varint(out, tag)
+            write_varint(out, len(content))
+            out += content
+
+
+def _field(out: bytearray, field: Field, value: Any, is_flexible: bool) -> None:
+    if field.is_array:
+        _length(out, -1 if value is None else len(value), is_flexible)
+        for element in value or ():
+            _value(out, field, element, is_flexible)
+    elif field.kind == STRUCT and field.is_nullable:
+        out.append(0xFF if value is None else 1)
+        if value is not None:
+            _struct(out, field.fields, value, is_flexible)
+    else:
+        _value(out, field, value, is_flexible)
+
+
+def _value(out: bytearray, field: Field, value: Any, is_flexible: bool) -> None:
+    kind = field.kind
+    if kind in NUMBERS:
+        out += NUMBERS[kind].pack(value)
+    elif kind == STRUCT:
+        _struct(out, field.fields, value, is_flexible)
+    elif kind == "error_code":
+        out += _INT16(error_codes()[value])
+    elif kind == "uuid":
+        out += value or NO_UUID
+    else:
+        data = value.encode() if isinstance(value, str) else value or b""
+        length = -1 if value is None and field.is_nullable else len(data)
+        if kind == "string" and length > MAX_STRING_BYTES:
+            raise MalformedError(f"{field.name} has {length} bytes")
+        if kind == "string" and not is_flexible:
+            out += _INT16(length)
+        else:
+            _length(out, length, is_flexible)
+        out += data
+
+
+def _length(out: bytearray, length: int, is_flexible: bool) -> None:
+    if is_flexible:
+        write_varint(out, length + 1)
+    else:
+        out += _INT32(length)

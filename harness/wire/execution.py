@@ -1,0 +1,258 @@
+"""A run with real clients, as a pure function of its spec and its inputs.
+
+The cluster starts, creates its topics, and is then *ready*. From then on inputs arrive: from sockets (`server`), or
+from a recording. The last input heals the cluster, which then recovers as in any other run.
+"""
+
+import json
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from typing import Any, Self
+
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.recovered import has_recovered
+from fencepost.harness.simulation.spec import asked_in_header, check_spec, config_of, with_required_quorum
+from fencepost.harness.simulation.timing import phases
+from fencepost.harness.wire.broker.frames import MalformedFrame
+from fencepost.harness.wire.broker.listener import WireListener
+from fencepost.harness.wire.broker.shared import SharedContext
+from fencepost.harness.wire.codec.batches import ClientRecord, read_records
+from fencepost.harness.wire.codec.schemas import require_kio
+from fencepost.harness.wire.gateway import ApplicationHost, Gateway
+from fencepost.harness.wire.operations import Operations
+from fencepost.harness.wire.recording import INPUT_BYTES, Input, Kind, Recording
+from fencepost.harness.wire.requests.api_versions import apis_of
+from fencepost.harness.wire.spec import WireSpec
+from fencepost.harness.wire.start import start_services
+from fencepost.histories.errors import InputError
+from fencepost.model.broker.kafka_apis import ExtraHandlers, KafkaApis
+from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.node import Node
+from fencepost.model.protocol.records import RecordBatch
+from fencepost.nemesis.core.spellings import stored_form
+from fencepost.nemesis.schedule.reading import schedule_from_data
+
+#: The end of the fault phase until the last input says when it is: a year.
+_OPEN_END_US = 365 * 86_400 * 1_000_000
+_RECOVERY_CHECK_US = 500_000
+#: The memory that an event of the history takes, on average.
+_EVENT_BYTES = 700
+
+
+class WireExecution(Execution):
+    """A run with real clients. It is ready when the constructor returns. Raises InputError if it cannot start.
+
+    wire_spec: the spec as given. `spec` has all faults so far, with times since the start of the simulation.
+    hosts: the node of each application instance.
+    ready_us: the virtual time at which the cluster was ready.
+    inputs: all inputs so far, and in a replay those to come.
+    """
+
+    def __init__(self, spec: WireSpec) -> None:
+        require_kio()
+        self.wire_spec = spec
+        run = with_required_quorum(spec.run)
+        self._config = config_of(run)
+        self.context = SharedContext(spec, self._config)
+        self._apis = apis_of(self.context)
+        self.inputs: list[Input] = []
+        self._taken = 0
+        self._input_bytes = 0
+        self._is_healed = False
+        super().__init__(replace(run, duration_us=_OPEN_END_US, workload=[], faults=[], draws_cluster=False))
+        start_services(self.cluster, spec, self.hosts[0])
+        self.ready_us = self.cluster.now_us
+        self.phases = replace(self.phases, faults_us=self.ready_us)
+        self._add_faults(self._checked(run.faults or ()))
+
+    @classmethod
+    def replaying(cls, recording: Recording) -> Self:
+        """Return a run that takes the recorded inputs as it advances."""
+        execution = cls(recording.spec)
+        execution.inputs = list(recording.inputs)
+        for one in recording.inputs:
+            if one.kind == Kind.FINISH:
+                execution._end_faults_at(one.time_us)
+        return execution
+
+    def _load_clients(self) -> None:
+        """Replace the simulated clients with the hosts of the applications, and give the brokers their listeners."""
+        cluster = self.cluster
+        self.operations = Operations(cluster.simulation, self.context, len(cluster.clients))
+        self.gateway = Gateway(self.context, self._apis, self.operations)
+        self.hosts = [
+            ApplicationHost(
+                client.node_id, f"application {client.index}", cluster.simulation, cluster.network, client.index,
+                client.config, cluster.brokers, self.recorder, len(cluster.clients))
+            for client in cluster.clients]
+        for host in self.hosts:
+            host.gateway = self.gateway
+        cluster.clients[:] = self.hosts
+        cluster.simulation.shared(ExtraHandlers).makers.append(self._listen)
+
+    def _listen(self, node: Node, broker: KafkaApis) -> dict[type, Callable[[Any, Reply], None]]:
+        handlers = {api.name: api.handle for api in self._apis.values()}
+        return WireListener(node, broker, self.context, handlers).node_handlers()
+
+    # --- inputs -------------------------------------------------------------------------------------------------------
+
+    def take(self, kind: Kind, connection: int = 0, data: Any = b"") -> None:
+        """Record an input and apply it at the current virtual time. data: bytes, or a value to store as JSON."""
+        if self.is_accepting or kind == Kind.FINISH:
+            encoded = data if isinstance(data, bytes) else json.dumps(data).encode()
+            self.inputs.append(Input(self.cluster.now_us, kind, connection, encoded))
+            self._take_due(self.cluster.now_us)
+        elif kind == Kind.OPEN:
+            self.gateway.hang_up(connection)
+
+    def inject(self, faults: Sequence[dict[str, Any]]) -> None:
+        """Add faults, as a schedule file has them. Their times count from now. Raises InputError."""
+        self._checked(faults)
+        if not self.is_accepting:
+            raise InputError("the cluster has stopped, so it takes no more faults")
+        self.take(Kind.FAULTS, data=list(faults))
+
+    def finish(self) -> None:
+        """Close all connections, heal the cluster, and run until it has recovered."""
+        if not self._is_healed:
+            self.take(Kind.FINISH)
+        self.run_to_end()
+
+    @property
+    def recording(self) -> Recording:
+        """The spec and the inputs so far."""
+        return Recording(self.wire_spec, tuple(self.inputs))
+
+    @property
+    def is_accepting(self) -> bool:
+        """Whether the run still takes inputs."""
+        return not self._is_healed and self._input_bytes <= self.wire_spec.limits.stored_bytes
+
+    def _take_due(self, time_us: int) -> None:
+        while self._taken < len(self.inputs) and self.inputs[self._taken].time_us <= time_us and not self.is_over:
+            one = self.inputs[self._taken]
+            self.cluster.run_until(max(one.time_us, self.cluster.now_us))
+            if not self.is_over:
+                self._taken += 1
+                self._apply(one)
+                self._count_stored(one)
+
+    def _apply(self, one: Input) -> None:
+        if one.kind == Kind.DATA:
+            self.gateway.receive(one.connection, one.data)
+        elif one.kind == Kind.CLOSE:
+            self.gateway.close(one.connection)
+        elif one.kind == Kind.OPEN:
+            instance, broker_id = json.loads(one.data)
+            self.gateway.open(one.connection, self._host(instance, broker_id), broker_id)
+        elif one.kind == Kind.ADDRESS:
+            instance, broker_id, name, port = json.loads(one.data)
+            self.context.addresses[self._host(instance, broker_id).node_id, broker_id] = (name, port)
+        elif one.kind == Kind.CLOCK:
+            self.context.set_clock(one.time_us, json.loads(one.data))
+        elif one.kind == Kind.FAULTS:
+            self._add_faults(self._checked(json.loads(one.data)))
+        elif one.kind == Kind.END_FAULTS:
+            for index in range(len(self.spec.faults or ())):
+                self.injector.leave_out(index)
+        else:
+            self._heal()
+
+    def _host(self, instance: int, broker_id: int) -> ApplicationHost:
+        if not 0 <= instance < len(self.hosts) or broker_id not in self.cluster.brokers:
+            raise InputError(f"the cluster has no instance {instance} or no broker {broker_id}")
+        return self.hosts[instance]
+
+    def _count_stored(self, one: Input) -> None:
+        limit = self.wire_spec.limits.stored_bytes
+        # The log keeps a copy of a batch, beside that in the recording.
+        self._input_bytes += INPUT_BYTES + 2 * len(one.data)
+        if not self._is_healed and self._input_bytes + _EVENT_BYTES * len(self.recorder.events) > limit:
+            self._input_bytes += limit
+            self.context.note_gap(f"the cluster stopped serving clients at its limit of {limit:,} stored bytes")
+            self.gateway.close_all()
+
+    # --- faults -------------------------------------------------------------------------------------------------------
+
+    def _checked(self, faults: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
+        """Return the whole schedule with these faults, whose times count from now. Raises InputError."""
+        earlier = self.spec.faults or []
+        faults = [stored_form(fault, f"the faults: fault {index}") for index, fault in enumerate(faults, len(earlier))]
+        check_spec(replace(self.spec, faults=[*earlier, *faults]), "the faults")
+        added = [fault.to_data() for fault in schedule_from_data([*earlier, *faults], "the faults")[len(earlier):]]
+        for fault in added:
+            if fault.get("at_us") is not None:
+                fault["at_us"] += self.cluster.now_us
+            for trigger in (fault.get("at_point"), fault.get("until")):
+                if trigger and trigger["from_us"]:
+                    trigger["from_us"] += self.cluster.now_us
+        return [*earlier, *added]
+
+    def _add_faults(self, schedule: list[dict[str, Any]]) -> None:
+        added = schedule_from_data(schedule, "the faults")[len(self.spec.faults or ()):]
+        self.spec = replace(self.spec, faults=schedule)
+        self.header.update(asked_in_header(schedule))
+        self.injector.add(added)
+
+    # --- time ---------------------------------------------------------------------------------------------------------
+
+    def run_until(self, time_us: int) -> None:
+        """Advance to `time_us`, or to the end of the run if that is earlier."""
+        cluster = self.cluster
+        self._take_due(time_us)
+        if not self._is_healed and not self.is_over:
+            cluster.run_until(max(time_us, cluster.now_us))
+        while self._is_healed and cluster.now_us < time_us and not self.is_over:
+            cluster.run_until(min(time_us, self._next_check_us))
+            if cluster.now_us == self._next_check_us and not self.is_over:
+                self._check_recovery()
+
+    def run_to_end(self) -> None:
+        """Run to the end. A recording without a last input, such as that of a crash, ends with its inputs."""
+        has_end = any(one.kind == Kind.FINISH for one in self.inputs[-1:])
+        self.run_until(self.phases.end_us if has_end else self.inputs[-1].time_us if self.inputs else self.ready_us)
+
+    def _end_faults_at(self, heal_us: int) -> None:
+        self.spec = replace(self.spec, duration_us=heal_us)
+        self.phases = replace(phases(self.spec.mode, heal_us, self._config, self.spec.shape), faults_us=self.ready_us)
+
+    def _heal(self) -> None:
+        now_us = self.cluster.now_us
+        self._is_healed = True
+        self._end_faults_at(now_us)
+        self._next_check_us = now_us + _RECOVERY_CHECK_US
+        self.gateway.close_all()
+        self.injector.heal(self.phases.final_us - now_us)
+
+    def _check_recovery(self) -> None:
+        cluster, now_us = self.cluster, self.cluster.now_us
+        self._next_check_us = now_us + _RECOVERY_CHECK_US
+        if now_us < self.phases.final_us:
+            if not has_recovered(cluster.describe(), self.injector.outside()):
+                return
+            self.recorder.fault(now_us, "recovered", None, None)
+        self.finished = True
+        cluster.observe_derived_state()
+        self.recorder.fault(now_us, "quiet-end", None, cluster.describe())
+
+    # --- the state of the cluster -------------------------------------------------------------------------------------
+
+    def refuses(self, instance: int, broker_id: int) -> bool:
+        """Return whether a connection would be refused now: the broker's host is reachable, and nothing listens."""
+        node, host_id, links = self.cluster.node(broker_id), self.hosts[instance].node_id, self.cluster.network.links
+        is_reachable = node.powered and not links.is_cut(host_id, broker_id) and not links.is_cut(broker_id, host_id)
+        return not self.is_accepting or (is_reachable and MalformedFrame not in node.handlers)
+
+    def committed_batches(self, partition: str) -> Iterator[RecordBatch]:
+        """Yield the batches below the high watermark of a partition's newest leader. Raises LookupError without one."""
+        brokers = self.cluster.running_brokers()
+        replicas = [brokers[node_id].replica_manager.partitions[partition]
+                    for node_id in self.cluster.leaders_of(partition)]
+        if not replicas:
+            raise LookupError(f"{partition} has no leader")
+        leader = max(replicas, key=lambda replica: replica.leader_epoch)
+        return (batch for batch in leader.log.batches() if batch.end_offset <= leader.high_watermark)
+
+    def records_of(self, batch: str) -> list[ClientRecord]:
+        """Return the records of a batch that a leader has accepted, by its name in the history."""
+        return read_records(self.operations.batches[batch], self.wire_spec.limits.decompressed_bytes)

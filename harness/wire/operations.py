@@ -1,0 +1,195 @@
+"""Records the requests of real clients in the history, as `APPLICATION_OPERATIONS`.
+
+An operation is invoked when its request leaves the application's host, and completes when the response has arrived
+there. It is `info` if the connection ends first. Reads change nothing, so only those with a result are recorded, with
+both events at the time of the response. A produce with acks=0 is `ok` at once, without an offset.
+
+`producer` is [id, epoch], and in `app-produce` [id, epoch, base sequence]; it is None without idempotence. A batch has
+a new name in each attempt, and the log keeps the name of the attempt that was appended. A marker's name is `commit` or
+`abort`. A process has one open operation at a time, so an instance has many: all those with its number modulo the
+number of instances.
+"""
+
+from typing import Any, NamedTuple
+
+from fencepost.harness.wire.broker.frames import RequestFrame, ResponseFrame
+from fencepost.harness.wire.broker.shared import SharedContext
+from fencepost.harness.wire.codec.batches import HEADER_BYTES, read_header
+from fencepost.harness.wire.codec.reader import Message
+from fencepost.harness.wire.codec.writer import Values
+from fencepost.histories.event import FAIL, INFO, INVOKE, OK
+from fencepost.model.client.classification import COMMIT, PRODUCE, is_definite
+from fencepost.model.kernel.simulation import Simulation
+from fencepost.model.protocol import errors
+from fencepost.model.protocol.group import partition_name
+from fencepost.model.protocol.records import RecordBatch
+
+#: The errors that prove that a request of a transactional producer had no effect.
+_FENCED = (
+    errors.PRODUCER_FENCED, errors.INVALID_PRODUCER_EPOCH, errors.INVALID_PRODUCER_ID_MAPPING, errors.INVALID_TXN_STATE,
+    errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
+
+
+class _Open(NamedTuple):
+    f: str
+    key: str | None
+    value: dict[str, Any]
+    process: int
+
+
+class Operations:
+    """The open operations of all connections. batches: the bytes of each batch that was sent, by its name."""
+
+    def __init__(self, simulation: Simulation, context: SharedContext, instances: int) -> None:
+        self.batches: dict[str, bytes] = {}
+        self._simulation = simulation
+        self._context = context
+        self._instances = instances
+        #: connection -> request -> its operations
+        self._open: dict[int, dict[RequestFrame, list[_Open]]] = {}
+        self._idle_processes: list[list[int]] = [[] for _ in range(instances)]
+        self._last_processes = list(range(instances))
+
+    def invoke(self, connection: int, instance: int, broker_id: int, frame: RequestFrame) -> None:
+        """Record a request that leaves its host. The batches of a produce get their names, in the field `batch`."""
+        request, operations = frame.message, []
+        if frame.api == "produce":
+            operations = self._batches_of(request)
+        elif frame.api in ("offset_commit", "txn_offset_commit"):
+            operations = [("app-commit", request.group_id, self._commit_of(request))]
+        elif frame.api == "init_producer_id" and request.transactional_id is not None:
+            operations = [("app-init-producer", request.transactional_id, {"timeout_ms": request.transaction_timeout})]
+        elif frame.api == "end_txn":
+            value = {"producer": [request.producer_id, request.producer_epoch], "commit": request.committed}
+            operations = [("app-end-transaction", request.transactional_id, value)]
+        sender = _sender(connection, instance, broker_id, frame)
+        opened = [self._invoke(f, key, {**sender, **value}) for f, key, value in operations]
+        if frame.api == "produce" and request.acks == 0:
+            for operation in opened:
+                self._complete(operation, OK, base_offset=None)
+        elif opened:
+            self._open.setdefault(connection, {})[frame] = opened
+
+    def complete(self, connection: int, instance: int, broker_id: int, response: ResponseFrame) -> None:
+        """Record a response that has reached its host."""
+        frame, values = response.request, response.values
+        for f, key, value in _reads(frame, values):
+            self._complete(self._invoke(f, key, {**_sender(connection, instance, broker_id, frame), **value}), OK)
+        opened = self._open.get(connection, {}).pop(frame, ())
+        if frame.api == "produce":
+            results = {
+                partition["batch"]: partition
+                for topic in values["responses"] for partition in topic["partition_responses"]}
+            for operation in opened:
+                self._complete_produce(operation, results.get(operation.value["batch"]))
+        elif opened and opened[0].f == "app-commit":
+            self._complete_commit(opened[0], values)
+        elif opened and (error := values["error_code"]) is not None:
+            self._complete(opened[0], FAIL if error in _FENCED else INFO, error)
+        elif opened and frame.api == "init_producer_id":
+            self._complete(opened[0], OK, producer=[values["producer_id"], values["producer_epoch"]])
+        elif opened:
+            self._complete(opened[0], OK)
+
+    def abandon(self, connection: int) -> None:
+        """Record that a connection has ended, so that its open operations are indeterminate."""
+        for opened in self._open.pop(connection, {}).values():
+            for operation in opened:
+                self._complete(operation, INFO, errors.DISCONNECTED)
+
+    def _batches_of(self, request: Message) -> list[tuple[str, str, dict[str, Any]]]:
+        operations = []
+        for topic in request.topic_data:
+            for partition in topic.partition_data:
+                data = partition.records or b""
+                partition.batch = f"b{len(self.batches)}"
+                self.batches[partition.batch] = data
+                header = read_header(data.ljust(HEADER_BYTES, b"\xff"))
+                producer = [header.producer_id, header.producer_epoch, header.base_sequence]
+                operations.append(("app-produce", f"{self._context.name_in(topic)}-{partition.index}", {
+                    "batch": partition.batch, "count": header.record_count, "acks": request.acks,
+                    "producer": producer if header.producer_id >= 0 else None,
+                    "transactional_id": request.transactional_id}))
+        return operations
+
+    def _commit_of(self, request: Message) -> dict[str, Any]:
+        is_transactional = request.get("transactional_id") is not None
+        return {
+            "offsets": {
+                f"{self._context.name_in(topic)}-{partition.partition_index}": partition.committed_offset
+                for topic in request.topics for partition in topic.partitions},
+            "member": request.get("member_id", ""),
+            "generation": request.get("generation_id_or_member_epoch", request.get("generation_id", -1)),
+            "producer": [request.producer_id, request.producer_epoch] if is_transactional else None,
+            "transactional_id": request.get("transactional_id")}
+
+    def _complete_produce(self, operation: _Open, result: Values | None) -> None:
+        if result is None:  # the request names the partition twice, and Kafka takes only the last batch
+            self._complete(operation, FAIL, errors.INVALID_REQUEST)
+        elif (error := result["error_code"]) is None:
+            self._complete(operation, OK, base_offset=result["base_offset"])
+        else:
+            is_failed = result["is_refused"] or error in _FENCED or is_definite(PRODUCE, error)
+            self._complete(operation, FAIL if is_failed else INFO, error)
+
+    def _complete_commit(self, operation: _Open, values: Values) -> None:
+        refused = {
+            f"{topic['name']}-{partition['partition_index']}": partition["error_code"]
+            for topic in values["topics"] for partition in topic["partitions"] if partition["error_code"]}
+        if len(refused) < len(operation.value["offsets"]) or not refused:
+            offsets = {name: offset for name, offset in operation.value["offsets"].items() if name not in refused}
+            self._complete(operation, OK, offsets=offsets, refused=refused)
+        else:
+            is_failed = all(error in _FENCED or is_definite(COMMIT, error) for error in refused.values())
+            self._complete(operation, FAIL if is_failed else INFO, next(iter(refused.values())))
+
+    def _invoke(self, f: str, key: str | None, value: dict[str, Any]) -> _Open:
+        instance = value["instance"]
+        if not self._idle_processes[instance]:
+            self._last_processes[instance] += self._instances
+            self._idle_processes[instance].append(self._last_processes[instance])
+        process = self._idle_processes[instance].pop()
+        self._simulation.recorder.client(self._simulation.scheduler.now_us, INVOKE, f, process, key, value)
+        return _Open(f, key, value, process)
+
+    def _complete(self, operation: _Open, type_: str, error: str | None = None, **results: Any) -> None:
+        f, key, value, process = operation
+        value = {**value, **results} if results else value
+        self._simulation.recorder.client(self._simulation.scheduler.now_us, type_, f, process, key, value, error)
+        if type_ != INFO:
+            self._idle_processes[value["instance"]].append(process)
+
+
+def _sender(connection: int, instance: int, broker_id: int, frame: RequestFrame) -> dict[str, Any]:
+    return {"instance": instance, "connection": connection, "client_id": frame.header.client_id, "broker": broker_id}
+
+
+def _reads(frame: RequestFrame, values: Values) -> list[tuple[str, str, dict[str, Any]]]:
+    """Return (operation, key, value) of the results in a response."""
+    request = frame.message
+    if frame.api == "fetch":
+        return [
+            ("app-fetch", f"{topic['topic']}-{partition['partition_index']}", {
+                "offset": partition["fetch_offset"], "read_committed": bool(request.isolation_level),
+                "batches": [[_name(batch), batch.base_offset, batch.end_offset] for batch in partition["batches"]],
+                "aborted": [
+                    [one["producer_id"], one["first_offset"]] for one in partition["aborted_transactions"] or ()]})
+            for topic in values.get("responses", ()) for partition in topic["partitions"] if partition.get("batches")]
+    if frame.api == "offset_fetch":
+        return [
+            ("app-fetch-offsets", group["group_id"], {"offsets": {
+                f"{topic['name']}-{partition['partition_index']}": partition["committed_offset"]
+                for topic in group["topics"] for partition in topic["partitions"] if not partition["error_code"]}})
+            for group in values["groups"] if group["error_code"] is None]
+    if values.get("assigned") is not None:
+        return [("app-assignment", request.group_id, {
+            "member": values.get("member_id") or request.member_id,
+            "generation": values.get("member_epoch", request.get("generation_id")),
+            "partitions": list(map(partition_name, values["assigned"]))})]
+    return []
+
+
+def _name(batch: RecordBatch) -> str | None:
+    if batch.marker is not None:
+        return "commit" if batch.marker.committed else "abort"
+    return None if batch.payload is None else batch.payload.name

@@ -1,0 +1,149 @@
+"""Fetch (1) by a consumer. Source: KafkaApis.handleFetchRequest, ReplicaManager.fetchMessages, DelayedFetch.
+
+Not modelled: fetch sessions (the broker creates none, as with a full session cache), and fetching from followers. The
+records of internal topics are the model's own, written as text.
+"""
+
+import struct
+from dataclasses import replace
+from typing import Any
+
+from fencepost.harness.wire.broker.call import PRINCIPAL, Call, Refusal
+from fencepost.harness.wire.codec import batches
+from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord
+from fencepost.harness.wire.codec.compression import ZSTD
+from fencepost.harness.wire.codec.reader import Message
+from fencepost.harness.wire.codec.writer import Values
+from fencepost.harness.wire.requests.partitions import Named, by_topic, current_leader, lookup_error, named
+from fencepost.model.kernel.scheduler import Timer, cancel
+from fencepost.model.protocol import errors
+from fencepost.model.protocol.data import FetchRequest, FetchResponse
+from fencepost.model.protocol.records import RecordBatch
+
+#: The first versions with zstd, and with the leader in an error (KIP-951).
+_ZSTD_VERSION, _LEADER_VERSION = 10, 16
+#: The session epochs of a full fetch: one that asks for a session, and one that does not.
+_FULL_FETCHES = (0, -1)
+_MOVED = (errors.NOT_LEADER_OR_FOLLOWER, errors.FENCED_LEADER_EPOCH)
+
+
+def handle(call: Call) -> None:
+    """Respond when there are `min_bytes` or an error, or after `max_wait`."""
+    if call.request.get("session_epoch", -1) in _FULL_FETCHES:
+        _Fetch(call).read(call)
+    else:
+        call.respond(error_code="FETCH_SESSION_ID_NOT_FOUND")
+
+
+class _Fetch:
+    """A fetch that reads its partitions again whenever one of them changes, until it can respond."""
+
+    def __init__(self, call: Call) -> None:
+        self._call = call
+        self._wanted: dict[Named, Message] = {
+            named(call, topic, partition.partition): partition
+            for topic in call.request.topics for partition in topic.partitions}
+        self._deadline_us = call.node.now_us + call.request.max_wait * 1000
+        self._timer: Timer | None = None
+
+    def read(self, call: Call) -> None:
+        self._stop_waiting()
+        responses: dict[Named, Any] = {}
+        left_bytes = max_bytes = min(call.request.max_bytes, int(call.context.properties["fetch.max.bytes"]))
+        for partition, wanted in self._wanted.items():
+            response = responses[partition] = lookup_error(call, partition, "READ") or self._read_partition(
+                partition, wanted, min(left_bytes, wanted.partition_max_bytes), left_bytes == max_bytes)
+            if isinstance(response, FetchResponse):
+                left_bytes -= sum(batch.size_bytes for batch in response.batches)
+        # A partition that the broker's metadata lacks does not end the wait for the others.
+        served = [response for response in responses.values() if not isinstance(response, Refusal)]
+        if (not served or call.node.now_us >= self._deadline_us or max_bytes - left_bytes >= call.request.min_bytes
+                or any(response.error or response.diverging for response in served)):
+            self._respond(responses)
+            return
+        self._timer = call.node.schedule(self._deadline_us - call.node.now_us, call.listener.run, self.read, call)
+        for partition in self._wanted:
+            call.listener.watchers.setdefault(partition.key, {})[call] = self._wake
+
+    def _read_partition(self, partition: Named, wanted: Message, max_bytes: int, is_first: bool) -> FetchResponse:
+        """Read up to `max_bytes`. Only the first batch of the whole response may be larger (KIP-74)."""
+        call = self._call
+        request = call.request
+        if request.get("replica_id", getattr(request.get("replica_state"), "replica_id", -1)) >= 0:
+            return FetchResponse(errors.NOT_LEADER_OR_FOLLOWER)
+        response: FetchResponse = call.ask_now(FetchRequest(
+            *partition.key, call.context.topic_id_of(partition.uuid) or None, -1, -1,
+            max(-1, wanted.get("current_leader_epoch", -1)), wanted.fetch_offset, wanted.get("last_fetched_epoch", -1),
+            0, 0, max(0, max_bytes), PRINCIPAL, bool(request.isolation_level)))
+        if not is_first and response.batches and response.batches[0].size_bytes > max_bytes:
+            return replace(response, batches=(), aborted=())
+        if call.version < _ZSTD_VERSION and any(map(_is_zstd, response.batches)):
+            return FetchResponse("UNSUPPORTED_COMPRESSION_TYPE")
+        return response
+
+    def _wake(self) -> None:
+        self._stop_waiting()
+        self._timer = self._call.node.schedule(0, self._call.listener.run, self.read, self._call)
+
+    def _stop_waiting(self) -> None:
+        if self._timer is not None:
+            cancel(self._timer)
+            watchers = self._call.listener.watchers
+            for partition in self._wanted:
+                if watchers.get(partition.key, {}).pop(self._call, None) and not watchers[partition.key]:
+                    del watchers[partition.key]
+
+    def _respond(self, responses: dict[Named, Any]) -> None:
+        call = self._call
+        endpoints: dict[int, Values] = {}
+
+        def values_of(partition: Named, response: Any) -> Values:
+            if response.error is not None:
+                has_moved = response.error in _MOVED and call.version >= _LEADER_VERSION
+                leader = current_leader(call, partition, endpoints) if has_moved else {}
+                return {"error_code": response.error, "high_watermark": -1, "records": b"", **leader}
+            diverging = response.diverging
+            aborted = [{"producer_id": producer_id, "first_offset": offset} for producer_id, offset in response.aborted]
+            return {
+                "high_watermark": response.high_watermark, "last_stable_offset": response.last_stable_offset,
+                "log_start_offset": response.log_start_offset,
+                "diverging_epoch": diverging and {"epoch": diverging[0], "end_offset": diverging[1]},
+                "aborted_transactions": aborted if call.request.isolation_level else None,
+                "records": b"".join([encoded_batch(call, batch) for batch in response.batches]),
+                "batches": response.batches, "fetch_offset": self._wanted[partition].fetch_offset}
+
+        topics = by_topic(responses, "partitions", values_of)
+        call.respond(responses=topics, node_endpoints=tuple(endpoints.values()))
+
+
+def _is_zstd(batch: RecordBatch) -> bool:
+    return batch.payload is not None and batches.read_header(batch.payload.data).attributes & batches.CODEC_BITS == ZSTD
+
+
+def encoded_batch(call: Call, batch: RecordBatch) -> bytes:
+    """Return a batch of the model's log as Kafka would send it."""
+    if batch.payload is not None:
+        data = batch.payload.data
+        if batch.is_thinned:
+            kept = {record.offset - batch.base_offset for record in batch.records}
+            records = batches.read_records(data, call.context.limits.decompressed_bytes)
+            data = batches.encoded(batches.read_header(data), [one for one in records if one.offset_delta in kept])
+        return batches.placed(data, batch.base_offset, batch.leader_epoch)
+    time_ms = call.context.timestamp_ms(batch.max_timestamp_us)
+    attributes = batches.TRANSACTIONAL * batch.is_transactional
+    if batch.marker is None:
+        records = [ClientRecord(one.offset - batch.base_offset, time_ms, _text(one.key), _text(one.value))
+                   for one in batch.records]
+    else:
+        attributes = batches.TRANSACTIONAL | batches.CONTROL
+        key = struct.pack(">hh", 0, batch.marker.committed)
+        value = struct.pack(">hi", 0, batch.marker.coordinator_epoch)
+        records = [ClientRecord(0, time_ms, key, value) for _ in batch.records]
+    return batches.encoded(BatchHeader(
+        batch.base_offset, 0, batch.leader_epoch, batches.MAGIC, 0, attributes,
+        batch.end_offset - batch.base_offset - 1, time_ms, time_ms, batch.producer_id, batch.producer_epoch,
+        batch.base_sequence), records)
+
+
+def _text(value: object) -> bytes | None:
+    return None if value is None else str(value).encode()

@@ -1,0 +1,67 @@
+"""DescribeGroups (15), ListGroups (16) and DeleteGroups (42)."""
+
+from fencepost.harness.wire.broker.call import PRINCIPAL, Call
+from fencepost.harness.wire.codec.writer import Values
+from fencepost.harness.wire.requests.acls import authorized_operations
+from fencepost.model.protocol import errors
+from fencepost.model.protocol.consumer_group import (
+    CLASSIC,
+    DescribeGroupRequest,
+    DescribeGroupResponse,
+    ListGroupsRequest,
+    ListGroupsResponse,
+)
+from fencepost.model.protocol.group import DeleteGroupRequest, DeletionResponse
+
+#: The simulation does not know the real address of a client.
+CLIENT_HOST = "/127.0.0.1"
+#: Before this version a missing group has the state Dead and no error (KIP-1043).
+_NOT_FOUND_VERSION = 6
+
+
+def handle_describe(call: Call) -> None:
+    """Respond with the state and the members of each classic group."""
+    call.ask_all(
+        {group: DescribeGroupRequest(group, CLASSIC, PRINCIPAL) for group in call.request.groups}, _respond_describe)
+
+
+def _respond_describe(call: Call, responses: dict[str, DescribeGroupResponse]) -> None:
+    call.respond(groups=[{"group_id": group, **_group(call, group, response)} for group, response in responses.items()])
+
+
+def _group(call: Call, group: str, response: DescribeGroupResponse) -> Values:
+    operations = authorized_operations(call, call.request.get("include_authorized_operations", False), "group", group)
+    if response.error == errors.GROUP_ID_NOT_FOUND and call.version < _NOT_FOUND_VERSION:
+        return {"group_state": "Dead", "authorized_operations": operations}
+    if response.error == errors.GROUP_ID_NOT_FOUND:
+        return {"group_state": "Dead", "error_code": response.error, "error_message": f"Group {group:.200} not found."}
+    if response.error is not None:
+        return {"error_code": response.error}
+    return {
+        "group_state": response.state, "protocol_type": response.protocol_type, "protocol_data": response.assignor,
+        "authorized_operations": operations, "members": [{
+            "member_id": member.member_id, "group_instance_id": member.instance_id, "client_id": member.client_id,
+            "client_host": CLIENT_HOST, "member_metadata": member.metadata,
+            "member_assignment": member.opaque_assignment,
+        } for member in response.members]}
+
+
+def handle_list(call: Call) -> None:
+    """Respond with this broker's groups that have one of the given states and types."""
+    response: ListGroupsResponse = call.ask_now(ListGroupsRequest(PRINCIPAL))
+    states, types = (
+        [word.strip().lower() for word in call.request.get(name, ())] for name in ("states_filter", "types_filter"))
+    call.respond(error_code=response.error, groups=[
+        {"group_id": one.group, "protocol_type": one.protocol_type, "group_state": one.state,
+         "group_type": one.protocol}
+        for one in response.groups
+        if (not states or one.state.lower() in states) and (not types or one.protocol in types)])
+
+
+def handle_delete(call: Call) -> None:
+    """Delete each group that has no members, with its offsets."""
+    call.ask_all({group: DeleteGroupRequest(group, PRINCIPAL) for group in call.request.groups_names}, _respond_delete)
+
+
+def _respond_delete(call: Call, responses: dict[str, DeletionResponse]) -> None:
+    call.respond(results=[{"group_id": group, "error_code": response.error} for group, response in responses.items()])

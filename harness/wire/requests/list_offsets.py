@@ -1,0 +1,83 @@
+"""ListOffsets (2) and OffsetForLeaderEpoch (23). There is no tiered storage, so every offset is local."""
+
+from collections import Counter
+from dataclasses import replace
+from typing import Any
+
+from fencepost.harness.wire.broker.call import PRINCIPAL, Call, Refusal
+from fencepost.harness.wire.codec import batches
+from fencepost.harness.wire.codec.reader import Message
+from fencepost.harness.wire.codec.writer import Values
+from fencepost.harness.wire.requests.fetch import encoded_batch
+from fencepost.harness.wire.requests.partitions import Named, by_topic, lookup_error, named
+from fencepost.model.protocol import errors
+from fencepost.model.protocol.data import (
+    EARLIEST,
+    LATEST,
+    MAX_TIMESTAMP,
+    ListOffsetsRequest,
+    ListOffsetsResponse,
+    OffsetsForLeaderEpochRequest,
+)
+
+_EARLIEST_LOCAL, _LATEST_TIERED, _EARLIEST_PENDING_UPLOAD = -4, -5, -6
+#: The first version of each special timestamp.
+_SINCE = {LATEST: 1, EARLIEST: 1, MAX_TIMESTAMP: 7, _EARLIEST_LOCAL: 8, _LATEST_TIERED: 9, _EARLIEST_PENDING_UPLOAD: 11}
+_NOT_AVAILABLE_VERSION = 5
+
+
+def handle(call: Call) -> None:
+    """Respond with an offset for each partition. A partition that is named twice is refused."""
+    asked = [(named(call, topic, one.partition_index), one)
+             for topic in call.request.topics for one in topic.partitions]
+    times = Counter(partition for partition, _ in asked)
+
+    def values_of(partition: Named, wanted: Message) -> Values:
+        if times[partition] > 1:
+            return {"error_code": errors.INVALID_REQUEST}
+        if wanted.timestamp < 0 and call.version < _SINCE.get(wanted.timestamp, call.version + 1):
+            return {"error_code": errors.UNSUPPORTED_VERSION}
+        return _offset(call, partition, wanted)
+
+    call.respond(topics=by_topic(dict(asked), "partitions", values_of))
+
+
+def _offset(call: Call, partition: Named, wanted: Message) -> Values:
+    time = wanted.timestamp
+    request = ListOffsetsRequest(
+        *partition.key, call.context.log_time_us(time) if time >= 0 else EARLIEST if time < MAX_TIMESTAMP else time,
+        max(-1, wanted.get("current_leader_epoch", -1)), PRINCIPAL, bool(call.request.get("isolation_level")))
+    response: ListOffsetsResponse = call.ask_now(request)
+    if response.error == errors.OFFSET_NOT_AVAILABLE and call.version < _NOT_AVAILABLE_VERSION:
+        response = replace(response, error=errors.LEADER_NOT_AVAILABLE)
+    if response.error is not None or time in (_LATEST_TIERED, _EARLIEST_PENDING_UPLOAD):
+        return {"error_code": response.error}
+    if response.batch is None:
+        return {"offset": response.offset, "leader_epoch": response.leader_epoch}
+    data = encoded_batch(call, response.batch)
+    header = batches.read_header(data)
+    time_ms = header.max_timestamp_ms if time == MAX_TIMESTAMP else time
+    for record in batches.read_records(data, call.context.limits.decompressed_bytes):
+        offset = header.base_offset + record.offset_delta
+        record_ms = header.max_timestamp_ms if header.attributes & batches.LOG_APPEND_TIME else record.timestamp_ms
+        if record_ms >= time_ms and offset >= response.offset:
+            return {"offset": offset, "timestamp": record_ms, "leader_epoch": response.leader_epoch}
+    # The records of this batch that reach the time have been deleted.
+    return {"offset": header.base_offset + header.last_offset_delta + 1, "leader_epoch": response.leader_epoch}
+
+
+def handle_leader_epoch(call: Call) -> None:
+    """Respond with the end offset of an epoch in each partition."""
+    requests: dict[Named, OffsetsForLeaderEpochRequest | Refusal] = {}
+    for topic in call.request.topics:
+        for one in topic.partitions:
+            partition = named(call, topic, one.partition)
+            requests[partition] = lookup_error(call, partition, "DESCRIBE") or OffsetsForLeaderEpochRequest(
+                *partition.key, -1, max(-1, one.current_leader_epoch), one.leader_epoch)
+    call.ask_all(requests, _respond_leader_epoch)
+
+
+def _respond_leader_epoch(call: Call, responses: dict[Named, Any]) -> None:
+    call.respond(topics=by_topic(responses, "partitions", lambda _, response: (
+        {"error_code": response.error} if response.error else
+        {"leader_epoch": response.leader_epoch, "end_offset": response.end_offset})))

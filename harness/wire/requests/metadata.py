@@ -1,0 +1,124 @@
+"""Metadata (3), DescribeCluster (60) and DescribeTopicPartitions (75), from the broker's metadata image."""
+
+from typing import Any
+
+from fencepost.harness.wire.broker.call import Call
+from fencepost.harness.wire.broker.shared import CLUSTER_ID
+from fencepost.harness.wire.codec.reader import Message
+from fencepost.harness.wire.codec.writer import Values
+from fencepost.harness.wire.requests.acls import authorized_operations
+from fencepost.harness.wire.requests.partitions import INTERNAL_TOPICS
+from fencepost.harness.wire.requests.topics import create_on_first_use
+from fencepost.model.controller.configuration_control import is_legal_topic_name
+from fencepost.model.metadata.records import CLUSTER_NAME
+from fencepost.model.protocol import errors
+
+_BROKER_ENDPOINTS, _CONTROLLER_ENDPOINTS = 1, 2
+#: The first version in which a topic may be asked for by its id.
+_TOPIC_ID_VERSION = 12
+#: max.request.partition.size.limit
+_MAX_DESCRIBED_PARTITIONS = 2000
+
+
+def handle(call: Call) -> None:
+    """Respond with the unfenced brokers and the topics. Begin to create the missing ones, if that is allowed."""
+    request = call.request
+    with_operations = request.get("include_topic_authorized_operations", False)
+    if request.topics is None or (call.version == 0 and not request.topics):
+        topics = [_topic(call, name, with_operations) for name in _visible_topics(call)]
+    elif any(topic.get("topic_id") or topic.name is None for topic in request.topics):
+        topics = [_topic_by_id(call, topic, with_operations) for topic in request.topics
+                  if topic.topic_id or call.version < _TOPIC_ID_VERSION]
+    else:
+        topics = [_topic(call, name, with_operations) for name in dict.fromkeys(one.name for one in request.topics)]
+        if request.get("allow_auto_topic_creation", True) and call.context.is_enabled("auto.create.topics.enable"):
+            for topic in topics:
+                if topic["error_code"] == errors.UNKNOWN_TOPIC_OR_PARTITION:
+                    topic["error_code"] = create_on_first_use(call, topic["name"])
+    call.respond(topics=topics, **_cluster(call, with_fenced=False))
+
+
+def _visible_topics(call: Call) -> list[str]:
+    return [name for name in sorted(call.image.topics) if call.may("DESCRIBE", "topic", name)]
+
+
+def _cluster(call: Call, with_fenced: bool) -> Values:
+    """As in Kafka, clients of a KRaft cluster get a broker as the controller, because every broker forwards."""
+    brokers = [{**call.endpoint(broker_id), "is_fenced": broker.fenced}
+               for broker_id, broker in sorted(call.image.brokers.items()) if with_fenced or not broker.fenced]
+    live = [broker["node_id"] for broker in brokers if broker["node_id"] >= 0 and not broker["is_fenced"]]
+    controller_id = call.broker.controller_id()
+    if call.context.mode != "zk" and controller_id not in live:
+        controller_id = call.node.node_id if call.node.node_id in live else next(iter(live), -1)
+    return {
+        "brokers": [broker for broker in brokers if broker["node_id"] >= 0], "cluster_id": CLUSTER_ID,
+        "controller_id": controller_id, "cluster_authorized_operations": authorized_operations(
+            call, call.request.get("include_cluster_authorized_operations", False), "cluster", CLUSTER_NAME)}
+
+
+def _topic_by_id(call: Call, topic: Message, with_operations: bool) -> dict[str, Any]:
+    name = call.image.topic_names.get(call.context.topic_id_of(topic.topic_id))
+    if call.version < _TOPIC_ID_VERSION:
+        return {"name": topic.name, "topic_id": topic.topic_id, "error_code": errors.INVALID_REQUEST}
+    if name is None:
+        return {"name": None, "topic_id": topic.topic_id, "error_code": errors.UNKNOWN_TOPIC_ID}
+    return _topic(call, name, with_operations)
+
+
+def _topic(call: Call, name: str, with_operations: bool) -> dict[str, Any]:
+    if not call.may("DESCRIBE", "topic", name):
+        return {"name": name, "error_code": errors.TOPIC_AUTHORIZATION_FAILED}
+    topic_id = call.image.topics.get(name)
+    values = {
+        "name": name, "is_internal": name in INTERNAL_TOPICS,
+        "topic_authorized_operations": authorized_operations(call, with_operations, "topic", name)}
+    if topic_id is None:
+        error = errors.UNKNOWN_TOPIC_OR_PARTITION if is_legal_topic_name(name) else errors.INVALID_TOPIC_EXCEPTION
+        return {**values, "error_code": error}
+    return {**values, "error_code": None, "topic_id": call.context.uuid_of(topic_id),
+            "partitions": _partitions(call, topic_id)}
+
+
+def _partitions(call: Call, topic_id: str) -> list[Values]:
+    image = call.image
+    live = {broker_id for broker_id, broker in image.brokers.items() if not broker.fenced}
+    return [{
+        "partition_index": index, "error_code": None if state.leader in live else errors.LEADER_NOT_AVAILABLE,
+        "leader_id": state.leader if state.leader in live else -1, "leader_epoch": state.leader_epoch,
+        "replica_nodes": state.replicas, "isr_nodes": state.isr,
+        "eligible_leader_replicas": state.eligible_leader_replicas, "last_known_elr": state.last_known_elr,
+        "offline_replicas": [replica for replica in state.replicas
+                             if replica not in live or (topic_id, index) in image.offline_replicas.get(replica, ())],
+    } for index, state in enumerate(image.topic_partitions(topic_id))]
+
+
+def handle_describe_cluster(call: Call) -> None:
+    """Respond with the brokers. Clients cannot reach the controllers."""
+    endpoint_type = call.request.get("endpoint_type", _BROKER_ENDPOINTS)
+    if endpoint_type == _BROKER_ENDPOINTS:
+        call.respond(**_cluster(call, call.request.get("include_fenced_brokers", False)))
+    else:
+        is_known = endpoint_type == _CONTROLLER_ENDPOINTS
+        call.respond(error_code="MISMATCHED_ENDPOINT_TYPE" if is_known else "UNSUPPORTED_ENDPOINT_TYPE")
+
+
+def handle_describe_topic_partitions(call: Call) -> None:
+    """Respond with one page of partitions, in the order of the topics' names (KIP-966)."""
+    request, cursor = call.request, call.request.cursor
+    names = sorted({topic.name for topic in request.topics}) or _visible_topics(call)
+    if cursor is not None and (cursor.partition_index < 0 or (request.topics and cursor.topic_name not in names)):
+        call.respond(topics=[{"name": topic.name, "error_code": errors.INVALID_REQUEST} for topic in request.topics])
+        return
+    topics: list[Values] = []
+    left = max(1, min(request.response_partition_limit, _MAX_DESCRIBED_PARTITIONS))
+    for name in names if cursor is None else [name for name in names if name >= cursor.topic_name]:
+        first = cursor.partition_index if cursor is not None and name == cursor.topic_name else 0
+        topic = _topic(call, name, with_operations=True)
+        partitions = [{**partition, "error_code": None} for partition in topic.get("partitions", ())[first:]]
+        if left:
+            topics.append({**topic, "partitions": partitions[:left]})
+        if not left or len(partitions) > left:
+            call.respond(topics=topics, next_cursor={"topic_name": name, "partition_index": first + left})
+            return
+        left -= len(partitions)
+    call.respond(topics=topics)

@@ -1,0 +1,196 @@
+"""Produce (0). Source: KafkaApis.handleProduceRequest, UnifiedLog.analyzeAndValidateRecords, LogValidator.
+
+Not modelled: a topic's compression.type. A batch keeps the codec of its producer.
+"""
+
+from typing import Any
+
+from fencepost.harness.wire.broker.call import PRINCIPAL, Call, Refusal
+from fencepost.harness.wire.broker.points import report
+from fencepost.harness.wire.codec import batches
+from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, InvalidRecordsError
+from fencepost.harness.wire.codec.compression import ZSTD, DecompressionError, TooLargeError
+from fencepost.harness.wire.codec.reader import Message
+from fencepost.harness.wire.codec.writer import Values
+from fencepost.harness.wire.requests.configs import topic_config
+from fencepost.harness.wire.requests.partitions import (
+    INTERNAL_TOPICS,
+    Named,
+    by_topic,
+    current_leader,
+    lookup_error,
+    named,
+)
+from fencepost.model.protocol import errors
+from fencepost.model.protocol.data import ProduceRequest
+from fencepost.model.protocol.records import Payload
+
+INVALID_RECORD = "INVALID_RECORD"
+_TOO_LARGE = "MESSAGE_TOO_LARGE"
+_NO_TIMESTAMP = -1
+#: The first versions with zstd, with the leader in an error (KIP-951), and with transaction protocol 2.
+_ZSTD_VERSION, _LEADER_VERSION, _TRANSACTION_2_VERSION = 7, 10, 12
+
+
+class _RefusedError(Exception):
+    """A batch is invalid. records: the positions of the records that cause this."""
+
+    def __init__(self, error: str, message: str | None = None, records: tuple[int, ...] = ()) -> None:
+        self.refusal = Refusal(error, message, records)
+
+
+def handle(call: Call) -> None:
+    """Append each partition's batch. Without acks there is no response, and an error closes the connection."""
+    sent = {named(call, topic, partition.index): partition
+            for topic in call.request.topic_data for partition in topic.partition_data}
+    requests: dict[Named, ProduceRequest | Refusal] = {}
+    for partition, data in sent.items():
+        try:
+            requests[partition] = lookup_error(call, partition, "WRITE") or _request(call, partition, data)
+        except _RefusedError as error:
+            requests[partition] = error.refusal
+    if any(isinstance(one, ProduceRequest) and one.transactional_id == "" for one in requests.values()):
+        requests = dict.fromkeys(requests, Refusal(errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED))
+    report(call.node, call.reply, "producing", [
+        partition.topic for partition, one in requests.items() if isinstance(one, ProduceRequest)])
+    call.ask_all(requests, _respond, sent, requests)
+
+
+def _request(call: Call, partition: Named, data: Message) -> ProduceRequest:
+    """Return the model's request for a batch. Raises _RefusedError."""
+    request, batch = call.request, _only_batch(data.records or b"")
+    header = batches.read_header(batch)
+    if header.attributes & batches.CODEC_BITS == ZSTD and call.version < _ZSTD_VERSION:
+        raise _RefusedError("UNSUPPORTED_COMPRESSION_TYPE")
+    # With acks=0 the model would not respond, but we need its error. Acks=1 is the same in everything else.
+    append = ProduceRequest(
+        *partition.key, (), request.acks or 1, max(0, request.timeout) * 1000, PRINCIPAL, max(-1, header.producer_id),
+        header.producer_epoch, header.base_sequence,
+        transactional_id=request.transactional_id or "" if header.attributes & batches.TRANSACTIONAL else None,
+        transaction_version=2 if call.version >= _TRANSACTION_2_VERSION else 1)
+    if append.transactional_id == "":
+        return append
+    if request.acks not in (-1, 0, 1):
+        raise _RefusedError("INVALID_REQUIRED_ACKS")
+    if partition.topic in INTERNAL_TOPICS:
+        raise _RefusedError(errors.INVALID_TOPIC_EXCEPTION, f"{partition.topic} is an internal topic")
+    if not call.broker.replica_manager.is_leader(partition.name):
+        raise _RefusedError(call.broker.replica_manager.missing_error(*partition.key))
+    _check_header(call, partition.topic, batch, header)
+    records = _records(call, batch, header)
+    if "compact" in topic_config(call, partition.topic, "cleanup.policy"):
+        _check_records(INVALID_RECORD, "has no key, and the topic is compacted", [one.key is None for one in records])
+        append.keys = tuple(record.key for record in records)
+        append.values = tuple(None if record.value is None else "" for record in records)
+    batch, max_timestamp_ms = _with_timestamps(call, partition.topic, batch, records)
+    append.payload = Payload(data.batch, batch, len(records), call.context.log_time_us(max_timestamp_ms))
+    return append
+
+
+def _only_batch(data: bytes) -> bytes:
+    """Return the one batch that a partition's data must have. An incomplete batch at the end is ignored."""
+    found: list[bytes] = []
+    while len(data) >= batches.LOG_OVERHEAD_BYTES and len(found) < 2:
+        size = batches.LOG_OVERHEAD_BYTES + int.from_bytes(data[8:batches.LOG_OVERHEAD_BYTES], signed=True)
+        if size < batches.MIN_OLD_BATCH_BYTES or (
+                len(data) > batches.MAGIC_POSITION and data[batches.MAGIC_POSITION] > batches.MAGIC):
+            raise _RefusedError(errors.CORRUPT_MESSAGE)
+        if size > len(data):
+            break
+        found.append(data[:size])
+        data = data[size:]
+    if len(found) != 1 or found[0][batches.MAGIC_POSITION] != batches.MAGIC:
+        raise _RefusedError(INVALID_RECORD, "a partition's data must be exactly one batch of message format 2")
+    if len(found[0]) < batches.HEADER_BYTES:
+        raise _RefusedError(errors.CORRUPT_MESSAGE)
+    return found[0]
+
+
+def _check_header(call: Call, topic: str, batch: bytes, header: BatchHeader) -> None:
+    if header.base_offset != 0:
+        raise _RefusedError(INVALID_RECORD, "the base offset of a producer's batch must be 0")
+    if len(batch) > int(topic_config(call, topic, "max.message.bytes")):
+        raise _RefusedError(_TOO_LARGE)
+    if not batches.has_valid_checksum(batch):
+        raise _RefusedError(errors.CORRUPT_MESSAGE)
+    if header.record_count <= 0 or header.record_count != header.last_offset_delta + 1:
+        raise _RefusedError(INVALID_RECORD, "a batch needs at least one record, and one offset for each record")
+    if header.attributes & batches.CONTROL:
+        raise _RefusedError(INVALID_RECORD, "a client must not write control records")
+    if header.producer_id >= 0 and header.base_sequence < 0:
+        raise _RefusedError(INVALID_RECORD, "a batch with a producer id needs a sequence number")
+
+
+def _records(call: Call, batch: bytes, header: BatchHeader) -> list[ClientRecord]:
+    limit = call.context.limits.decompressed_bytes
+    try:
+        if header.record_count > batches.MAX_RECORDS:
+            raise TooLargeError
+        records = batches.read_records(batch, limit)
+    except TooLargeError:
+        message = f"a batch had more than {batches.MAX_RECORDS:,} records or {limit:,} bytes after decompression"
+        call.context.note_gap(message)
+        raise _RefusedError(_TOO_LARGE, message) from None
+    except DecompressionError as error:
+        raise _RefusedError(errors.UNKNOWN_SERVER_ERROR, f"the batch cannot be decompressed: {error}") from None
+    except InvalidRecordsError as error:
+        raise _RefusedError(INVALID_RECORD, str(error)) from None
+    _check_records(INVALID_RECORD, "has the wrong offset", [
+        record.offset_delta != position for position, record in enumerate(records)])
+    return records
+
+
+def _check_records(error: str, problem: str, are_wrong: list[bool]) -> None:
+    if any(are_wrong):
+        wrong = tuple(position for position, is_wrong in enumerate(are_wrong) if is_wrong)
+        raise _RefusedError(error, f"record {wrong[0]} of the batch {problem}", wrong)
+
+
+def _with_timestamps(call: Call, topic: str, batch: bytes, records: list[ClientRecord]) -> tuple[bytes, int]:
+    """Check the records' times. Return the batch with the topic's timestamp type and its maximum timestamp."""
+    header, now_ms = batches.read_header(batch), call.context.real_ms(call.node.wall_us)
+    if topic_config(call, topic, "message.timestamp.type") == "LogAppendTime":
+        wanted = header._replace(attributes=header.attributes | batches.LOG_APPEND_TIME, max_timestamp_ms=now_ms)
+    else:
+        if header.attributes & batches.LOG_APPEND_TIME:
+            raise _RefusedError("INVALID_TIMESTAMP", "only a broker may set the timestamp type LogAppendTime",
+                                tuple(range(len(records))))
+        first_ms = max(-(1 << 63), now_ms - int(topic_config(call, topic, "message.timestamp.before.max.ms")))
+        last_ms = min((1 << 63) - 1, now_ms + int(topic_config(call, topic, "message.timestamp.after.max.ms")))
+        times_ms = [record.timestamp_ms for record in records]
+        _check_records("INVALID_TIMESTAMP", "has a timestamp outside the topic's range", [
+            not first_ms <= time_ms <= last_ms and time_ms != _NO_TIMESTAMP for time_ms in times_ms])
+        wanted = header._replace(max_timestamp_ms=max(_NO_TIMESTAMP, *times_ms))
+    if wanted != header:
+        batch = batches.assembled(wanted, batch[batches.HEADER_BYTES:])
+    return batch, wanted.max_timestamp_ms
+
+
+def _respond(call: Call, responses: dict[Named, Any], sent: dict[Named, Message], requests: dict[Named, Any]) -> None:
+    if call.request.acks == 0:
+        call.hang_up() if any(response.error for response in responses.values()) else call.end()
+        return
+    endpoints: dict[int, Values] = {}
+
+    def values_of(partition: Named, response: Any) -> Values:
+        is_refused = isinstance(response, Refusal)
+        replica = call.broker.replica_manager.partitions.get(partition.name)
+        values = {"batch": sent[partition].batch, "is_refused": is_refused, "error_code": response.error,
+                  "base_offset": -1}
+        if response.error is None:
+            header = batches.read_header(requests[partition].payload.data)
+            values.update(
+                base_offset=response.base_offset, log_start_offset=-1 if replica is None else replica.log.start_offset,
+                log_append_time=header.max_timestamp_ms if header.attributes & batches.LOG_APPEND_TIME else -1)
+        elif response.error == errors.NOT_LEADER_OR_FOLLOWER and call.version >= _LEADER_VERSION:
+            values.update(current_leader(call, partition, endpoints))
+        elif response.error in (errors.OUT_OF_ORDER_SEQUENCE_NUMBER, errors.UNKNOWN_PRODUCER_ID) and replica:
+            values["log_start_offset"] = replica.log.start_offset
+        elif is_refused:
+            values.update(error_message=response.message, record_errors=[
+                {"batch_index": position, "batch_index_error_message": response.message}
+                for position in response.records])
+        return values
+
+    topics = by_topic(responses, "partition_responses", values_of)
+    call.respond(responses=topics, node_endpoints=tuple(endpoints.values()))

@@ -1,0 +1,336 @@
+"""Sockets and the wall clock around a `WireExecution`.
+
+Each application instance has a port for each broker, and Metadata gives it these ports. A port refuses connections
+while its broker does not listen. A broker that cannot be reached accepts them and stays silent, where a real one would
+not answer the SYN.
+
+Virtual time follows the wall clock. If the machine cannot keep up, virtual time does not catch up beyond
+`MAX_CATCH_UP_US`. Otherwise brokers would expire the sessions of clients whose heartbeats wait in our sockets.
+"""
+
+import contextlib
+import selectors
+import socket
+import threading
+import time
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Self
+
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.harness.wire.recording import Kind
+from fencepost.harness.wire.spec import WireSpec
+from fencepost.histories.errors import InputError
+
+LOOPBACK = "127.0.0.1"
+MAX_CATCH_UP_US = 200_000
+
+#: Events this close run without a sleep, which would take longer than the few hops of a request.
+_AHEAD_US = 3_000
+_READ_BYTES = 1 << 20
+_BACKLOG = 256
+
+
+@dataclass(slots=True)
+class Lag:
+    """How far the simulation was behind the wall clock.
+
+    max_us: the longest delay of an event or a request. skipped_us: the real time that virtual time has left out.
+    """
+
+    max_us: int = 0
+    skipped_us: int = 0
+
+
+@dataclass(slots=True, eq=False)
+class _Port:
+    instance: int
+    broker_id: int
+    socket: socket.socket
+    number: int
+    is_listening: bool = False
+
+
+@dataclass(slots=True, eq=False)
+class _Client:
+    number: int
+    socket: socket.socket
+    unsent: bytearray = field(default_factory=bytearray)
+    is_closing: bool = False
+
+
+class WireServer:
+    """A simulated cluster that Kafka clients can connect to. As a context manager it serves in a thread of its own.
+
+    host: the address to listen on. advertised_host: the one that clients are given, if it differs.
+    port: the first of consecutive ports, one for each instance and broker; 0 takes free ones.
+    error: the exception that stopped the cluster, if any. It is a bug in Fencepost.
+    Raises InputError if the cluster cannot start or listen.
+    """
+
+    def __init__(self, spec: WireSpec, host: str = LOOPBACK, port: int = 0, advertised_host: str | None = None) -> None:
+        self.execution = WireExecution(spec)
+        self.lag = Lag()
+        self.error: Exception | None = None
+        self._output = self.execution.gateway.output = list[tuple[int, bytes | None]]()
+        self._host, self._first_port, self._advertised_host = host, port, advertised_host or host
+        self._selector = selectors.DefaultSelector()
+        self._ports: dict[tuple[int, int], _Port] = {}
+        self._clients: dict[int, _Client] = {}
+        self._accepted = 0
+        self._lock = threading.RLock()
+        self._thread = threading.Thread(target=self._serve, name="fencepost cluster", daemon=True)
+        self._is_stopping = False
+        self._woken, self._waker = socket.socketpair()
+        self._waker.setblocking(False)
+        self._selector.register(self._woken, selectors.EVENT_READ)
+        self._set_clock()
+        try:
+            self._update_ports()
+        except InputError:
+            self._close_sockets()
+            raise
+
+    # --- for other threads --------------------------------------------------------------------------------------------
+
+    def __enter__(self) -> Self:
+        self.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+
+    def start(self) -> None:
+        """Begin to serve."""
+        self._set_clock()
+        self._thread.start()
+
+    def stop(self) -> None:
+        """Close all sockets. Afterwards `execution` is the caller's, for example to `finish` it."""
+        if not self._is_stopping:
+            with self.locked():
+                self._is_stopping = True
+            if self._thread.ident is not None:
+                self._thread.join()
+            self._close_sockets()
+            self.execution.gateway.output = None
+
+    def bootstrap_servers(self, instance: int = 0) -> str:
+        """Return the value of bootstrap.servers for an application instance, counted from 0."""
+        host = f"[{self._advertised_host}]" if ":" in self._advertised_host else self._advertised_host
+        with self._lock:
+            return ",".join(f"{host}:{port.number}" for port in self._ports.values() if port.instance == instance)
+
+    @contextlib.contextmanager
+    def locked(self) -> Iterator[WireExecution]:
+        """Hold the cluster at the current time, to read or change it. Keep the block short, because clients wait."""
+        with self._lock:
+            is_serving = self._thread.is_alive() and not self._is_stopping and self.error is None
+            is_serving = is_serving and threading.current_thread() != self._thread
+            try:
+                if is_serving:
+                    self._catch_up()
+                yield self.execution
+                if is_serving:
+                    self._run_due()
+                    self._update_ports()
+            finally:
+                with contextlib.suppress(OSError):
+                    self._waker.send(b"\0")
+
+    def inject(self, faults: Sequence[dict[str, Any]]) -> None:
+        """Add faults, whose times count from now. Those at time 0 have begun on return. Raises InputError."""
+        with self.locked() as execution:
+            execution.inject(faults)
+
+    def end_faults(self) -> None:
+        """End all faults, and cancel those that have not begun."""
+        with self.locked() as execution:
+            execution.take(Kind.END_FAULTS)
+
+    # --- time ---------------------------------------------------------------------------------------------------------
+
+    def _set_clock(self) -> None:
+        """Make the current virtual time the current real time."""
+        self._zero_us = time.monotonic_ns() // 1000 - self.execution.cluster.now_us
+        self.execution.take(Kind.CLOCK, data=time.time_ns() // 1_000_000)
+
+    def _now_us(self) -> int:
+        return time.monotonic_ns() // 1000 - self._zero_us
+
+    def _catch_up(self, due_us: int | None = None) -> None:
+        """Advance to the wall clock. due_us: when this should have happened, if that is before the next event."""
+        cluster, now_us = self.execution.cluster, self._now_us()
+        next_us = cluster.simulation.scheduler.next_us
+        late_us = now_us - (next_us if due_us is None else min(next_us, due_us))
+        self.lag.max_us = max(self.lag.max_us, late_us)
+        if late_us > MAX_CATCH_UP_US:
+            skipped_us = late_us - MAX_CATCH_UP_US // 2
+            self.lag.skipped_us += skipped_us
+            self._zero_us += skipped_us
+            real_ms = time.time_ns() // 1_000_000
+            cluster.run_until(max(cluster.now_us, now_us - skipped_us))
+            self.execution.take(Kind.CLOCK, data=real_ms)
+        elif now_us > cluster.now_us:
+            cluster.run_until(now_us)
+
+    def _run_due(self) -> None:
+        scheduler = self.execution.cluster.simulation.scheduler
+        end_us = self._now_us() + _AHEAD_US
+        while (next_us := scheduler.next_us) <= end_us:
+            scheduler.run_until(next_us)
+
+    def _serve(self) -> None:
+        scheduler = self.execution.cluster.simulation.scheduler
+        ready: list[tuple[selectors.SelectorKey, int]] = []
+        try:
+            while True:
+                woken_us = self._now_us()
+                with self._lock:
+                    if self._is_stopping:
+                        return
+                    self._catch_up(woken_us)
+                    self._handle(ready)
+                    self._run_due()
+                    self._send_output()
+                    self._update_ports()
+                    sleep_us = scheduler.next_us - self._now_us()
+                ready = self._selector.select(max(0, sleep_us) / 1_000_000)
+        except Exception as error:
+            with self._lock:
+                self.error = error
+                self.execution.context.note_gap(f"the simulated cluster crashed: {type(error).__name__}: {error}")
+                self._close_sockets()
+
+    # --- ports --------------------------------------------------------------------------------------------------------
+
+    def _update_ports(self) -> None:
+        """Give new brokers their ports, and listen on exactly those ports that accept connections now."""
+        execution = self.execution
+        for instance in range(len(execution.hosts)):
+            for broker_id in execution.cluster.brokers:
+                port = self._ports.get((instance, broker_id)) or self._add_port(instance, broker_id)
+                if port.is_listening == execution.refuses(instance, broker_id):
+                    self._switch(port)
+
+    def _add_port(self, instance: int, broker_id: int) -> _Port:
+        bound = self._bound(self._first_port and self._first_port + len(self._ports))
+        port = self._ports[instance, broker_id] = _Port(instance, broker_id, bound, bound.getsockname()[1])
+        self.execution.take(Kind.ADDRESS, data=[instance, broker_id, self._advertised_host, port.number])
+        return port
+
+    def _bound(self, number: int) -> socket.socket:
+        """Return a socket that holds the port and refuses connections."""
+        bound = None
+        try:
+            bound = socket.socket(socket.AF_INET6 if ":" in self._host else socket.AF_INET)
+            bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            bound.setblocking(False)
+            bound.bind((self._host, number))
+        except (OSError, OverflowError, TypeError) as error:
+            if bound is not None:
+                bound.close()
+            raise self._cannot_listen(number, error) from None
+        return bound
+
+    def _cannot_listen(self, number: int, error: Exception) -> InputError:
+        return InputError(f"cannot listen on {self._host}:{number}: {getattr(error, 'strerror', None) or error}; "
+                          "choose another address or port")
+
+    def _switch(self, port: _Port) -> None:
+        if port.is_listening:
+            self._selector.unregister(port.socket)
+            port.socket.close()
+            port.socket = self._bound(port.number)
+        else:
+            try:
+                port.socket.listen(_BACKLOG)
+            except OSError as error:
+                raise self._cannot_listen(port.number, error) from None
+            self._selector.register(port.socket, selectors.EVENT_READ, port)
+        port.is_listening = not port.is_listening
+
+    # --- connections --------------------------------------------------------------------------------------------------
+
+    def _handle(self, ready: list[tuple[selectors.SelectorKey, int]]) -> None:
+        for key, events in ready:
+            if isinstance(key.data, _Port):
+                self._accept(key.data)
+            elif key.data is None:
+                self._woken.recv(_READ_BYTES)
+            else:
+                if events & selectors.EVENT_WRITE:
+                    self._flush(key.data)
+                if events & selectors.EVENT_READ and key.data.number in self._clients:
+                    self._read(key.data)
+
+    def _accept(self, port: _Port) -> None:
+        try:
+            accepted = port.socket.accept()[0]
+        except OSError as error:
+            if port.is_listening and not isinstance(error, BlockingIOError | ConnectionError):
+                self.execution.context.note_gap(f"a connection could not be accepted: {error.strerror}")
+                self._switch(port)  # this resets the waiting connections
+            return
+        accepted.setblocking(False)
+        with contextlib.suppress(OSError):
+            accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self._accepted += 1
+        client = self._clients[self._accepted] = _Client(self._accepted, accepted)
+        self._selector.register(accepted, selectors.EVENT_READ, client)
+        self.execution.take(Kind.OPEN, client.number, [port.instance, port.broker_id])
+
+    def _read(self, client: _Client) -> None:
+        try:
+            data = client.socket.recv(_READ_BYTES)
+        except BlockingIOError:
+            return
+        except OSError:
+            data = b""
+        if not data:
+            self._close(client)
+        elif not client.is_closing:
+            self.execution.take(Kind.DATA, client.number, data)
+
+    def _send_output(self) -> None:
+        output, self._output[:] = list(self._output), ()
+        limit = self.execution.wire_spec.limits.unsent_bytes
+        for number, data in output:
+            client = self._clients.get(number)
+            if client is not None and len(client.unsent) > limit:
+                self.execution.context.note_gap(f"a client left more than {limit:,} bytes of responses unread")
+                self._close(client)
+            elif client is not None:
+                client.unsent += data or b""
+                client.is_closing = data is None
+                self._flush(client)
+
+    def _flush(self, client: _Client) -> None:
+        try:
+            if client.unsent:
+                del client.unsent[:client.socket.send(client.unsent)]
+        except BlockingIOError:
+            pass
+        except OSError:
+            client.unsent.clear()  # the requests that the client sent before it closed are still to be read
+        if client.is_closing and not client.unsent:
+            self._close(client)
+        else:
+            events = selectors.EVENT_READ | (selectors.EVENT_WRITE if client.unsent else 0)
+            self._selector.modify(client.socket, events, client)
+
+    def _close(self, client: _Client) -> None:
+        del self._clients[client.number]
+        self._selector.unregister(client.socket)
+        client.socket.close()
+        if not client.is_closing:
+            self.execution.take(Kind.CLOSE, client.number)
+
+    def _close_sockets(self) -> None:
+        holders: list[_Client | _Port] = [*self._clients.values(), *self._ports.values()]
+        for holder in holders:
+            holder.socket.close()
+        self._clients.clear()
+        self._woken.close()
+        self._waker.close()
+        self._selector.close()

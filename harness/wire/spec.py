@@ -1,0 +1,138 @@
+"""The spec of a cluster that serves real clients.
+
+Its settings are Kafka's defaults, except for `LIVE_PROPERTIES`. Real clients keep their own timeouts, so the campaign
+profile, which shortens all times, would refuse or expire them where Kafka does not.
+"""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import asdict, dataclass, field, fields, replace
+from typing import Any
+
+from fencepost.harness.simulation.spec import RunSpec, check_spec, spec_from_data
+from fencepost.histories.errors import InputError
+from fencepost.model.configuration.checked import read_server_properties, read_topic_properties
+from fencepost.model.configuration.known import server_fields
+from fencepost.model.configuration.properties_file import Property
+from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.core.spellings import stored_form
+from fencepost.nemesis.core.targets import is_topic
+
+_MIB = 1 << 20
+
+#: Three replicas, as in production; and short times to detect a failure, so that a failover takes a few seconds.
+LIVE_PROPERTIES = {
+    "default.replication.factor": "3", "min.insync.replicas": "2", "offsets.topic.num.partitions": "3",
+    "transaction.state.log.num.partitions": "3", "group.initial.rebalance.delay.ms": "0",
+    "broker.heartbeat.interval.ms": "500", "broker.session.timeout.ms": "2000", "replica.lag.time.max.ms": "4000",
+    "replica.fetch.backoff.ms": "100", "replica.socket.timeout.ms": "3000", "controller.socket.timeout.ms": "3000",
+    "transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
+}
+_LIVE_ON_ZOOKEEPER = {"zookeeper.session.timeout.ms": "6000"}
+
+#: The broker properties that only real clients can notice, with Kafka's defaults.
+WIRE_PROPERTIES = {
+    "auto.create.topics.enable": "true", "delete.topic.enable": "true", "message.max.bytes": "1048588",
+    "fetch.max.bytes": "57671680", "socket.request.max.bytes": "104857600", "log.message.timestamp.type": "CreateTime",
+    "log.message.timestamp.before.max.ms": "9223372036854775807", "log.message.timestamp.after.max.ms": "3600000",
+    "offset.metadata.max.bytes": "4096",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Limits:
+    """What clients can make the cluster use. socket.request.max.bytes limits a frame.
+
+    decompressed_bytes: the records of one batch. A larger batch gets MESSAGE_TOO_LARGE.
+    stored_bytes: all that clients have sent, and the history. Beyond it the cluster closes all connections.
+    unsent_bytes: the responses that wait for one client to read them. Beyond it the connection is closed.
+    connections: further ones are closed at once.
+    partitions: a topic that would exceed it gets POLICY_VIOLATION.
+    """
+
+    decompressed_bytes: int = 64 * _MIB
+    stored_bytes: int = 2048 * _MIB
+    unsent_bytes: int = 256 * _MIB
+    connections: int = 900
+    partitions: int = 10_000
+
+
+@dataclass(frozen=True, slots=True)
+class Topic:
+    """A topic that exists before the first client connects. -1 stands for the broker's default."""
+
+    name: str
+    partitions: int = -1
+    replication_factor: int = -1
+    configs: dict[str, str] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
+class WireSpec:
+    """The input of a run with real clients, apart from what they send.
+
+    run: the cluster, its seed and its first faults, whose times count from when the cluster is ready. Each of its
+    clients is the host of one application instance. Its workload is not used.
+    properties: the values of `WIRE_PROPERTIES` that differ from Kafka's.
+    """
+
+    run: RunSpec
+    topics: tuple[Topic, ...] = ()
+    properties: dict[str, str] = field(default_factory=dict)
+    limits: Limits = field(default_factory=Limits)
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the spec as JSON data."""
+        return {"run": self.run.to_data(), "topics": list(map(asdict, self.topics)), "properties": self.properties,
+                "limits": asdict(self.limits)}
+
+
+def wire_spec(
+    seed: int = 0, *, brokers: int = 3, instances: int = 1, topics: Iterable[Topic] = (),
+    properties: Mapping[str, str] | None = None, faults: Iterable[dict[str, Any]] = (), mode: str = "kraft",
+) -> WireSpec:
+    """Return the spec of a cluster with `LIVE_PROPERTIES` and the user's broker properties. Raises InputError."""
+    given = dict(properties or {})
+    read_server_properties(Property(name, value, "properties") for name, value in given.items())
+    own = {name: given.pop(name) for name in WIRE_PROPERTIES if name in given}
+    for name in given.keys() - server_fields().keys():
+        raise InputError(f"{name}: the simulated cluster does not use this property; remove it")
+    factor = min(brokers, int(given.get("default.replication.factor", 3)))
+    replication = {"default.replication.factor": str(factor), "min.insync.replicas": str(min(2, factor))}
+    defaults = {**LIVE_PROPERTIES, **({} if mode == "kraft" else _LIVE_ON_ZOOKEEPER), **replication}
+    run = RunSpec(
+        seed, mode, "kafka-defaults", Shape(brokers=brokers, clients=instances), properties={**defaults, **given},
+        workload=[], faults=[stored_form(fault, f"fault {index}") for index, fault in enumerate(faults)])
+    spec = WireSpec(run, tuple(topics), own)
+    check_wire_spec(spec, "the cluster")
+    return spec
+
+
+def check_wire_spec(spec: WireSpec, where: str) -> None:
+    """Raise InputError if the cluster cannot start with these topics. Faults are checked when they are injected."""
+    check_spec(replace(spec.run, faults=[]), where)
+    read_server_properties(Property(name, value, where) for name, value in spec.properties.items())
+    names = [topic.name for topic in spec.topics]
+    for topic in spec.topics:
+        if not is_topic(topic.name):
+            raise InputError(f"topic {topic.name!r:.60}: a name has 1 to 249 letters, digits, '.', '_' and '-'")
+        if names.count(topic.name) > 1:
+            raise InputError(f"topic {topic.name}: it is given twice")
+        for what, number, most in (("partitions", topic.partitions, spec.limits.partitions),
+                                   ("replicas", topic.replication_factor, spec.run.shape.brokers)):
+            if type(number) is not int or not (number == -1 or 1 <= number <= most):
+                raise InputError(f"topic {topic.name}: it has {number!r:.60} {what}; it must have 1 to {most}")
+        read_topic_properties(Property(name, value, f"topic {topic.name}") for name, value in topic.configs.items())
+    if sum(topic.partitions for topic in spec.topics) > spec.limits.partitions:
+        raise InputError(f"{where}: the topics must have at most {spec.limits.partitions} partitions in all")
+
+
+def wire_spec_from_data(data: Any, where: str) -> WireSpec:
+    """Read what `WireSpec.to_data` returned. Raises InputError."""
+    try:
+        limits = Limits(**{item.name: int(data["limits"][item.name]) for item in fields(Limits)})
+        topics = tuple(Topic(**topic) for topic in data["topics"])
+        spec = WireSpec(spec_from_data(data["run"], where), topics, dict(data["properties"]), limits)
+        check_wire_spec(spec, where)
+    except (AttributeError, KeyError, TypeError, ValueError):
+        raise InputError(f"{where}: the spec of the cluster is damaged") from None
+    return spec

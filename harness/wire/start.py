@@ -1,0 +1,67 @@
+"""Brings a new cluster to the state of one that has run for a while, so that the first request of a client succeeds."""
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from fencepost.harness.wire.broker.frames import MalformedFrame
+from fencepost.harness.wire.spec import WireSpec
+from fencepost.histories.errors import InputError
+from fencepost.histories.event import FAIL, INFO
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.model.kernel.node import Node
+from fencepost.model.protocol.data import InitProducerIdRequest
+from fencepost.model.protocol.group import FindCoordinatorRequest
+
+_STEP_US = 50_000
+_MAX_START_US = 120_000_000
+
+
+def start_services(cluster: SimulatedCluster, spec: WireSpec, host: Node) -> None:
+    """Run until all brokers serve, have producer ids, and lead the spec's and the internal topics.
+
+    Raises InputError if the configuration prevents that.
+    """
+    _run_until(cluster, partial(_all_serve, cluster), "the brokers did not start")
+    admin = cluster.config.administrator
+    requests = [(broker_id, InitProducerIdRequest(admin)) for broker_id in cluster.brokers]
+    for broker_id, request in (*requests, *(
+            (cluster.brokers[0], FindCoordinatorRequest("any", admin, kind)) for kind in (False, True))):
+        host.request(broker_id, "start", request, _MAX_START_US, _ignore)
+    for topic in spec.topics:
+        cluster.administer({
+            "f": "create-topic", "key": topic.name, "partitions": topic.partitions, "retry": True,
+            "replication_factor": topic.replication_factor, "configs": {**spec.run.topic_config, **topic.configs}})
+    names = [OFFSETS_TOPIC, TRANSACTIONS_TOPIC, *(topic.name for topic in spec.topics)]
+    _run_until(cluster, partial(_have_leaders, cluster, names), "the topics got no leaders")
+    cluster.run_until(cluster.now_us + _STEP_US)  # the coordinators load their partitions
+
+
+def _ignore(response: Any) -> None:
+    """Only the side effect of the request matters."""
+
+
+def _run_until(cluster: SimulatedCluster, is_done: Callable[[], bool], problem: str) -> None:
+    while not is_done():
+        seen = len(cluster.recorder.events)
+        cluster.run_until(cluster.now_us + _STEP_US)
+        for event in cluster.recorder.events[seen:]:
+            if event.f == "create-topic" and event.type in (FAIL, INFO):
+                raise InputError(f"topic {event.key}: the cluster refused to create it: {event.error}")
+        if cluster.now_us > _MAX_START_US:
+            raise InputError(f"{problem} within {_MAX_START_US // 1_000_000} virtual seconds; check the properties")
+
+
+def _all_serve(cluster: SimulatedCluster) -> bool:
+    brokers = cluster.running_brokers()
+    return all(MalformedFrame in cluster.node(broker_id).handlers for broker_id in cluster.brokers) and all(
+        sum(other.active for other in broker.image.brokers.values()) == len(cluster.brokers)
+        for broker in brokers.values())
+
+
+def _have_leaders(cluster: SimulatedCluster, topics: list[str]) -> bool:
+    images = [broker.image for broker in cluster.running_brokers().values()]
+    return all(
+        topic in image.topics and all(state.leader >= 0 for state in image.topic_partitions(image.topics[topic]))
+        for image in images for topic in topics)

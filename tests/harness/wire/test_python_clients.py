@@ -1,0 +1,118 @@
+"""Unmodified clients write through the death of a leader, and a group reads every record once and in order."""
+
+import asyncio
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import pytest
+from wire_cluster import assert_valid
+
+from fencepost.harness.wire.execution import WireExecution
+from fencepost.harness.wire.server import WireServer
+from fencepost.harness.wire.spec import Topic, wire_spec
+from fencepost.histories.recorder import digest
+
+#: (key, value, headers, timestamp)
+Sent = tuple[bytes, bytes | None, list[tuple[str, bytes]], int]
+RECORDS: list[Sent] = [
+    (b"%d" % number, None if number == 7 else b"value " * 50, [("trace", b"%x" % number)], 1_600_000_000_000 + number)
+    for number in range(40)]
+CODECS = ("gzip", "snappy", "lz4", "zstd")
+TIMEOUT_S = 120
+
+#: The leader dies with an acknowledgement on its way, and another leader dies while the group reads.
+FAULTS = [
+    {"kind": "kill", "at_point": {"point": "application:producing", "count": 2}, "target": "here", "duration": "1s"},
+    {"kind": "kill", "at_point": {"point": "application:fetched"}, "target": "here", "duration": "1s"}]
+
+
+def parts() -> Iterator[tuple[str, list[Sent]]]:
+    return ((codec, RECORDS[10 * index:10 * index + 10]) for index, codec in enumerate(CODECS))
+
+
+def until_all_are_read(poll: Callable[[], list[Sent]]) -> list[Sent]:
+    read: list[Sent] = []
+    deadline = time.monotonic() + TIMEOUT_S
+    while len(read) < len(RECORDS) and time.monotonic() < deadline:
+        read += poll()
+    return read
+
+
+def with_confluent_kafka(servers: str, protocol: str = "classic") -> list[Sent]:
+    from confluent_kafka import Consumer, Producer
+
+    common = {"bootstrap.servers": servers, "log_level": 0, "reconnect.backoff.max.ms": 200}
+    for codec, records in parts():
+        producer = Producer({**common, "enable.idempotence": True, "compression.type": codec})
+        for key, value, headers, timestamp in records:
+            producer.produce("orders", value, key, headers=headers, timestamp=timestamp)
+        assert producer.flush(TIMEOUT_S) == 0
+    consumer = Consumer({
+        **common, "group.id": "g", "auto.offset.reset": "earliest", "group.protocol": protocol,
+        "max.partition.fetch.bytes": 1})
+    consumer.subscribe(["orders"])
+    read = until_all_are_read(lambda: [
+        (one.key(), one.value(), one.headers(), one.timestamp()[1]) for one in consumer.consume(10, 0.1)
+        if not one.error()])
+    consumer.close()
+    return read
+
+
+def as_sent(polled: dict[Any, list[Any]]) -> list[Sent]:
+    return [(one.key, one.value, list(one.headers), one.timestamp) for records in polled.values() for one in records]
+
+
+def with_kafka_python(servers: str) -> list[Sent]:
+    from kafka import KafkaConsumer, KafkaProducer
+
+    common = {"bootstrap_servers": servers.split(","), "reconnect_backoff_max_ms": 200}
+    for codec, records in parts():
+        producer = KafkaProducer(**common, compression_type=codec, enable_idempotence=True, linger_ms=20)
+        sent = [producer.send("orders", value, key, headers, timestamp_ms=ms) for key, value, headers, ms in records]
+        for future in sent:
+            future.get(TIMEOUT_S)
+        producer.close()
+    consumer = KafkaConsumer(
+        "orders", **common, group_id="g", auto_offset_reset="earliest", max_partition_fetch_bytes=1)
+    read = until_all_are_read(lambda: as_sent(consumer.poll(100)))
+    consumer.close()
+    return read
+
+
+def with_aiokafka(servers: str) -> list[Sent]:
+    from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
+
+    async def run() -> list[Sent]:
+        for codec, records in parts():
+            async with AIOKafkaProducer(
+                    bootstrap_servers=servers, compression_type=codec, enable_idempotence=True) as producer:
+                await asyncio.gather(*[
+                    await producer.send("orders", value, key, headers=headers, timestamp_ms=ms)
+                    for key, value, headers, ms in records])
+        read: list[Sent] = []
+        # With automatic commits, `stop` would wait for ever for the coordinator that has died.
+        async with AIOKafkaConsumer(
+                "orders", bootstrap_servers=servers, group_id="g", auto_offset_reset="earliest",
+                max_partition_fetch_bytes=1, enable_auto_commit=False) as consumer:
+            while len(read) < len(RECORDS):
+                read += as_sent(await consumer.getmany(timeout_ms=100))
+        return read
+
+    return asyncio.run(asyncio.wait_for(run(), TIMEOUT_S))
+
+
+@pytest.mark.parametrize("client", [with_confluent_kafka, with_kafka_python, with_aiokafka])
+def test_a_client_writes_and_reads_through_failovers(client: Callable[[str], list[Sent]]) -> None:
+    with WireServer(wire_spec(1, topics=[Topic("orders", 1)], faults=FAULTS)) as server:
+        assert client(server.bootstrap_servers()) == RECORDS
+    execution = server.execution
+    assert_valid(execution)
+    events = execution.recorder.events
+    assert sum(event.f == "node-stopped" for event in events) == 2
+    assert any(event.f == "app-produce" and event.type == "info" for event in events)
+    assert {batch.payload.data[22] & 7 for batch in execution.committed_batches("orders-0")} >= {1, 2, 3, 4}
+
+    replay = WireExecution.replaying(execution.recording)
+    replay.run_to_end()
+    assert digest(replay.recorder.events) == digest(events)
