@@ -15,6 +15,7 @@ _TARGETS = {
     "follower": "a follower of {partition}", "coordinator": "the coordinator of {partition}", "node": "node {id}",
     "here": "the node that hit the failpoint", "peer": "the other end of the message",
     "previous": "the node of the previous fault", "struck": "{name}",
+    "transaction-coordinator": "the transaction coordinator of {transactional_id}",
 }
 
 

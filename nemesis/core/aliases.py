@@ -53,5 +53,5 @@ ROLE_ALIASES: dict[str, tuple[str, ...]] = {
     "zk": ("zookeeper",), "zk-leader": ("zookeeper-leader",), "zk-follower": ("zookeeper-follower",),
     "group-coordinator": ("coordinator",), "producer": ("client",), "consumer": ("client",), "last": ("previous",),
     "zone": ("rack",), "az": ("rack",), "availability-zone": ("rack",), "site": ("rack",), "datacenter": ("rack",),
-    "dc": ("rack",), "region": ("rack",),
+    "dc": ("rack",), "region": ("rack",), "txn-coordinator": ("transaction-coordinator",),
 }

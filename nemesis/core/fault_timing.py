@@ -10,7 +10,7 @@ _SHORTEST_US = 20_000
 class FaultTiming:
     """The input of the fault generators. All times are microseconds; faults begin between `begin_us` and `end_us`.
 
-    partitions: the partitions to target, including some of __consumer_offsets.
+    partitions: the partitions to target, including some of each internal topic that the workload uses.
     quorum: the nodes that store the metadata, "controllers" or "zookeepers". In a migration, the side to target.
     request_timeout_us: after this time, brokers and controllers retry a request to each other.
     sync_limit_us: after this time, ZooKeeper servers give up a silent leader or follower.

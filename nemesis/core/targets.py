@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol
 
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC, group_partition
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.nemesis.core.aliases import ROLE_ALIASES
 from fencepost.nemesis.core.cluster import Cluster
@@ -30,6 +30,7 @@ ROLES = {
     "leader": "the leader of the partition",
     "follower": "a follower of the partition",
     "coordinator": "the leader of that partition of __consumer_offsets",
+    "transaction-coordinator": "the coordinator of that id",
     "node": "the node with that id",
     "rack": "all servers of the rack (`broker.rack`) at once",
     "here": "the node that reached the fault's point",
@@ -40,7 +41,9 @@ ROLES = {
 #: The additional field that some roles require.
 ROLE_NEEDS = {
     "leader": "partition", "follower": "partition", "coordinator": "partition", "node": "id", "struck": "name",
-    "rack": "rack"}
+    "rack": "rack", "transaction-coordinator": "transactional_id"}
+#: The most partitions of __transaction_state that a target can count.
+_MAX_PARTITIONS = 10_000
 
 
 def check_target(data: Any) -> str | None:
@@ -56,11 +59,13 @@ def check_target(data: Any) -> str | None:
         if name not in ("role", "but", needed):
             return f"the role {role} has no field {name!r}; take it out"
     if needed is not None and needed not in data:
-        example = {"partition": "orders-0", "id": "2", "name": "the name of a fault", "rack": "north"}[needed]
+        example = {"partition": "orders-0", "id": "2", "name": "the name of a fault", "rack": "north",
+                   "transactional_id": "txn-0"}[needed]
         return f"{role} needs {'an' if needed == 'id' else 'a'} {needed}, such as \"{role} {example}\""
     for name, kind, what in (
         ("partition", str, "a topic-partition, such as orders-0"), ("id", int, "a node id"),
         ("name", str, "the name of a fault"), ("but", str, "the name of a fault"), ("rack", str, "a rack's name"),
+        ("transactional_id", str, "a text"),
     ):
         if name in data and (not isinstance(data[name], kind) or isinstance(data[name], bool)):
             return f"{name} must be {what}, not {data[name]!r:.60}"
@@ -161,6 +166,8 @@ def _fitting(target: Mapping[str, Any], cluster: Cluster, bindings: TargetBindin
         return [node for node in cluster.zookeepers if node not in leading]
     if role in ("leader", "coordinator"):
         return cluster.leaders_of(target["partition"])
+    if role == "transaction-coordinator":
+        return _transaction_coordinators(target["transactional_id"], cluster)
     if role == "follower":
         leaders = cluster.leaders_of(target["partition"])
         return sorted(node for node in cluster.replicas_of(target["partition"]) if node not in leaders)
@@ -168,6 +175,13 @@ def _fitting(target: Mapping[str, Any], cluster: Cluster, bindings: TargetBindin
         "controller": cluster.controllers or cluster.brokers, "broker": cluster.brokers,
         "client": cluster.client_ids, "zookeeper": cluster.zookeepers}
     return sorted(by_kind.get(str(role), ()))
+
+
+def _transaction_coordinators(transactional_id: str, cluster: Cluster) -> list[int]:
+    """Return the leaders of the id's partition of __transaction_state. Empty until that topic exists."""
+    missing = (index for index in range(_MAX_PARTITIONS) if not cluster.replicas_of(f"{TRANSACTIONS_TOPIC}-{index}"))
+    count = next(missing, _MAX_PARTITIONS)
+    return cluster.leaders_of(f"{TRANSACTIONS_TOPIC}-{group_partition(transactional_id, count)}") if count else []
 
 
 def resolve(

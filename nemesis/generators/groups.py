@@ -6,7 +6,7 @@ The general generators know only this shape, so each of them applies to every gr
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.nemesis.core import events
 from fencepost.nemesis.core.failpoints import MIGRATION_POINTS, POINTS
 from fencepost.nemesis.core.fault_timing import FaultTiming
@@ -14,6 +14,8 @@ from fencepost.nemesis.core.modes import supports_mode
 from fencepost.nemesis.sequences.kraft import ACTIVE, Target, follower_of, leader_of
 
 _BROKER: Target = {"role": "broker"}
+_TRANSACTION_TAKEOVER = (
+    "transaction.loading", "transaction.loaded", "transaction.prepare-appended", "transaction.decided")
 _CHANGES = ("create-topic", "delete-topic", "alter-config", "reassign-partition")
 
 
@@ -54,6 +56,12 @@ def _steps(timing: FaultTiming, prefix: str, *observations: str) -> tuple[str, .
     return (*(name for name, point in POINTS.items()
               if name.startswith(prefix) and supports_mode(point.modes, timing.side)),
             *(events.OBSERVED + name for name in observations))
+
+
+def _home(timing: FaultTiming, partition: str, topic: str) -> str:
+    """Return the partition of a coordinator's topic that stands for `partition`."""
+    homes = [each for each in timing.partitions if each.startswith(topic)] or [partition]
+    return homes[timing.partitions.index(partition) % len(homes)] if partition in timing.partitions else homes[0]
 
 
 def quorum(timing: FaultTiming, partition: str) -> Group:
@@ -108,8 +116,7 @@ def replicas(timing: FaultTiming, partition: str) -> Group:
 
 def consumers(timing: FaultTiming, partition: str) -> Group:
     """A group coordinator and its clients."""
-    homes = [each for each in timing.partitions if each.startswith(OFFSETS_TOPIC)] or [partition]
-    home = homes[timing.partitions.index(partition) % len(homes)] if partition in timing.partitions else homes[0]
+    home = _home(timing, partition, OFFSETS_TOPIC)
     return Group(
         home, leader_of(home), {"role": "client"}, _BROKER, "clients", timing.quorum,
         (timing.session_timeout_us, timing.client_session_us),
@@ -118,6 +125,30 @@ def consumers(timing: FaultTiming, partition: str) -> Group:
         "coordinator.rebalanced",
         _steps(timing, "coordinator.", "group-assignment", "group-member-removed", "offset-commit-accepted"),
         events.GROUP_MESSAGES, ("elect-leader", "reassign-partition"))
+
+
+def producers(timing: FaultTiming, partition: str) -> Group:
+    """A transaction coordinator and its clients."""
+    home = _home(timing, partition, TRANSACTIONS_TOPIC)
+    return Group(
+        home, leader_of(home), {"role": "client"}, _BROKER, "clients", timing.quorum,
+        (timing.session_timeout_us, timing.client_session_us),
+        ("transaction.loading", "received:InitProducerIdRequest", "received:EndTxnRequest"), _TRANSACTION_TAKEOVER,
+        "received:InitProducerIdResponse",
+        _steps(timing, "transaction.", "txn-state-written", "txn-offsets-accepted"),
+        (*events.TRANSACTION_MESSAGES, "EndTxnRequest", "InitProducerIdRequest", "InitProducerIdResponse",
+         "ProduceRequest"), ("elect-leader", "reassign-partition"))
+
+
+def markers(timing: FaultTiming, partition: str) -> Group:
+    """A transaction coordinator, the replicas of its log, and the leaders of the partitions in its transactions."""
+    home = _home(timing, partition, TRANSACTIONS_TOPIC)
+    return Group(
+        home, leader_of(home), follower_of(home), _BROKER, "brokers", timing.quorum,
+        (timing.session_timeout_us, timing.session_timeout_us, timing.replica_lag_us),
+        ("transaction.loading", "transaction.loaded", "received:WriteTxnMarkersRequest"), _TRANSACTION_TAKEOVER,
+        "broker.isr-committed", _steps(timing, "transaction.", "txn-state-written"), events.MARKER_MESSAGES,
+        ("elect-leader", "reassign-partition"))
 
 
 def migration(timing: FaultTiming, partition: str) -> Group:

@@ -190,6 +190,9 @@ ROUND = (GENERAL_SEED, SEQUENCES_SEED, GENERAL_SEED, SINGLE_SEED, GENERAL_SEED)
 #: The weight of each group.
 GROUPS: tuple[tuple[GroupOf, int], ...] = (
     (groups.quorum, 5), (groups.controller, 3), (groups.replicas, 4), (groups.consumers, 2))
+#: The additional groups of a run with transactions.
+TRANSACTION_GROUPS: tuple[tuple[GroupOf, int], ...] = (
+    (groups.producers, 9), (groups.markers, 12), (groups.consumers, 2))
 MIGRATION_GROUPS: tuple[tuple[GroupOf, int], ...] = (*GROUPS, (groups.migration, 13))
 
 #: The weight of each kind, by its effect. All other kinds have the effect `OTHER` and the weight 1.

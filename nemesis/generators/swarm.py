@@ -4,13 +4,21 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
+from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.generators import groups
 from fencepost.nemesis.generators.generator import Context, length_us
 from fencepost.nemesis.generators.groups import GroupOf
-from fencepost.nemesis.generators.registry import FIRST_START, GROUPS, KIND_WEIGHTS, MIGRATION_GROUPS, Entry
+from fencepost.nemesis.generators.registry import (
+    FIRST_START,
+    GROUPS,
+    KIND_WEIGHTS,
+    MIGRATION_GROUPS,
+    TRANSACTION_GROUPS,
+    Entry,
+)
 from fencepost.nemesis.generators.steps import OTHER
 from fencepost.nemesis.schedule.reading import references, without_dangling
 
@@ -46,9 +54,12 @@ class Swarm:
     @classmethod
     def of_all(cls, rng: RandomSource, timing: FaultTiming, entries: Sequence[Entry], kinds: Sequence[str]) -> "Swarm":
         """Return the swarm that leaves nothing out."""
+        chosen = MIGRATION_GROUPS if timing.is_migration else GROUPS
+        if any(partition.startswith(TRANSACTIONS_TOPIC) for partition in timing.partitions):
+            chosen += TRANSACTION_GROUPS
         return cls(
             rng, timing.normalized(), [(entry, entry.weight or 1) for entry in entries if timing.side in entry.modes],
-            MIGRATION_GROUPS if timing.is_migration else GROUPS, by_effect(kinds), rng.choice(timing.partitions))
+            chosen, by_effect(kinds), rng.choice(timing.partitions))
 
     def narrowed(self) -> "Swarm":
         """Return a random subset. Most have a single group."""

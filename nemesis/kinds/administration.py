@@ -7,7 +7,7 @@ event only records the request. The cluster decides whether it takes effect.
 from collections.abc import Mapping
 from typing import Any
 
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.nemesis.core.cluster import Cluster
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.targets import RandomSource
@@ -128,9 +128,8 @@ class DeleteTopic(AdministrationKind):
         return {"f": "delete-topic", "key": injection.fault.topic}
 
     def refusal(self, fields: Mapping[str, Any]) -> str | None:
-        if fields["topic"] != OFFSETS_TOPIC:
-            return None
-        return f"topic: {OFFSETS_TOPIC} cannot be deleted: all committed offsets would be lost; name another topic"
+        lost = {OFFSETS_TOPIC: "all committed offsets", TRANSACTIONS_TOPIC: "all transactions"}.get(fields["topic"])
+        return lost and f"topic: {fields['topic']} cannot be deleted: {lost} would be lost; name another topic"
 
 
 @kind

@@ -1,10 +1,20 @@
 """Failovers of the coordinator, failed appends, and markers that must be sent again."""
 
-from live_cluster import MS, SECOND
+from live_cluster import MS, SECOND, LiveCluster
 from transactional_cluster import ID, TransactionalCluster
 
 from fencepost.model.protocol import errors
+from fencepost.model.protocol.group import FindCoordinatorRequest
 from fencepost.model.protocol.transaction import EndTxnRequest
+from fencepost.nemesis.core.targets import TargetBindings, candidates
+
+
+def test_a_fault_can_target_the_coordinator_of_an_id() -> None:
+    target = {"role": "transaction-coordinator", "transactional_id": ID}
+    assert candidates(target, LiveCluster().cluster, TargetBindings()) == []
+    live = TransactionalCluster(transaction_state_log_num_partitions="5")
+    found = live.ask(1, FindCoordinatorRequest(ID, for_transactions=True))
+    assert candidates(target, live.cluster, TargetBindings()) == [found.coordinator_id]
 
 
 def test_an_ongoing_transaction_survives_a_failover() -> None:
