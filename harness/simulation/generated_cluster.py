@@ -12,10 +12,12 @@ from fencepost.harness.simulation.setting_ranges import (
     COMPACTION_RANGES,
     CONSUMER_RANGES,
     ENSEMBLE_RANGES,
+    ID_EXPIRY_RANGES,
     SERVER_RANGES,
+    TRANSACTION_RANGES,
     random_settings,
 )
-from fencepost.harness.simulation.spec import ON_ZOOKEEPER, RunSpec
+from fencepost.harness.simulation.spec import ON_ZOOKEEPER, RunSpec, uses_transactions
 from fencepost.model.bugs.catalogue import kafka_config_with
 from fencepost.model.configuration.known import RELEASE_OF_MODE
 from fencepost.model.configuration.shape import Shape
@@ -95,7 +97,15 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
     compaction = Stream(spec.seed, "compaction")
     if compaction.chance(1, _COMPACTS_ONE_IN):
         servers |= random_settings(compaction, COMPACTION_RANGES, 1, needed)
+    if uses_transactions(spec):
+        servers |= _transaction_settings(Stream(spec.seed, "transaction settings"), needed)
     consumers = random_settings(rng, CONSUMER_RANGES, one_in)
     ensemble = random_settings(rng, ENSEMBLE_RANGES, one_in) if spec.mode in ON_ZOOKEEPER else {}
     return replace(spec, properties=servers, consumer_properties=consumers, zookeeper_properties=ensemble,
                    sources=dict.fromkeys((*servers, *consumers, *ensemble), GENERATED))
+
+
+def _transaction_settings(rng: Stream, needed: dict[str, str]) -> dict[str, str]:
+    """Return random values for half of the settings of transactions. In a quarter of the seeds, idle ids expire."""
+    settings = random_settings(rng, TRANSACTION_RANGES, 2, needed)
+    return settings | random_settings(rng, ID_EXPIRY_RANGES, 1, needed) if rng.chance(1, 4) else settings

@@ -72,6 +72,17 @@ CONSUMER_RANGES: Ranges = {
     "max.poll.interval.ms": (30_000, 120_000), "metadata.max.age.ms": (5000, 100_000), "retry.backoff.ms": (50, 1000),
     "fetch.max.wait.ms": (250, 2500), "max.poll.records": (1, 100)}
 
+#: The settings of brokers in a run with transactions. The workload gives each id a part of transaction.timeout.ms.
+TRANSACTION_RANGES: Ranges = {
+    "transaction.timeout.ms": (600, 9000), "transaction.abort.timed.out.transaction.cleanup.interval.ms": (20, 1000),
+    "transaction.state.log.num.partitions": (1, 3),
+    "transaction.state.log.load.buffer.size": (BYTES_PER_RECORD, 64 * BYTES_PER_RECORD),
+    "add.partitions.to.txn.retry.backoff.max.ms": (1, 200), "fencepost.producer.epoch.max": (3, 24)}
+#: An id expires only if both are short.
+ID_EXPIRY_RANGES: Ranges = {
+    "transactional.id.expiration.ms": (500, 6000),
+    "transaction.remove.expired.transaction.cleanup.interval.ms": (100, 1000)}
+
 #: (interval, timeout): a cluster works only if the timeout is at least twice the interval.
 _WITHIN = (
     ("replica.fetch.wait.max.ms", "replica.lag.time.max.ms"),
