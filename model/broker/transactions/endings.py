@@ -5,6 +5,7 @@ protocol. The coordinator's own aborts use the cluster's transaction.version.
 
 In protocol version 1 all transactions of a producer have the same epoch, so a late EndTxn ends the wrong one
 (KAFKA-17754). In version 2 every decision raises the epoch, and a request with the epoch before is a retry (KIP-890).
+So after a timeout the producer's abort succeeds, and its commit gets INVALID_TXN_STATE, as in 4.4.0 (KAFKA-20785).
 """
 
 from collections.abc import Callable
@@ -14,7 +15,6 @@ from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.producer_ids import ProducerIdManager
 from fencepost.model.broker.transactions.marker_channel import MarkerChannel
 from fencepost.model.broker.transactions.state import (
-    COMPLETE_ABORT,
     COMPLETE_COMMIT,
     COMPLETED,
     DEAD,
@@ -127,8 +127,6 @@ class TransactionEndings(MarkerChannel):
             return EndTxnResponse(errors.CONCURRENT_TRANSACTIONS)
         if not is_retry:
             return EndTxnResponse(errors.INVALID_TXN_STATE) if request.commit and value.state != ONGOING else None
-        if request.commit and value.state == COMPLETE_ABORT:
-            return EndTxnResponse(errors.PRODUCER_FENCED)  # The coordinator has aborted it (KAFKA-20785).
         error = _retry_error(value, request.commit)
         return EndTxnResponse(error) if error else EndTxnResponse(None, value.producer_id, value.producer_epoch)
 
