@@ -74,7 +74,7 @@ CONSUMER_RANGES: Ranges = {
 
 #: The settings of brokers in a run with transactions. The workload gives each id a part of transaction.timeout.ms.
 TRANSACTION_RANGES: Ranges = {
-    "transaction.timeout.ms": (600, 9000), "transaction.abort.timed.out.transaction.cleanup.interval.ms": (20, 1000),
+    "transaction.abort.timed.out.transaction.cleanup.interval.ms": (20, 1000),
     "transaction.state.log.num.partitions": (1, 3),
     "transaction.state.log.load.buffer.size": (BYTES_PER_RECORD, 64 * BYTES_PER_RECORD),
     "add.partitions.to.txn.retry.backoff.max.ms": (1, 200), "fencepost.producer.epoch.max": (3, 24)}

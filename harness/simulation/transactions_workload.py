@@ -156,7 +156,7 @@ class _Generator:
     def _operation(self, at_us: int, name: str, client: int, steps: list[list[Any]], end: str | None) -> dict[str, Any]:
         key, rng = f"{self._prefix}-{name}", self._rng
         if key not in self._ids:
-            timeout_us = max(1000, self._config.producer.transaction_timeout_us // rng.choice((1, 3, 6)))
+            timeout_us = max(1000, self._config.producer.transaction_timeout_us // rng.choice((1, 2, 6, 12)))
             self._ids[key] = client % self._clients, timeout_us
         end = end or ("abort" if rng.chance(1, self._aborts_one_in) else "commit")
         return {"at_us": at_us, "client": client % self._clients, "f": "txn", "key": key, "steps": steps, "end": end,

@@ -218,7 +218,7 @@ class ClientConfig:
     default_api_timeout_us: int = _ms("default.api.timeout.ms", 60_000, 6000, low=1)
     max_block_us: int = _ms("max.block.ms", 60_000, 6000)
     transactional_id: str = _text("transactional.id", "")
-    transaction_timeout_us: int = _ms("transaction.timeout.ms", 60_000, 3000, low=1)
+    transaction_timeout_us: int = _ms("transaction.timeout.ms", 60_000, 6000, low=1)
     # The newest transaction protocol that the producer knows. Java clients know version 2 since Kafka 4.0.
     max_transaction_version: int = _number("fencepost.client.transaction.version", 2, low=1)
     session_timeout_us: int = _ms("session.timeout.ms", 45_000, 3000, low=1)
