@@ -1,5 +1,6 @@
 """`fencepost advise`: which failures lose data or stop this cluster, and which changes help?"""
 
+import contextlib
 import textwrap
 from collections.abc import Callable
 from dataclasses import replace
@@ -98,6 +99,7 @@ def advise(
 
 def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     from fencepost.harness.advice import assessment, releases
+    from fencepost.harness.advice.stalls import measure_stalls
     from fencepost.harness.advice.subjects import subjects
     from fencepost.harness.advice.table import on_ephemeral_storage
     from fencepost.harness.cli import config_output
@@ -129,7 +131,11 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
         group.table = on_ephemeral_storage(group.table)
     # Without files the timeouts are a tenth of Kafka's defaults, unless the user has asked for exactly those.
     times = SHORTENED_BY if spec.profile == "campaign" and options["profile"] is None else cluster.times_divided_by
-    answer = advise_output.Answer(advice, asked, cluster, times)
+    stalls = None
+    with contextlib.suppress(KeyboardInterrupt), Progress() as watch:
+        watch.begin("simulating an open transaction and rebalances")
+        stalls = None if advice.interrupted else measure_stalls(groups[0].spec, is_shortened=times > 1)
+    answer = advise_output.Answer(advice, asked, cluster, times, stalls)
     if form == "json":
         output.print_json(advise_output.to_data(answer))
     else:

@@ -11,6 +11,8 @@ from fencepost.harness.advice.consumers import consumer_lines
 from fencepost.harness.advice.data import advice_data
 from fencepost.harness.advice.flaws import exposures
 from fencepost.harness.advice.rows import ROWS
+from fencepost.harness.advice.stall_words import stall_data, stall_lines
+from fencepost.harness.advice.stalls import Stalls
 from fencepost.harness.advice.words import Section
 from fencepost.harness.cli import config_output
 from fencepost.harness.cli.options import RunOptions
@@ -27,12 +29,16 @@ from fencepost.model.configuration.key_settings import OWN_PRODUCERS
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """The advice with its input. times: the factor by which the simulation shortened the cluster's times."""
+    """The advice with its input. times: the factor by which the simulation shortened the cluster's times.
+
+    stalls: None after Ctrl-C.
+    """
 
     advice: Advice
     asked: RunOptions
     cluster: ClusterUnderTest
     times: int
+    stalls: Stalls | None = None
 
     @property
     def directory(self) -> Path | None:
@@ -49,6 +55,8 @@ class Answer:
             *([partitions] if weak else []),
             Section("When a consumer group loses its position",
                     lines=consumer_lines(advice, self.asked.auto_offset_reset)),
+            *([Section("How long consumers stall", lines=stall_lines(self.stalls, advice.release))]
+              if self.stalls is not None else []),
             words.flaws_section(advice)]
 
     def minimal_failure(self) -> str | None:
@@ -152,4 +160,5 @@ def to_data(answer: Answer) -> dict[str, Any]:
         "release": advice.release.name, "assumed": [*words.assumptions(advice), *asked.notes],
         "flaws": [flaw._asdict() for flaw in exposures(advice.release, [group.subject for group in advice.groups])],
         "consumers": dict(consumer_lines(advice, asked.auto_offset_reset)),
+        "stalls": None if answer.stalls is None else stall_data(answer.stalls),
         "weak_partitions": [asdict(weak) for weak in asked.weak_partitions]}
