@@ -9,12 +9,12 @@
 """
 
 from fencepost.harness.property.strategies.faults import faults, schedules, stories, targets, triggers
-from fencepost.harness.property.strategies.operations import operations, workloads
+from fencepost.harness.property.strategies.operations import TRANSACTIONAL, operations, transactions, workloads
 from fencepost.harness.property.strategies.scenarios import Scenario, scenarios
 from fencepost.harness.property.strategies.specs import configurations, shapes, specs
 from fencepost.nemesis.core.faults import Fault, Trigger
 
 __all__ = [
-    "Fault", "Scenario", "Trigger", "configurations", "faults", "operations", "scenarios", "schedules", "shapes",
-    "specs", "stories", "targets", "triggers", "workloads",
+    "TRANSACTIONAL", "Fault", "Scenario", "Trigger", "configurations", "faults", "operations", "scenarios", "schedules",
+    "shapes", "specs", "stories", "targets", "transactions", "triggers", "workloads",
 ]

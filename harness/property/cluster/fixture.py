@@ -147,14 +147,15 @@ class ClusterUnderTest:
 
     def run(
         self, faults: Faults | None = None,
-        workload: Iterable[dict[str, Any]] | None = None, *, seed: int | None = None, shape: Shape | None = None,
-        properties: Mapping[str, Any] | None = None,
+        workload: Iterable[dict[str, Any]] | str | None = None, *, seed: int | None = None,
+        shape: Shape | None = None, properties: Mapping[str, Any] | None = None,
     ) -> ClusterRun:
         """Run the cluster and check its history.
 
         faults: `Fault`s, or dicts as in schedule files; None generates them from the seed. The verdict is `unknown` if
         a hand-written fault cannot be injected.
-        workload: the clients' operations; None generates them. Topic creation and final reads are added.
+        workload: the clients' operations; topic creation and final reads are added. None generates them, and so do
+        "plain" and "transactions", as `--workload` does.
         seed, shape, properties: override the marker's values.
         Raises InputError for invalid input, such as a fault that `fencepost run` rejects.
         """
@@ -163,7 +164,10 @@ class ClusterUnderTest:
             properties=self.spec.properties if properties is None else read_properties(properties, _test_name()))
         if faults is not None:
             spec = with_required_quorum(replace(spec, faults=read_faults(faults, spec.mode, _test_name())))
-        spec = replace(spec, workload=None if workload is None else list(workload))
+        if isinstance(workload, str):
+            spec = replace(spec, workload_kind=workload)
+        elif workload is not None:
+            spec = replace(spec, workload=list(workload))
         check_written(spec, _test_name())
         if spec.workload is not None:
             check_fields(spec.workload, _test_name())

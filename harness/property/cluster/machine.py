@@ -96,7 +96,7 @@ class ClusterMachine(RuleBasedStateMachine):
         super().__init__()
         #: The exception that was being handled at construction. Any other one in `teardown` comes from a rule.
         self._before = sys.exception()
-        given = {name: getattr(self, name) for name in OPTIONS if name not in ("seeds", "duration")}
+        given = {name: getattr(self, name) for name in OPTIONS if name not in ("seeds", "duration", "workload")}
         seed = self.seed if context.seed is None else context.seed
         (self._base,) = specs_of({**given, "seeds": (seed,)}, None, type(self).__name__)
         self._now_us = BEGIN_US

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from fencepost.harness.property.defaults import DURATION, SHAPE
-from fencepost.harness.simulation.spec import MODES, RunSpec, check_spec
+from fencepost.harness.simulation.spec import MODES, WORKLOADS, RunSpec, check_spec
 from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.escaping import printable
@@ -19,7 +19,7 @@ from fencepost.model.configuration.shape import Shape
 OPTIONS: Mapping[str, Any] = {
     "mode": "kraft", "seeds": 1, "brokers": SHAPE.brokers, "controllers": SHAPE.controllers,
     "zookeepers": SHAPE.zookeepers, "clients": SHAPE.clients, "duration": DURATION, "bug": None, "properties": {},
-    "topic_config": {}, "profile": "campaign",
+    "topic_config": {}, "profile": "campaign", "workload": "plain",
 }
 
 
@@ -55,7 +55,7 @@ def _modelled(properties: GivenProperties, where: str) -> dict[str, str]:
 
 def _check(given: Mapping[str, Any], where: str) -> None:
     """Raise InputError for an argument of the wrong type."""
-    for name, names in (("mode", MODES), ("profile", tuple(PROFILES))):
+    for name, names in (("mode", MODES), ("profile", tuple(PROFILES)), ("workload", WORKLOADS)):
         if given[name] not in names:
             raise InputError(f"{where}: {name}={given[name]!r}: must be {' or '.join(names)}")
     for name in ("brokers", "controllers", "zookeepers", "clients"):
@@ -83,7 +83,8 @@ def _spec(given: Mapping[str, Any], seed: int, where: str) -> RunSpec:
                          "of it to start")
     properties = read_properties(given["properties"], where)
     topic_config = _modelled(read_topic_properties(_named(given["topic_config"], where)), where)
-    spec = RunSpec(seed, mode, given["profile"], shape, duration_us, properties, topic_config, bugs=bugs)
+    spec = RunSpec(seed, mode, given["profile"], shape, duration_us, properties, topic_config, bugs=bugs,
+                   workload_kind=given["workload"])
     check_spec(spec, where)
     composer_with(bugs, mode)
     return spec

@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 from fencepost.harness.property.defaults import BEGIN_US, DURATION, SHAPE, TOPICS, partition_names
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.timing import phases
+from fencepost.harness.simulation.transactions_workload import PIPELINE, PREFIX, committed_reads, service_transaction
 from fencepost.harness.simulation.workload import (
     GROUPS,
     PARTITIONS,
@@ -21,14 +22,17 @@ from fencepost.harness.simulation.workload import (
     late_writes,
     membership,
     partitions_of,
+    services_us,
     topic_creations,
 )
 from fencepost.histories.durations import read_duration, seconds
 from fencepost.histories.errors import InputError
+from fencepost.model.client.operation import READ_COMMITTED
 
 _AT_US = 10_000
 #: The maximum number of operations in a burst, and the time between them.
 _BURST, _BURST_GAP_US = 20, 20_000
+_TRANSACTION_BURST = 3
 #: (acks, idempotent) of writes that wait for the ISR.
 _DURABLE = ((-1, False), (-1, True))
 #: The functions that can be generated, the simplest first.
@@ -38,6 +42,10 @@ FUNCTIONS = (
 )
 #: The default mix. As in most applications, most operations are writes.
 USUAL = (*("produce",) * 15, *("poll",) * 4, *("commit-offsets",) * 3, *FUNCTIONS)
+#: The mix of `transactions`. "transform" is a `txn` of a worker that copies the first topic to `OUTPUT`.
+TRANSACTIONAL = ("txn", "txn", "txn", "transform", "transform", "produce", "poll", "fetch-offsets")
+OUTPUT = "results"
+_PAUSE, _ENDS = ["pause", 200_000], ("commit", "abort", "commit", "crash")
 
 
 class ClientOperation(dict[str, Any]):
@@ -69,8 +77,10 @@ def operation_at(
     """Generate one operation at a given time. It always uses two draws; `faults.fault_at` explains why."""
     f, fields = draw(st.sampled_from(_templates(tuple(functions), brokers, tuple(topics))))
     client = draw(st.integers(0, clients - 1))
-    if f in ("poll", "commit-offsets", "subscribe"):
+    if f in ("poll", "commit-offsets", "subscribe") or (f == "txn" and "topics" in fields):
         fields = {**membership(client), **fields}
+    if f in ("txn", "transform"):
+        f, fields = "txn", {"key": f"{PREFIX}-{'worker-' * (f == 'transform')}{client}", **fields}
     return ClientOperation(at_us=at_us, client=client, f=f, **fields)
 
 
@@ -88,12 +98,22 @@ def workloads(
     return sorted([operation for part in parts for operation in part], key=_time)
 
 
+def transactions(
+    clients: int = SHAPE.clients, duration: str = DURATION, topics: Sequence[str] = TOPICS, max_size: int = 10,
+) -> st.SearchStrategy[list[ClientOperation]]:
+    """Generate a workload of transactions, workers of an exactly-once pipeline, and plain writes and reads.
+
+    It is `workloads` with the functions `TRANSACTIONAL`, which `scenarios` accepts too.
+    """
+    return workloads(clients, SHAPE.brokers, duration, topics, TRANSACTIONAL, max_size)
+
+
 @st.composite
 def bursts(draw: st.DrawFn, operation: st.SearchStrategy[ClientOperation]) -> list[ClientOperation]:
     """Repeat one operation in quick succession. Writes rotate through the partitions."""
     first, size = draw(operation), draw(st.integers(1, _BURST))
     burst = []
-    for place in range(size):
+    for place in range(min(size, _TRANSACTION_BURST) if first["f"] == "txn" else size):
         one = ClientOperation({**first, "at_us": first["at_us"] + place * _BURST_GAP_US})
         if first["f"] == "produce":
             one["partition"] = (first["partition"] + place) % PARTITIONS
@@ -124,15 +144,24 @@ def framed_from(
     times = phases(spec.mode, spec.duration_us, config)
     factor = min(config.kafka.default_replication_factor, spec.shape.brokers)
     before = topic_creations(topics, created_us, factor, spec.topic_config)
-    between = sorted([*before, *workload, *late_writes(topics, spec.shape.clients, times)], key=_time)
-    return between + final_reads(topics, (), spec.shape.clients, times)
+    clients = spec.shape.clients
+    after = [*late_writes(topics, clients, times), *final_reads(topics, (), clients, times)]
+    owners = {each["key"]: each["client"] for each in workload if each["f"] == "txn"}
+    if owners:
+        groups = list(dict.fromkeys(each["group"] for each in workload if "output" in each))
+        at_us = max(services_us(times), *map(_time, workload))
+        for key, client in owners.items():
+            after += service_transaction(key, client, at_us, topics[0], 0)
+        after += committed_reads(tuple(topics), groups, clients, times.final_us)
+    return sorted([*before, *workload, *after], key=_time)
 
 
 def _topics(operation: dict[str, Any]) -> list[str]:
     """Return the topics that an operation needs."""
     if operation.get("f") == "produce":
         return [str(operation.get("topic"))]
-    return [str(topic) for topic in operation.get("topics", ())]
+    sent = [step[1] for step in operation.get("steps", ()) if step[0].startswith("send")]
+    return [str(topic) for topic in (*operation.get("topics", ()), *sent, *filter(None, [operation.get("output")]))]
 
 
 @cache
@@ -157,6 +186,10 @@ def _variants(brokers: int, topics: tuple[str, ...]) -> dict[str, list[dict[str,
     consumer = [{"topics": list(topics)}]
     return {
         "produce": writes, "poll": consumer, "commit-offsets": consumer, "subscribe": consumer,
+        "txn": _transactions(topics), "transform": [
+            {"steps": steps, "end": end, "group": PIPELINE, "topics": [topics[0]], "output": OUTPUT,
+             "isolation_level": READ_COMMITTED}
+            for end in _ENDS for steps in ([], [_PAUSE], [["offsets"], _PAUSE], [["lose-group", "leave"], _PAUSE])],
         "fetch-offsets": [
             {"group": group, "partitions": partitions_of(topics), "require_stable": stable}
             for stable in (True, False) for group in GROUPS],
@@ -167,6 +200,18 @@ def _variants(brokers: int, topics: tuple[str, ...]) -> dict[str, list[dict[str,
         "elect-leader": [{"key": name, "election_type": "preferred"} for name in names],
         "reassign": [{"key": name, "replicas": order} for order in replicas for name in names],
     }
+
+
+def _transactions(topics: tuple[str, ...]) -> list[dict[str, Any]]:
+    """Return the kinds of `txn`, the simplest first. All clients share one of the ids, and so fence each other."""
+    first, last = ["send", topics[0], 0], ["send", topics[-1], 1]
+    polls = {"topics": list(topics), "isolation_level": READ_COMMITTED}
+    kinds: list[dict[str, Any]] = [
+        {"steps": [first]}, {"steps": [first, last]}, {"steps": [first, ["flush"], last]}, {"steps": []},
+        {"steps": [first, _PAUSE, last]}, {"steps": [first, ["poll"], last], **polls},
+        {"steps": [first, ["send-too-large", topics[0], 0]]}, {"steps": [first, _PAUSE, last], "key": PREFIX},
+        {"steps": [first, ["pause", 1_000_000], last], "timeout_us": 300_000, "key": f"{PREFIX}-slow"}]
+    return [{**kind, "end": end} for end in _ENDS for kind in kinds]
 
 
 def _time(operation: dict[str, Any]) -> int:
