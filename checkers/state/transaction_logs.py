@@ -45,6 +45,7 @@ class Appended(Written):
     def __init__(self, partition: PartitionLedger, entry: LogEntry, event: Event, previous: "Appended | None") -> None:
         super().__init__(partition, entry, event, event.value["producer"])
         self.verdict: str | None
+        self.coordinator_epoch: int
         self.verdict, self.coordinator_epoch = event.value.get("marker") or (None, -1)
         self.previous = previous
         self.ended_by: list[Appended] = []
@@ -151,6 +152,11 @@ class TransactionLogs:
     def committed(self) -> Iterator[Appended]:
         """Yield the records and markers that are in the committed log of their partition."""
         return (each for each in self.appended.values() if each.partition.is_committed(each.entry))
+
+    def open_at_end(self) -> list[Appended]:
+        """Return the last committed record of each transaction that no committed marker ends."""
+        last = {(each.partition.name, each.producer_id): each for each in self.committed()}
+        return [each for each in last.values() if each.verdict is None]
 
     def last_committed_state(self, transactional_id: str) -> State | None:
         return next((state for state in reversed(self.states.get(transactional_id, ()))

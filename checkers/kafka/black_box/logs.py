@@ -34,8 +34,8 @@ from fencepost.checkers.kafka.clients.log_operations import (
     Produce,
     acknowledged_offset,
     append_of,
-    by_isolation_level,
     explain_failure,
+    is_checked_elsewhere,
     poll_call,
     polls_in,
 )
@@ -319,11 +319,13 @@ class ReadLogs(BaseChecker):
 
     def _check_polls(self, key: str, partition: _Partition) -> None:
         completions = {invocation.index: completion for invocation, completion, _ in partition.reads}
-        levels = [[poll_call(invocation, completion, {key: records}) for invocation, completion, records in reads
-                   if records] for reads in by_isolation_level(partition.reads)]
-        for anomaly in (each for calls in levels for each in analyse(calls, final_polls=False).anomalies):
+        calls = [poll_call(invocation, completion, {key: records}) for invocation, completion, records
+                 in partition.reads if records]
+        for anomaly in analyse(calls, final_polls=False).anomalies:
             rule = ANOMALIES.get(anomaly.kind)
             if rule is None or anomaly.allowed is not None:
+                continue
+            if is_checked_elsewhere(rule.name, completions[anomaly.operations[0]], self.header):
                 continue
             if rule != DUPLICATE or str(anomaly.data.get("value")) in partition.produces:
                 shown = [completions[index] for index in anomaly.operations]

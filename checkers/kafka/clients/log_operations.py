@@ -1,17 +1,21 @@
 """Converts produces and reads into operations on one append-only log, for the linearizability check."""
 
-from collections.abc import Sequence
-from typing import Any, TypeVar
+from collections.abc import Mapping
+from typing import Any
 
-from fencepost.checkers.core.observations import ACKS_ALL, ProduceRequest, ProduceResponse, is_read_committed, polls_of
+from fencepost.checkers.core.observations import (
+    ACKS_ALL,
+    ProduceRequest,
+    ProduceResponse,
+    has_transactions,
+    is_read_committed,
+    polls_of,
+)
 from fencepost.checkers.linearizability import Counterexample
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
 from fencepost.histories.pairing import Call
-
-#: A tuple that begins with the invocation of a read.
-_Read = TypeVar("_Read", bound=tuple[Any, ...])
 
 
 class Produce:
@@ -69,16 +73,13 @@ def poll_call(invocation: Event, completion: Event, polled: dict[str, list[list[
 
 def polls_in(invocation: Event, completion: Event) -> list[tuple[Event, Event]]:
     """Return the polls of a `txn` that returned records, each as the invocation and the `ok` of a `poll`."""
-    return [(invocation, completion._replace(f="poll", type=OK, key=None, value={"records": records}))
+    return [(invocation, completion._replace(f="poll", type=OK, value={**invocation.value, "records": records}))
             for records in polls_of(completion) if records]
 
 
-def by_isolation_level(reads: Sequence[_Read]) -> list[list[_Read]]:
-    """Split the reads, because read_committed must skip the aborted records that read_uncommitted returns."""
-    levels: dict[bool, list[_Read]] = {}
-    for read in reads:
-        levels.setdefault(is_read_committed(read[0]), []).append(read)
-    return list(levels.values())
+def is_checked_elsewhere(rule_name: str, read: Event, header: Mapping[str, Any]) -> bool:
+    """Whether `NoCommittedRecordSkipped` replaces the rule for this read, which must skip aborted records."""
+    return rule_name == "int-poll-skip" and is_read_committed(read) and has_transactions(header)
 
 
 def acknowledged_offset(completion: Event, record: str) -> int:

@@ -27,8 +27,8 @@ from fencepost.checkers.kafka.clients.log_operations import (
     Produce,
     acknowledged_offset,
     append_of,
-    by_isolation_level,
     explain_failure,
+    is_checked_elsewhere,
     poll_call,
     polls_in,
 )
@@ -115,8 +115,7 @@ class ClientLogs(BaseChecker):
                 self.notes.append(
                     f"the cluster's log has {count(resolved, 'record')} without an acks=all acknowledgement "
                     "(indeterminate, acks=0 or acks=1); such records count as appended")
-            for reads in by_isolation_level(self._reads):
-                self._check_anomalies(reads)
+            self._check_anomalies()
         return super().finish()
 
     # --- one log --------------------------------------------------------------------------------------------------
@@ -213,11 +212,13 @@ class ClientLogs(BaseChecker):
 
     # --- anomalies ------------------------------------------------------------------------------------------------
 
-    def _check_anomalies(self, reads: list[tuple[Event, Event]]) -> None:
-        calls, events = self._calls(reads)
+    def _check_anomalies(self) -> None:
+        calls, events = self._calls()
         for anomaly in analyse(calls, final_polls=False).anomalies:
             rule = ANOMALIES.get(anomaly.kind)
             if rule is None or anomaly.allowed is not None:
+                continue
+            if is_checked_elsewhere(rule.name, events[anomaly.operations[0]], self.header):
                 continue
             if rule != DUPLICATE or self._is_idempotent(anomaly.data["value"]):
                 evidence = [events[index] for index in anomaly.operations]
@@ -228,13 +229,13 @@ class ClientLogs(BaseChecker):
         # The field is required here: a default would hide duplicates.
         return record in self._produces and bool(self._produces[record].invocation.value["idempotent"])
 
-    def _calls(self, reads: list[tuple[Event, Event]]) -> tuple[list[Call], dict[int, Event]]:
+    def _calls(self) -> tuple[list[Call], dict[int, Event]]:
         """Convert the reads into polls. Also return each read's completion, by the index of its invocation.
 
         A poll ends before its first lost record. Leaving out only that record would look like a skipped offset.
         """
         calls, events = [], {}
-        for invocation, completion in reads:
+        for invocation, completion in self._reads:
             polled: dict[str, list[list[Any]]] = {}
             for key, records in records_read(completion).items():
                 for offset, record in records:

@@ -28,7 +28,7 @@ from fencepost.checkers.core.observations import (
     OffsetCommitAccepted,
     OffsetFetch,
     ProduceAnswered,
-    records_read,
+    polls_of,
 )
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
@@ -62,7 +62,7 @@ class Commitment(BaseChecker):
     needs = frozenset({"log-opened", "leader-start", "high-watermark", "log-append", "log-truncate"})
     consumes = frozenset({
         *needs, "produce-answered", "poll", "final-read", "commit-offsets", "offset-commit-accepted",
-        *OFFSET_FETCHES, *OFFSET_DELETIONS})
+        "txn", "txn-offsets-accepted", *OFFSET_FETCHES, *OFFSET_DELETIONS})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -82,7 +82,7 @@ class Commitment(BaseChecker):
                 self._check_offset_commit(event)
             elif event.type == OK:
                 self._check_read(event)
-        elif event.f == "offset-commit-accepted":
+        elif event.f in ("offset-commit-accepted", "txn-offsets-accepted"):
             self._commit_accepted(event)
         elif event.f == "produce-answered":
             self._check_acknowledgement(event)
@@ -127,7 +127,7 @@ class Commitment(BaseChecker):
                 f"record is at offset {commit.record_offset} of {key}, {self._not_committed(key)}", event, key=key)
 
     def _check_read(self, event: Event) -> None:
-        for key, records in records_read(event).items():
+        for key, records in (each for poll in polls_of(event) for each in poll.items()):
             last = records[-1][0] if records else -1
             if last >= self._highest.get(key, 0):
                 self.report(

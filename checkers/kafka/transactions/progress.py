@@ -25,15 +25,20 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transactions import FinalReadCommitted
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.plurals import count
 
 #: Errors that the application or its group caused, not the transaction's coordinator or partitions.
 OWN_ERRORS = frozenset({
     ABORTED_ON_PURPOSE, "RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "UNKNOWN_TOPIC_OR_PARTITION", "ILLEGAL_GENERATION",
     "UNKNOWN_MEMBER_ID", "FENCED_INSTANCE_ID", "STALE_MEMBER_EPOCH", "FENCED_MEMBER_EPOCH", "REBALANCE_IN_PROGRESS"})
-#: The first failure may be left over from the faults: a timeout or a successor has fenced the producer.
+#: Errors that say that the producer's epoch, id or sequence is wrong. A lost or delayed message does not justify them.
+STATE_ERRORS = frozenset({
+    "PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "INVALID_TXN_STATE", "INVALID_PRODUCER_ID_MAPPING",
+    "TRANSACTION_ABORTABLE", "OUT_OF_ORDER_SEQUENCE_NUMBER", "UNKNOWN_PRODUCER_ID"})
+#: One failure may be left over from the faults.
 _ATTEMPTS = 2
+_REPLICAS = "transaction.state.log.replication.factor"
 #: The name of transaction.abort.timed.out.transaction.cleanup.interval.ms in the header, and its default.
 CLEANUP_INTERVAL, _KAFKAS_CLEANUP_INTERVAL_US = "transaction_abort_interval_us", 10_000_000
 
@@ -62,6 +67,12 @@ class AfterFaults(TransactionChecker):
             self.end = event
         elif event.type not in (INVOKE, FAIL):
             self._missing.add(int(event.key or -1))
+
+    def lacks_topic(self, event: Event) -> bool:
+        """Whether a simulated transaction sent to a partition that does not exist, or may have been deleted."""
+        ledger = self.state.ledger
+        return any(key not in ledger.named or ledger.requests.deletions(key.rpartition("-")[0])
+                   for key, _, _ in event.value.get("sends", ()))
 
     def report_stuck(self, rule: Rule, message: str, event: Event, others: list[int], key: str, cause: Cause) -> None:
         """Report a lack of progress. It is expected if a node that a permanent fault removed may be needed."""
@@ -109,7 +120,9 @@ class TransactionProgress(AfterFaults):
     def _complete(self, invocation: Event, event: Event) -> None:
         key = event.key or ""
         if event.type != OK:
-            if event.error not in OWN_ERRORS and not is_refusal(event.error):
+            # In a simulation, NoSpuriousFatalError decides whether a rival or a timeout explains an error.
+            is_explained = not self.is_real and (event.error in STATE_ERRORS or self.lacks_topic(event))
+            if event.error not in OWN_ERRORS and not is_refusal(event.error) and not is_explained:
                 self._failures.setdefault(key, []).append((invocation, event))
         elif event.f == "txn" and event.value["sends"]:
             self._committed.add(key)
@@ -137,10 +150,13 @@ class TransactionProgress(AfterFaults):
         last = failures[-1][1]
         partitions = [each for transaction in self.state.transactions.all if transaction.id == key
                       for each in (*transaction.partitions, *([OFFSETS_TOPIC] * bool(transaction.did.offsets)))]
+        replicas = int((self.header.get("properties") or {}).get(_REPLICAS, 1))
+        why = (f". {TRANSACTIONS_TOPIC} cannot be created, because {_REPLICAS}={replicas} needs more brokers"
+               if replicas > len(self.header.get("brokers") or range(replicas)) else "")
         self.report_stuck(
             ENDS, f"No transaction of {key} committed in {count(len(failures), 'attempt')} from "
             f"{seconds(failures[0][0].time_us)} on, although the faults had ended at {seconds(heal.time_us)}. The last "
-            f"{'transaction' if last.f == 'txn' else 'initTransactions'} ended with {last.error}", last,
+            f"{'transaction' if last.f == 'txn' else 'initTransactions'} ended with {last.error}{why}", last,
             [failures[-1][0].index], key, self.cause_in(partitions, [key]))
 
     def _check_hanging(self, partition: str, final: FinalReadCommitted, heal: Event) -> None:

@@ -17,7 +17,7 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.checkers.kafka.transactions.base import ENDS, HANGING, INTACT_RECORDS_AND_CLOCKS
 from fencepost.checkers.kafka.transactions.clocks import ClockError
-from fencepost.checkers.kafka.transactions.progress import CLEANUP_INTERVAL, OWN_ERRORS, AfterFaults
+from fencepost.checkers.kafka.transactions.progress import CLEANUP_INTERVAL, OWN_ERRORS, STATE_ERRORS, AfterFaults
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import ONGOING, PREPARED, Appended, State
 from fencepost.checkers.state.transactions import Transaction
@@ -29,10 +29,6 @@ SPURIOUS = Rule(
     "NoSpuriousFatalError", "A producer is fenced only by a successor, a timeout or an expiry, and fails only under "
     "faults.", "KIP-890", assumes=INTACT_RECORDS_AND_CLOCKS)
 
-#: Errors that say that the producer's epoch, id or sequence is wrong. A lost or delayed message does not justify them.
-_STATE_ERRORS = frozenset({
-    "PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "INVALID_TXN_STATE", "INVALID_PRODUCER_ID_MAPPING",
-    "TRANSACTION_ABORTABLE", "OUT_OF_ORDER_SEQUENCE_NUMBER", "UNKNOWN_PRODUCER_ID"})
 #: The reasons for a state that takes the id from its producer.
 _TAKES_ID = ("init", "fence", "timeout", "expired")
 
@@ -105,11 +101,10 @@ class TransactionTimeouts(AfterFaults):
         self._longest_us[producer] = max(self._longest_us.get(producer, 0), took_us)
         if event.type == OK or producer in self._disturbed or is_refusal(event.error):
             return
-        is_state_error = event.error in _STATE_ERRORS or transaction.did.fatal
+        is_state_error = event.error in STATE_ERRORS or transaction.did.fatal
         if not is_state_error and (self._has_had_faults or event.error in OWN_ERRORS or event.error == "DISCONNECTED"):
             return
-        deletions = self.state.ledger.requests.deletions
-        if self._has_reason(transaction) or any(deletions(key.rpartition("-")[0]) for key in transaction.partitions):
+        if self._has_reason(transaction) or self.lacks_topic(event):
             return
         self._disturbed.add(producer)
         kind = "the fatal error" if transaction.did.fatal else "the error"
@@ -147,9 +142,8 @@ class TransactionTimeouts(AfterFaults):
                 for state, following in pairwise([*committed, None]):
                     assert state is not None
                     self._check_deadline(key, state, self.end if following is None else following.event, self.heal)
-        last = {(each.partition.name, each.producer_id): each for each in logs.committed()}
-        for record in last.values():
-            if record.verdict is None and not record.ended_by:
+        for record in logs.open_at_end():
+            if not any(record.partition.holders(marker.entry) for marker in record.ended_by):
                 self._check_known(record)
         return super().finish()
 

@@ -79,7 +79,7 @@ def _late_appends(
                 yield other.event, f"a delayed batch joined the next transaction in {key}"
     for record in logs.appended.values():
         writer = writers.get(record.entry.record)
-        if writer in transactions and any(
+        if writer is not None and writer in transactions and any(
                 each.id == writer.id and writer.completion.index < each.invocation.index < record.event.index
                 and each.did.producer == writer.did.producer for each in transactions):
             yield record.event, f"a delayed batch joined the next transaction in {record.partition.key}"
