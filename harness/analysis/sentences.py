@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import fields, is_dataclass
 from typing import Any
 
+from fencepost.harness.analysis import transaction_sentences
 from fencepost.harness.analysis.describer import Describer
 from fencepost.harness.text.fault_words import disk_loss_words
 from fencepost.harness.text.words import NodeNames, joined
@@ -93,7 +94,8 @@ _SENTENCES = {
     "offset-commit-accepted": "{who} accepted a commit of group {key}",
     "offset-commit-refused": "{who} refused a commit of group {key}",
     "partition-owned": "group {key}: {partition} belongs to {owner}",
-    "txn-state-written": "{who} wrote the state {state} for {key} (producer epoch {producer_epoch})",
+    "marker appended": "{who} appended the marker {verdict} of producer {producer_id} (epoch {producer_epoch}) to "
+                       "{key} at offset {base_offset}",
     "txn-coordinator-loaded": "{who} became the transaction coordinator of {key} in epoch {coordinator_epoch}",
     "txn-coordinator-unloaded": "{who} resigned as the transaction coordinator of {key}",
     "txn-offsets-accepted": "{who} accepted the offsets {offsets} of group {key}, pending until their transaction ends",
@@ -135,16 +137,23 @@ def event_sentence(event: Event, describer: Describer) -> str:
     value = event.value if isinstance(event.value, dict) else {}
     if event.type == FAULT:
         return _fault(event, describer)
+    if event.f in transaction_sentences.OPERATIONS:
+        return transaction_sentences.operation_sentence(event, value)
     if event.type != OBSERVE:
         return _operation(event, value)
     who = names(event.node) if event.node is not None else "a node"
     if event.f == "disk-lost":
         return disk_loss_words(value, who, str(event.key).partition("/")[0])
+    if event.f == "txn-state-written":
+        return transaction_sentences.state_sentence(who, event)
     if event.f == "metadata-write":
         value = {**value, "records": records_words(value["records"])}
     kind = f"{event.f} refused" if event.error else event.f
     if event.f.startswith("request-") and "current_member_of_instance" in value:
         kind = "member not fenced"
+    elif event.f == "log-append" and value.get("marker"):
+        kind, (producer_id, epoch, _) = "marker appended", value["producer"]
+        value = {**value, "verdict": value["marker"][0], "producer_id": producer_id, "producer_epoch": epoch}
     elif event.f == "zk-session-expired" and value.get("session") in describer.session_owners:
         kind, value = "broker session expired", {"broker": describer.session_owners[value["session"]]}
     elif event.f == "zk-answered" and value.get("path") is None:

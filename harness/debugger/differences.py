@@ -31,13 +31,13 @@ def differences(before: ClusterState, after: ClusterState, names: NodeNames) -> 
 
 
 def _node_differences(name: str, was: dict[str, Any], now: dict[str, Any]) -> Iterator[tuple[str, str]]:
-    """Yield one line for the process, for each of its components, and for each partition and group."""
+    """Yield one line for the process, each of its components, and each partition, group and transaction."""
     parts = {part: fact for part, fact in {**was, **now}.items() if isinstance(fact, dict)}
     alone = [(name, {part: fact for part, fact in one.items() if part not in parts}) for one in (was, now)]
     pairs = [(name, alone[0][1], alone[1][1])]
     for part in parts:
         one, other = dict(was.get(part) or {}), dict(now.get(part) or {})
-        for kind in ("partitions", "groups"):
+        for kind in ("partitions", "groups", "transactions"):
             hosted, hosts = one.pop(kind, {}), other.pop(kind, {})
             pairs += [(f"{name}, {thing}", hosted.get(thing, {}), hosts.get(thing, {}))
                       for thing in sorted({*hosted, *hosts})]

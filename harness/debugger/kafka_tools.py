@@ -13,6 +13,7 @@ import json
 from collections.abc import Iterator, Sequence
 
 from fencepost.harness.debugger.cluster_state import ClusterState, topic_in
+from fencepost.harness.debugger.transactions import coordinated
 from fencepost.histories.errors import InputError
 from fencepost.model.broker.groups.consumer.conversion import by_name
 from fencepost.model.broker.groups.consumer.state import ConsumerGroup
@@ -24,10 +25,14 @@ _QUORUM_COLUMNS = (
     "NodeId", "DirectoryId", "LogEndOffset", "Lag", "LastFetchTimestamp", "LastCaughtUpTimestamp", "Status")
 _GROUP_COLUMNS = (
     "GROUP", "TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID")
+_TRANSACTION_COLUMNS = (
+    "CoordinatorId", "TransactionalId", "ProducerId", "ProducerEpoch", "TransactionState", "TransactionTimeoutMs",
+    "CurrentTransactionStartTimeMs", "TransactionDurationMs", "TopicPartitions")
 #: tool -> (its flags, its options that take a value)
 TOOLS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "kafka-topics": (("--describe",), ("--topic", "--bootstrap-server")),
     "kafka-consumer-groups": (("--describe", "--all-groups"), ("--group",)),
+    "kafka-transactions": (("list", "describe"), ("--transactional-id",)),
     "kafka-metadata-quorum": (("describe", "--status", "--replication"), ()),
 }
 
@@ -47,6 +52,8 @@ def run_tool(state: ClusterState, tool: str, words: Sequence[str]) -> list[str]:
         return list(_topics(state, given.get("--topic"), _server(state, given.get("--bootstrap-server"))))
     if tool == "kafka-consumer-groups":
         return _groups(state, given.get("--group"))
+    if tool == "kafka-transactions":
+        return _transactions(state, given.get("--transactional-id"), "describe" in words)
     if not isinstance(state.cluster, KRaftCluster):
         raise InputError("kafka-metadata-quorum: this cluster has no quorum; ZooKeeper keeps its metadata")
     return _replication(state) if "--replication" in words else _status(state)
@@ -117,6 +124,24 @@ def _groups(state: ClusterState, only: str | None) -> list[str]:
                 group.group_id, place[0], str(place[1]), "-" if offset is None else str(offset),
                 "-" if end is None else str(end), lag, owners.get(place, "-"), "-", "-"))
     return _table(_GROUP_COLUMNS, rows) if rows else ["no group has members or offsets"]
+
+
+def _transactions(state: ClusterState, only: str | None, describes: bool) -> list[str]:
+    newest = {one.transactional_id: one for one in coordinated(state)}
+    if only is not None and only not in newest:
+        raise InputError(f"kafka-transactions --transactional-id {only}: no broker coordinates this id now; "
+                         f"there are {', '.join(newest) or 'none'}")
+    found = [one for key, one in newest.items() if only in (None, key)]
+    if not describes:
+        return _table(("TransactionalId", "Coordinator", "ProducerId", "TransactionState"), [
+            (one.transactional_id, str(one.broker), str(one.value.producer_id), one.value.state) for one in found])
+    rows = []
+    for key, broker, _, _, value in found:
+        times = (value.start_us // 1000, (state.time_us - value.start_us) // 1000) if value.partitions else (None, None)
+        rows.append([*map(str, (
+            broker, key, value.producer_id, value.producer_epoch, value.state, value.timeout_us // 1000, *times)),
+            ",".join(map(partition_name, value.partitions))])
+    return _table(_TRANSACTION_COLUMNS, rows)
 
 
 def _log_end(state: ClusterState, name: str) -> int | None:

@@ -12,6 +12,7 @@ from fencepost.harness.debugger.cluster_state import ClusterState
 from fencepost.harness.debugger.kafka_tools import TOOLS, run_tool
 from fencepost.harness.debugger.positions import KINDS, MESSAGE, Position, Positions
 from fencepost.harness.debugger.stored_run import StoredRun
+from fencepost.harness.debugger.transactions import coordinated, print_transactions
 from fencepost.harness.debugger.views import print_cluster, print_node, print_partition
 from fencepost.harness.debugger.what_if import with_setting, without_fault
 from fencepost.harness.runtime.progress_listener import ProgressListener
@@ -123,7 +124,8 @@ class Session:
         if not words:
             return self.commands
         name = self._command_name(words[0])
-        things = [*self._nodes(), *self._now().partitions]
+        ids = dict.fromkeys(one.transactional_id for one in coordinated(self._now()))
+        things = [*self._nodes(), *self._now().partitions, *ids]
         if name in ("next", "back"):
             return [*(KINDS if len(words) == 1 else ()), *([MESSAGE] if len(words) == 1 else []), *things]
         if name in TOOLS:
@@ -201,6 +203,8 @@ class Session:
             print_node(self._page, state, self._names, self._positions, nodes[thing] if thing in nodes else int(thing))
         elif thing in state.partitions:
             print_partition(self._page, state, self._names, thing)
+        elif found := [one for one in coordinated(state) if thing in ("transactions", one.transactional_id.lower())]:
+            print_transactions(self._page, found)
         else:
             raise InputError(f"{thing:.60}: no such node or partition now; "
                              f"{did_you_mean(thing, [*nodes, *state.partitions], listed_by='show')}")

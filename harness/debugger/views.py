@@ -6,6 +6,7 @@ from typing import Any
 from fencepost.harness.analysis.causes.trace import Message
 from fencepost.harness.debugger.cluster_state import ClusterState, PartitionState
 from fencepost.harness.debugger.positions import Positions
+from fencepost.harness.debugger.transactions import coordinated, print_open_transactions, print_transactions
 from fencepost.harness.terminal.replay_output import facts
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import NodeNames
@@ -38,6 +39,7 @@ def print_cluster(page: Printer, state: ClusterState, names: NodeNames) -> None:
             str(one.replicas), ", ".join(str(node) for node, replica in one.on.items() if (
                 replica["leader"], replica["leader_epoch"]) != (one.leader, one.leader_epoch)) or "-")
             for one in decided], 2)
+    print_transactions(page, coordinated(state))
 
 
 def print_partition(page: Printer, state: ClusterState, names: NodeNames, name: str) -> None:
@@ -53,6 +55,7 @@ def print_partition(page: Printer, state: ClusterState, names: NodeNames, name: 
     for node in partition.replicas:
         if node not in partition.on:
             page.line(f"  {names(node)} {'does not host it' if state.cluster.is_running(node) else 'is down'}")
+    print_open_transactions(page, state, name)
 
 
 def print_node(page: Printer, state: ClusterState, names: NodeNames, positions: Positions, node: int) -> None:
@@ -68,7 +71,7 @@ def print_node(page: Printer, state: ClusterState, names: NodeNames, positions: 
     if broker is not None:
         groups = [f"{name} (generation {group['generation']})" for name, group in described["broker"]["groups"].items()]
         alone = {name: fact for name, fact in described["broker"].items()
-                 if name not in ("cache", "partitions", "groups")}
+                 if name not in ("cache", "partitions", "groups", "transactions")}
         page.line(f"  {'broker':<12}{facts(alone)}", hang=14)
         page.line(f"  {'sees as controller':<20}{_controller(state, broker)}")
         if groups:
@@ -77,6 +80,7 @@ def print_node(page: Printer, state: ClusterState, names: NodeNames, positions: 
         rows = [(one.name, *_cells(state, one, node)) for one in hosted if node in one.on]
         if rows:
             page.table(("partition", *_COLUMNS), rows, 2)
+        print_transactions(page, coordinated(state), node)
     waiting = [name.partition("/")[0] for name, file in sorted(process.disk.files.items()) if not file.is_synced]
     if waiting:
         page.line(f"  {'not synced':<12}{', '.join(dict.fromkeys(waiting))}", hang=14)

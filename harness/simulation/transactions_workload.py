@@ -7,6 +7,7 @@ of a pipeline that copies `orders` to `payments`. Plain producers go on writing 
 Each seed uses a random subset of the rare episodes:
 
 - *empty*, *too large*: a transaction without records, or with a send that fails in the client.
+- *slow*: a producer keeps each of a few transactions open for long, so that faults and late requests meet them.
 - *timeout*: a producer pauses for about its timeout, and goes on.
 - *crash*: a producer or a worker leaves its transaction open. Its id is initialised again, or never used again.
 - *rival*: a second client initialises the id, or the worker's static instance, in the middle of a transaction.
@@ -43,7 +44,7 @@ _PRODUCERS, _WORKERS = (0, 1, 3), (2, 4, 5)
 _COMMON = (("txn", 30), ("burst", 12), ("transform", 36))
 _RARE = (
     ("empty", 3), ("too large", 4), ("timeout", 5), ("crash", 5), ("rival", 6), ("zombie", 8), ("idle", 4),
-    ("deleted", 2))
+    ("deleted", 2), ("slow", 12))
 #: The plain operations that make room for transactions, and the share of them that stays, in percent.
 _THINNED, _KEPT = ("produce", "poll", "commit-offsets", "fetch-offsets", "describe-config", "describe-topics"), 30
 #: An episode costs about as much CPU time as this many plain operations.
@@ -118,7 +119,7 @@ class _Generator:
         self._episodes: dict[str, Callable[[int], Operations]] = {
             "txn": self._plain, "burst": self._burst, "transform": self._transform, "empty": self._empty,
             "too large": self._too_large, "timeout": self._timeout, "crash": self._crash, "rival": self._rival,
-            "zombie": self._zombie, "idle": self._idle, "deleted": self._deleted}
+            "zombie": self._zombie, "idle": self._idle, "deleted": self._deleted, "slow": self._slow}
 
     def beginning(self, at_us: int) -> Operations:
         """Return one transaction of a producer and one of each worker, so that the faults meet working ones."""
@@ -219,6 +220,15 @@ class _Generator:
             self._txn(at_us, [send, *rng.choice(([], [["flush"]], [self._pause()], [["flush"], self._send()]))],
                       rng.choice(("commit", "abort")), producer)
             for _ in range(rng.between(2, 3))]
+
+    def _slow(self, at_us: int) -> Operations:
+        rng, send = self._rng, self._send()
+        producer, ends = rng.choice(self._producers), rng.shuffled(["commit", "abort"])
+        slow = [self._txn(at_us, [], end, producer) for end in ends]
+        pause_us = min(slow[0]["timeout_us"] // 2, self._config.producer.request_timeout_us // 4)
+        if at_us + 2 * pause_us >= self._times.heal_us:
+            return self._burst(at_us)
+        return [{**each, "steps": [send, ["pause", pause_us], *rng.choice(([], [self._send()]))]} for each in slow]
 
     def _transform(self, at_us: int) -> Operations:
         rng = self._rng

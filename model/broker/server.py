@@ -78,6 +78,7 @@ class BrokerServer(KafkaApis):
             "partitions": self.replica_manager.describe(),
             "logs": self.replica_manager.log_names(),
             "groups": self.coordinator.describe(),
+            **({"transactions": transactions} if (transactions := self.transactions.describe()) else {}),
         }
 
     def observe_derived_state(self) -> None:

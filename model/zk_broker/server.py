@@ -94,6 +94,7 @@ class ZkBrokerServer(KafkaApis):
             "cache": self._describe_cache(),
             "partitions": self.replica_manager.describe(),
             "groups": self.coordinator.describe(),
+            **({"transactions": transactions} if (transactions := self.transactions.describe()) else {}),
         }
 
     def _describe_cache(self) -> dict[str, Any]:

@@ -85,6 +85,8 @@ def _trigger(fault: dict[str, Any]) -> str:
 
 def _rest(record: dict[str, Any]) -> str:
     """Format the remaining fields of an operation."""
+    if record["f"] == "txn":
+        return _transaction(record)
     words = []
     for name, value in record.items():
         if name in _HIDDEN_FIELDS or value is None:
@@ -93,3 +95,16 @@ def _rest(record: dict[str, Any]) -> str:
         label = name.removesuffix("_us").replace("_", " ")
         words.append(f"{label}: {rounded_duration(value) if name.endswith('_us') else shown}")
     return f" ({', '.join(words)})" if words else ""
+
+
+def _transaction(operation: dict[str, Any]) -> str:
+    """Format a `txn` as its id and its steps."""
+    steps = [f"poll {' and '.join(operation['topics'])} for {operation['output']}"] if "output" in operation else []
+    for name, *arguments in operation.get("steps", ()):
+        if name.startswith("send"):
+            records = f"{arguments[2]} records " if arguments[2:] else ""
+            steps.append(f"{name.replace('-', ' ')} {records}to {arguments[0]}-{arguments[1]}")
+        else:
+            steps.append(" ".join([name, *(map(rounded_duration, arguments) if name == "pause" else arguments)]))
+    timeout = f", timeout {rounded_duration(operation['timeout_us'])}" if "timeout_us" in operation else ""
+    return f" {operation['key']}{timeout}: {', '.join([*steps, operation.get('end', 'commit')])}"

@@ -23,6 +23,8 @@ _PARTS = 8
 _SHORT_GAP_US, _GAPS_TRIED = 300_000, 3
 #: Optional fields of a fault; the fault is simpler without them.
 _EXTRAS = ("delay_us", "direction", "until", "name")
+#: The fields of a transaction that matter only if it polls.
+_CONSUMER_FIELDS = ("group", "topics", "instance", "isolation_level")
 #: Numeric fields of a fault, which are rounded to one significant digit.
 _QUANTITIES = tuple(name for name, field in FIELDS.items() if isinstance(field.examples[0], int))
 
@@ -34,7 +36,8 @@ def shrink(shrinker: Shrinker) -> None:
         while before != shrinker.spec and shrinker.seconds_left:
             before = shrinker.spec
             for one in (drop_after_violation, fix_times, drop_the_beginning, make_steady, drop_generated_settings,
-                        drop_faults, drop_operations, close_gaps, drop_nodes, simplify_faults, simplify_operations):
+                        drop_faults, drop_operations, close_gaps, drop_nodes, simplify_faults, simplify_transactions,
+                        simplify_operations):
                 one(shrinker)
 
 
@@ -123,11 +126,13 @@ def drop_faults(shrinker: Shrinker) -> None:
 
 
 def drop_operations(shrinker: Shrinker) -> None:
-    """Remove all operations of one kind, topic or client; then as many others as possible."""
-    for field in ("f", "topic", "client"):
+    """Remove all operations of one kind, pipeline, topic or client; then as many others as possible."""
+    for field in ("f", "output", "topic", "client"):
         for value in sorted({operation[field] for operation in shrinker.spec.workload or () if field in operation}):
             rest = [operation for operation in shrinker.spec.workload or () if operation.get(field) != value]
             shrinker.accepts(workload=rest)
+    for key in sorted({operation["key"] for operation in shrinker.spec.workload or () if operation["f"] == "txn"}):
+        shrinker.accepts(workload=[each for each in shrinker.spec.workload or () if each.get("key") != key])
     minimise(
         shrinker.spec.workload or (),
         lambda lists: shrinker.first_accepted({"workload": workload} for workload in lists))
@@ -227,6 +232,34 @@ def simplify_operations(shrinker: Shrinker) -> None:
             if name in operation and operation[name] != simpler(operation[name]):
                 workload[place] = {**operation, name: simpler(operation[name])}
                 shrinker.accepts(workload=workload)
+
+
+def simplify_transactions(shrinker: Shrinker) -> None:
+    """Try fewer steps, single records, round pauses, the default timeout, one attempt and a commit."""
+    for place in range(len(shrinker.spec.workload or ())):
+        _simplify_transaction(shrinker, place)
+
+
+def _simplify_transaction(shrinker: Shrinker, place: int) -> None:
+    def current() -> Record:
+        return (shrinker.spec.workload or [])[place]
+
+    def having(operation: Record) -> dict[str, Any]:
+        workload = shrinker.spec.workload or []
+        return {"workload": [*workload[:place], operation, *workload[place + 1:]]}
+
+    if current()["f"] != "txn":
+        return
+    minimise(current().get("steps", []),
+             lambda lists: shrinker.first_accepted(having({**current(), "steps": steps}) for steps in lists))
+    before = current().get("steps", [])
+    steps = [["pause", _to_one_digit(step[1])] if step[0] == "pause" else step[:3] for step in before]
+    if steps != before:
+        shrinker.accepts(**having({**current(), "steps": steps}))
+    polls = "output" in current() or ["poll"] in steps
+    for names in (("timeout_us",), ("attempts",), ("end",), () if polls else _CONSUMER_FIELDS):
+        if current().keys() & names:
+            shrinker.accepts(**having({name: value for name, value in current().items() if name not in names}))
 
 
 def _to_one_digit(number: int) -> int:

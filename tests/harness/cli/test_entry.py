@@ -217,7 +217,7 @@ def test_bugs_as_json(fencepost):
     assert code == 0
     bugs = json.loads(out)
     assert {"bug_id", "mode", "what_went_wrong", "source", "rules", "also", "consumer_config", "kafka_config",
-            "faults"} == bugs[0].keys()
+            "faults", "workload"} == bugs[0].keys()
     settings = {bug["bug_id"]: bug["consumer_config"] for bug in bugs if bug["consumer_config"]}
     assert settings == {
         "ZK-OFFSETS": {"offsets.storage": "zookeeper"}, "DUAL-COMMIT": {"dual.commit.enabled": "true"}}

@@ -1,0 +1,59 @@
+"""The transactions of a cluster at one moment, for `show` and `kafka-transactions`."""
+
+from typing import NamedTuple
+
+from fencepost.harness.debugger.cluster_state import ClusterState
+from fencepost.harness.text.printer import Printer
+from fencepost.model.broker.transactions.state import TxnValue
+from fencepost.model.protocol.group import partition_name
+
+_COLUMNS = ("transactional id", "broker", "state", "producer", "epoch", "partitions")
+
+
+class Coordinated(NamedTuple):
+    """A transactional id in the memory of a coordinator. is_pending: a change waits for replication."""
+
+    transactional_id: str
+    broker: int
+    coordinator_epoch: int
+    is_pending: bool
+    value: TxnValue
+
+
+def coordinated(state: ClusterState) -> list[Coordinated]:
+    """Return the ids of all running coordinators, by id. A deposed coordinator comes before its successor."""
+    return sorted(
+        (Coordinated(one.transactional_id, node, one.shard.epoch, bool(one.pending), one.value)
+         for node, broker in state.cluster.running_brokers().items() for one in broker.transactions.served()),
+        key=lambda one: (one.transactional_id, one.coordinator_epoch))
+
+
+def print_transactions(page: Printer, found: list[Coordinated], broker: int | None = None) -> None:
+    """Print one line for each id and coordinator; with `broker`, only for that coordinator."""
+    newest = {one.transactional_id: one.coordinator_epoch for one in found}
+    rows = [(
+        one.transactional_id,
+        f"{one.broker}{' (deposed)' if one.coordinator_epoch < newest[one.transactional_id] else ''}",
+        f"{one.value.state}{' (changing)' if one.is_pending else ''}", str(one.value.producer_id),
+        str(one.value.producer_epoch), ", ".join(map(partition_name, one.value.partitions)) or "-")
+        for one in found if broker in (None, one.broker)]
+    if rows:
+        page.line()
+        page.table(_COLUMNS, rows, 2)
+
+
+def print_open_transactions(page: Printer, state: ClusterState, name: str) -> None:
+    """Print the last stable offset of a partition that has had transactions, and what holds it back."""
+    broker = state.cluster.running_brokers().get(state.partition(name).leader)
+    replica = None if broker is None else broker.replica_manager.partitions.get(name)
+    if replica is None or not (replica.log.transactions.open or replica.log.transactions.ended):
+        return
+    index, ids = replica.log.transactions, {one.value.producer_id: one for one in coordinated(state)}
+    aborted = ", ".join(f"{one.first_offset} to {one.marker_offset}" for one in index.aborted[-3:])
+    page.line(f"  last stable offset {replica.last_stable_offset}"
+              + (f"; the last aborted transactions are at {aborted}" if aborted else ""), hang=4)
+    for producer_id, first_offset in sorted(index.open.items(), key=lambda item: item[1]):
+        owner = ids.get(producer_id)
+        known = "no coordinator serves it now" if owner is None else (
+            f"{owner.transactional_id} is {owner.value.state} on broker {owner.broker}")
+        page.line(f"  open since offset {first_offset}: producer {producer_id}; {known}", hang=4)
