@@ -112,6 +112,7 @@ class CapturedReply(Reply):
     __slots__ = ("responses",)
 
     is_abandoned = False
+    correlation = -1
 
     def __init__(self) -> None:
         self.responses: list[Any] = []
