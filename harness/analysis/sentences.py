@@ -62,7 +62,7 @@ _SENTENCES = {
         "{who} became the leader of {key} (leader epoch {leader_epoch}, ISR {isr}, start offset {epoch_start_offset})",
     "follower-start": "{who} became a follower of {leader} for {key} in leader epoch {leader_epoch}",
     "replica-stopped": "{who} stopped its replica of {key}",
-    "log-opened": "{who} found {key} on its disk up to offset {end_offset}",
+    "log-opened": "{who} opened its log of {key} (end offset {end_offset})",
     "log-append": "{who} appended {records} to {key} at offset {base_offset}, as {role}",
     "log-compacted": "{who} compacted {key} below offset {end_offset}",
     "producers-expired": "{who} forgot the idle producers {producer_ids} of {key}",
@@ -191,6 +191,8 @@ def _record(kind: str, record: dict[str, Any]) -> str:
     if partition is not None:
         leader = record.get("leader", NO_LEADER_CHANGE)
         changes = [] if leader == NO_LEADER_CHANGE else ["no leader" if leader < 0 else f"leader {leader}"]
+        if record.get("leader_epoch") or record.get("partition_epoch"):
+            changes.append(f"leader epoch {record.get('leader_epoch')}")
         changes += [f"{words} {list(record[name])}" for name, words in _PARTITION_LISTS.items()
                     if record.get(name) or (name != "removing_replicas" and kind != "PartitionRecord"
                                             and record.get(name) is not None)]

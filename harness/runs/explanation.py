@@ -44,14 +44,15 @@ def explanation(
 
 
 def _trace(result: RunResult, until_us: int, budget: Budget) -> Trace | None:
-    """Replay the run up to a time. Return None if that is too much work, or if the replay differs."""
-    execution = Execution(result.spec)
+    """Replay the run up to a time, or until that has used most of the budget. Return None if the replay differs."""
+    execution, share = Execution(result.spec), Budget(budget.left * 3 // 4)
     trace = Trace.of(execution)
+    budget.left -= share.left
     try:
-        if not budget.run(execution, until_us + 1):
-            return None
+        share.run(execution, until_us + 1)
     except Exception:  # The model crashed, as it did in the run itself.
         return None
+    budget.left += share.left
     replayed = execution.recorder.events
     return trace if all(one == other for one, other in zip(replayed, result.events, strict=False)) else None
 

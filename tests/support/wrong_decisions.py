@@ -41,7 +41,8 @@ def _running_node(component: Any) -> int | None:
         owners.append(frame.f_locals.get("self"))
         frame = frame.f_back
     nodes = (node for owner in owners if type(owner).__module__.startswith("fencepost.model")
-             for node in (owner, *(getattr(owner, name, None) for name in ("_node", "node", "_server", "_peer"))))
+             for holder in (owner, getattr(owner, "_peer", None))
+             for node in (holder, getattr(holder, "_node", None), getattr(holder, "node", None)))
     return next((node.node_id for node in nodes if isinstance(node, Node)), None)
 
 

@@ -29,7 +29,7 @@ from fencepost.histories.event import Event
 __all__ = ["Cause", "Causes", "Step"]
 
 #: The number of events that are shown of each run after they part.
-_PARTING_EVENTS = 3
+_PARTING_EVENTS = 2
 
 
 class Causes:
@@ -82,7 +82,7 @@ class Causes:
         sides = [side for side in sides if any(event.index < subject.end for event in side[1]) or side[2]]
         if not sides:
             return None
-        run, here, there = min(sides, key=lambda side: len(side[1]) + len(side[2]))
+        run, here, there = min(sides, key=lambda side: (not side[2], len(side[1]) + len(side[2])))
         here = [event for event in here if event.index < subject.end]
 
         def lines(past: Past, events: Sequence[Event]) -> list[str]:

@@ -17,6 +17,7 @@ from fencepost.harness.analysis.causes.exchanges import (
     is_late,
     is_steady,
     mentions,
+    name_of,
 )
 from fencepost.harness.analysis.causes.subject import Subject
 from fencepost.harness.analysis.causes.trace import Message, Trace
@@ -38,7 +39,7 @@ _WEIGHTS = {
     **dict.fromkeys((
         "node-started", "log-opened", "follower-start", "isr-changed", "raft-vote-granted", "migration-state",
         "migration-written", "broker-list", "coordinator-loading", "offset-commit-accepted", "raft-voters",
-        "broker-changed", "group-member-expired", "broker-registered"), 1.0),
+        "broker-changed", "group-member-expired", "broker-registered", "raft-snapshot-created", "raft-log-start"), 1.0),
     **dict.fromkeys((
         "controller-claimed", "migration-claimed", "disk-lost", "log-truncate", "leader-start", "leader-seen"), 3.0),
 }
@@ -69,12 +70,15 @@ class Candidate:
     is_sent: bool = False
     remarks: list[Remark] = field(default_factory=list)
     error: str | None = None
+    closeness: float = 1
 
 
 def weight_of(event: Event) -> float:
     """Return how much an event says by its kind and its error; 0 for a routine event."""
     if event.type != OBSERVE:
         return 2.0 if event.type != INVOKE and event.f.startswith(_ADMINISTRATION) else 0.0
+    if event.f == "raft-state" and fields_of(event).get("voter") is False:
+        return 0.5
     is_refusal = event.error not in (None, "NONODE", "NODEEXISTS")
     is_deletion = event.f == "metadata-write" and any(kind.startswith("Remove") for kind, _ in records_of(event))
     return _WEIGHTS.get(event.f, _CHANGE) + 1.5 * is_refusal + 3 * is_deletion
@@ -134,9 +138,10 @@ class Candidates:
             if self._traced is not None and event.type == OBSERVE:
                 message = self._traced[1].handled(event)
                 remarks += self._traced[1].remarks(message) if message is not None else ()
-            score = (weight_of(event) + _strength(remarks)) * self._subject.closeness(event)
+            closeness = self._subject.closeness(event)
             self._found[event.index] = Candidate(
-                event.time_us, event.node, event.index, score, event, message, remarks=remarks)
+                event.time_us, event.node, event.index, (weight_of(event) + _strength(remarks)) * closeness, event,
+                message, remarks=remarks, closeness=closeness)
         return self._found[event.index]
 
     def _add_events(self) -> None:
@@ -160,6 +165,9 @@ class Candidates:
                     candidate.score *= 0.5
                 elif not is_routine and any(abs(event.time_us - one) <= 500 for one in self._subject.times_us):
                     candidate.score += 1.5
+                if event.f == "metadata-write" and not self._subject.keys and any(
+                        event.value["base_offset"] <= one < event.value["end_offset"] for one in self._subject.offsets):
+                    candidate.score += 3
 
     def _add_faults(self) -> None:
         faults = [fault for fault in self._past.describer.faults if fault.time_us <= self._subject.last_us]
@@ -190,6 +198,14 @@ class Candidates:
             self._found[message, is_sent] = made
         return self._found[message, is_sent]
 
+    def _of_answer(self, response: Message) -> Candidate:
+        """Return the candidate for the sending of a response to a client."""
+        assert self._traced is not None
+        answer = self._of_message(response, is_sent=True)
+        answer.remarks = list(self._traced[1].answer_remarks(response, self._subject.partitions))
+        answer.score += _strength(answer.remarks)
+        return answer
+
     def _closeness(self, request: Message, topics: Collection[str]) -> float:
         subject = self._subject
         if mentions(request, subject.topics):
@@ -209,25 +225,43 @@ class Candidates:
             if (request.read_us or 0) > subject.last_us:
                 continue
             error, closeness = error_of(exchanges.response(request)), self._closeness(request, topics)
+            if error == "STALE_CONTROLLER_EPOCH" and exchanges.is_resent_state(request):
+                error, closeness = None, closeness * 0.8
             is_order = is_control(request) and type(request.content).__name__ != "UpdateMetadataRequest"
             weight = (0 if is_steady(request) else 2 if is_order else 0.7) * (1 + (error is not None)) + bool(error)
             candidate = self._of_message(request, is_sent=is_for_zookeeper(request))
+            candidate.closeness = closeness
             candidate.score += (weight + _strength(candidate.remarks)) * closeness
-            if request is series[0] and subject.is_overdue:
-                for remark in _retries([one.sent_us for one in series], error, subject.time_us):
-                    retried = self._of_message(request, is_sent=True)
-                    retried.remarks.append(remark)
-                    retried.score += remark.weight * max(closeness, 0.6) + 1
-            if subject.is_overdue and error and closeness == 1 and exchanges.is_last(request) and len(series) == 1 and (
-                    not is_control(request) and not hasattr(request.content, "request")):
-                abandoned = self._of_message(request, is_sent=True)
-                abandoned.remarks.append(Remark(UNUSUAL, "it never sent that request again"))
-                abandoned.score += 2 + _strength(abandoned.remarks)
+            if subject.is_overdue:
+                self._add_stuck(request, series, error, closeness)
             if is_control(request) and request.destination in subject.nodes and closeness >= 0.8:
                 last_orders[request.destination, type(request.content)] = request, 2.5 if is_order else 1
         for request, bonus in last_orders.values() if subject.is_overdue else ():
             self._of_message(request).score += bonus
             self._of_message(request, is_sent=True).score += bonus + 1.5
+
+    def _add_stuck(self, request: Message, series: list[Message], error: str | None, closeness: float) -> None:
+        """If something is overdue, look for a request that keeps failing, that was given up, or that gets nowhere."""
+        assert self._traced is not None
+        subject, exchanges = self._subject, self._traced[1]
+        times_us = [one.sent_us for one in series] if request is series[0] else []
+        until_us = min(subject.time_us, self._traced[0].end_us)
+        for remark in _retries(times_us, error, until_us):
+            retried = self._of_message(request, is_sent=True)
+            retried.remarks.append(remark)
+            retried.score += remark.weight * max(closeness, 0.6) + 1
+        if error and closeness == 1 and request is series[-1] and exchanges.is_last(request) and (
+                self._traced[0].event_count >= subject.end) and not (
+                len(series) >= _RETRIES or is_control(request) or hasattr(request.content, "request")):
+            abandoned = self._of_message(request, is_sent=True)
+            abandoned.remarks.append(Remark(UNUSUAL, "it never sent that request again"))
+            abandoned.score += 3 + _strength(abandoned.remarks)
+        is_waiting = not subject.keys and request.source in subject.nodes and "Heartbeat" in name_of(request)
+        if is_waiting and not error and _lasts(times_us, until_us):
+            waiting = self._of_message(request)
+            waiting.remarks.append(Remark(UNUSUAL, f"it gave that answer {count(len(times_us), 'time')}, until "
+                                                   f"{seconds(times_us[-1])}"))
+            waiting.score += CONTRARY
 
     def _topics(self) -> Collection[str]:
         return {str(event.key).rpartition("-")[0] for event in self._past.all("log-opened")}
@@ -249,7 +283,7 @@ class Candidates:
         if origin is not None:
             self._of_event(origin).score += bonus
             event = origin
-        if self._traced is None:
+        if self._traced is None or event.index >= self._traced[0].event_count:
             return
         trace = self._traced[0]
         step, position = trace.step_of(event.index), event.index
@@ -268,6 +302,8 @@ class Candidates:
                 if not hasattr(message.content, "request"):  # a broker only forwards those
                     self._of_message(message, is_sent=True).score += bonus * 0.8
                 bonus *= 0.8
+            elif message.answers is not None and not hop and event.type != OBSERVE:
+                self._of_answer(message).score += bonus + 2
             elif message.answers is not None and not (
                     is_steady(message) or is_control(message.answers) or is_for_zookeeper(message)
                     or message.destination in outside or hasattr(message.answers.content, "request")):
@@ -308,10 +344,14 @@ def _strength(remarks: Sequence[Remark]) -> float:
     return weights[0] + min(UNUSUAL, 0.3 * sum(weights[1:])) if weights else 0
 
 
+def _lasts(times_us: Sequence[int], until_us: int) -> bool:
+    """Return whether something was repeated until shortly before the violation."""
+    return len(times_us) >= _RETRIES and until_us - times_us[-1] < (until_us - times_us[0]) / 2
+
+
 def _retries(times_us: Sequence[int], error: str | None, until_us: int) -> Iterator[Remark]:
-    """Remark on a request that failed again and again until shortly before the violation."""
+    """Remark on a request that failed again and again."""
     times_us = [time_us for time_us in times_us if time_us <= until_us]
-    if error not in (None, "NONODE") and len(times_us) >= _RETRIES and (
-            until_us - times_us[-1] < (until_us - times_us[0]) / 2):
+    if error not in (None, "NONODE") and _lasts(times_us, until_us):
         yield Remark(CONTRARY, f"the request was retried, and got {error} {count(len(times_us), 'time')}, from "
                                f"{seconds(times_us[0])} to {seconds(times_us[-1])}")

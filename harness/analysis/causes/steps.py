@@ -9,6 +9,7 @@ from fencepost.harness.analysis.causes.exchanges import (
     error_of,
     is_late,
     is_steady,
+    name_of,
     words_of,
 )
 from fencepost.harness.analysis.causes.subject import Subject
@@ -24,6 +25,7 @@ _BURST_US = 5_000
 _MAX_CLAUSES, _MAX_REMARKS = 2, 3
 #: A candidate with a lower score is no step, and is not added to one.
 _MIN_SCORE = 2.0
+_HANDLING = "it was handling"
 
 
 class Step(NamedTuple):
@@ -92,6 +94,8 @@ def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]
             elif other.event is not None and other.event.error == best.error is not None and any(
                     "retried" in remark.words for remark in best.remarks):
                 scores[id(other)] *= 0.3
+            elif {one.words for one in best.remarks if one.weight} & {one.words for one in other.remarks}:
+                scores[id(other)] *= 0.6
             elif other.message is best.message is not None:
                 scores[id(other)] *= 0.75
         steps.append(step)
@@ -133,8 +137,8 @@ class Wording:
                         best.position, None)
         shown: dict[tuple[Any, ...], Candidate] = {}
         for one in sorted(candidates, key=lambda one: -one.score):
-            is_unusual = any(remark.weight >= UNUSUAL for remark in one.remarks) and (
-                one.event is None or self._subject.closeness(one.event) >= 0.7)
+            is_unusual = any(remark.weight >= UNUSUAL for remark in one.remarks) and one.closeness >= max(
+                0.7, best.closeness - 0.2 * (one.event is not None) - 0.1)
             is_close = one.score >= best.score * (0.25 if is_unusual else 0.5) and (one.event is not None or is_unusual)
             if len(shown) < _MAX_CLAUSES + is_unusual and (is_close or not shown) and not _is_implied(one, candidates):
                 shown.setdefault(_kind(one), one)
@@ -143,7 +147,9 @@ class Wording:
         who = "" if best.node is None else f"{self._past.names(best.node)} "
         words = ", then ".join([first, *(other.removeprefix(who) for other in others)])
         remarks = self._remarks(candidates, list(shown.values()))
-        message = next((one.message for one in shown.values() if one.message is not None), None)
+        is_named = any(remark.words.startswith(_HANDLING) for remark in remarks)
+        message = next((one.message for one in shown.values() if one.event is None), None) or next(
+            (one.message for one in shown.values() if is_named and one.message is not None), None)
         return Step(
             best.time_us, best.node, "contrary" if any(one.weight >= CONTRARY - 1 for one in remarks) else "event",
             f"{words} at {seconds(best.time_us)}", [one.words for one in remarks],
@@ -155,21 +161,22 @@ class Wording:
     def _remarks(self, candidates: Sequence[Candidate], shown: Sequence[Candidate]) -> list[Remark]:
         """Return the strongest remarks, after the message that the node was handling."""
         messages = [one.message for one in shown]
-        sources = [*shown, *(one for one in candidates if one.event is None and one.message in messages)]
+        sources = [*sorted(shown, key=lambda one: one.position), *(one for one in candidates if one.event is None and one.message in messages)]
         remarks = list({remark.words: remark for one in sources for remark in one.remarks}.values())
-        remarks = sorted(remarks, key=lambda remark: -remark.weight)[:_MAX_REMARKS]
-        for one in shown:
+        strongest = sorted(remarks, key=lambda remark: -remark.weight)[:_MAX_REMARKS]
+        remarks = [remark for remark in remarks if remark in strongest]
+        for one in sorted(shown, key=lambda one: one.position)[-1:]:
             message = one.message
             is_internal = message is not None and message.source in (self._past.header.get("zookeepers") or ())
             if message is None or is_internal or any(other.event is None for other in shown):
                 continue
-            is_contrary = any(remark.weight >= CONTRARY - 1 for remark in one.remarks)
+            is_contrary = any(remark.weight >= CONTRARY - 1 for remark in remarks)
             is_plain = message.answers is not None or hasattr(message.content, "request") or (
                 is_steady(message) and not type(message.content).__name__.startswith("Follower"))
             is_telling = (is_contrary and not is_plain) or not (is_plain or is_steady(message))
-            if is_telling or error_of(message) or is_late(message):
+            if is_telling or error_of(message) or (is_late(message) and message.answers is None):
                 words = f"{words_of(message, self._subject.topics)} from {self._past.names(message.source)}"
-                return [Remark(CONTEXT, f"it was handling {words}"), *remarks]
+                return [Remark(CONTEXT, f"{_HANDLING} {words}"), *remarks]
         return remarks
 
     def _clause(self, candidate: Candidate) -> str:
@@ -180,6 +187,11 @@ class Wording:
         assert self._exchanges is not None
         words, response = words_of(message, self._subject.topics), self._exchanges.response(message)
         error = error_of(response)
+        if candidate.is_sent and message.answers is not None:
+            return (f"{names(message.source)} answered {words_of(message.answers, self._subject.topics)} from "
+                    f"{names(message.destination)} with {words.replace(name_of(message), 'success', 1)}"
+                    if error_of(message) is None else f"{names(message.source)} answered {name_of(message.answers)} "
+                    f"from {names(message.destination)} with {error_of(message)}")
         if candidate.is_sent:
             got = f" and got {error}" if error and response and response.read_us is not None else ""
             return f"{names(message.source)} sent {words} to {names(message.destination)}{got}"

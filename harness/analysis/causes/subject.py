@@ -1,6 +1,7 @@
 """What a violation is about, and how closely an event concerns that."""
 
 import re
+import sys
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -18,13 +19,15 @@ _DEADLINE = re.compile("Eventually|BoundedTime|Availability|Stray|Hanging")
 _NODE = re.compile(r"(?i)\b(?:node|broker|replica|controller|voter|leader|server)s? (\d+)\b")
 _TIME = re.compile(r"(\d+\.\d{3,6}) s\b")
 _SINCE = re.compile(r"(?i)(?:been|had|moved|has) [^.]*?since (\d+\.\d+) s\b")
+_OFFSET = re.compile(r"(?i)\boffset (\d+)")
 _PARTITION = re.compile(r"[\w.-]+-\d+")
 _CONTROL = ("controller-claimed", "migration-claimed", "migration-step", "broker-list")
 
 
 def _has_replicas(past: Past, key: str) -> bool:
     """Return whether a key names a partition. A transactional id such as "app-0" only looks like one."""
-    return bool(past.all("leader-start", "leader-seen", "log-truncate", key=key))
+    return is_partition(key) and bool(
+        past.all("leader-start", "leader-seen", "log-truncate", key=key) or past.metadata(key, sys.maxsize)[0])
 
 
 class Subject:
@@ -32,7 +35,7 @@ class Subject:
 
     violation: as in `results.json`. is_overdue: something did not happen in time. evidence: the events that show it.
     last_us, end: the time of the last event that can be a cause, and the index after it. onset_us: since when it has
-    been wrong. keys: its partitions, groups and transactional ids. times_us: those that its message mentions.
+    been wrong. keys: its partitions, groups and transactional ids. times_us, offsets: those in its message.
     """
 
     def __init__(self, past: Past, violation: Mapping[str, Any], evidence: Sequence[Event]) -> None:
@@ -45,6 +48,8 @@ class Subject:
         self.times_us = [round(float(time) * 1_000_000) for time in _TIME.findall(message)]
         since = _SINCE.search(message) if self.is_overdue else None
         self.onset_us = self.time_us if since is None else round(float(since[1]) * 1_000_000)
+        self.offsets = [int(offset) for offset in _OFFSET.findall(message)]
+        self._only_named: set[str] = set()
         self.keys = self._keys(past, violation.get("key"), message)
         self.partitions = [key for key in self.keys if _has_replicas(past, key)]
         self.topics = {key.rpartition("-")[0] if is_partition(key) and not past.all("txn", key=key) else key
@@ -54,16 +59,19 @@ class Subject:
         self.nodes = {node for node in named if node is not None}
         self.replicas = {one.node for key in self.partitions for one in past.all("log-opened", key=key)}
         self._session_owners = past.describer.session_owners
-        self._sections = {_SECTION.get(one.f) for one in self.evidence}
+        self._sections = {_SECTION.get(one.f) for one in self.evidence} | {
+            section for section in SECTIONS if section in violation["rule"]}
 
     def _keys(self, past: Past, key: str | None, message: str) -> list[str]:
         keys = [key, *(one.key for one in self.evidence if one.f != "disk-lost")]
-        if any(keys) or not any(one.type == OBSERVE for one in self.evidence):
-            keys += [name for name in _PARTITION.findall(message) if _has_replicas(past, name)]
         for owner in [one for one in keys if one is not None and not _has_replicas(past, one)]:
             # A group or a transactional id is stored in a partition of an internal topic.
             stored = (fields_of(one).get("partition") for one in past.events if one.key == owner)
             keys.append(next((name for name in stored if str(name).startswith("__")), None))
+        if any(keys) or not any(one.type == OBSERVE for one in self.evidence):
+            named = [name for name in _PARTITION.findall(message) if _has_replicas(past, name)]
+            self._only_named = set(named).difference(keys) if any(keys) else set()
+            keys += named
         return [one for one in dict.fromkeys(keys) if one is not None]
 
     def has_record(self, record: Fields) -> bool:
@@ -89,12 +97,13 @@ class Subject:
             is_near = not self.nodes or has_trait(event.f, Trait.SPLITS_CLUSTER) or any(map(self.has_broker, nodes))
             return 0.8 if is_near else 0.4 if nodes else 0
         key = None if event.key is None else event.key.partition("/")[0]
-        if key in self.keys or key in self.topics or any(self.has_record(one) for _, one in records_of(event)):
-            return 1
+        about = [record_partition(one) for _, one in records_of(event) if self.has_record(one)]
+        if about or key in self.keys or key in self.topics:
+            return 0.7 if self._only_named.issuperset(about or [key]) else 1
         if not self.keys:
             if event.type != OBSERVE or (key is not None and _SECTION.get(event.f) != "Processes and disks"):
                 return 0.3 if event.type != OBSERVE or event.node in self.nodes else 0
-            is_own = event.node in self.nodes or self.has_broker(value.get("broker"))
+            is_own = not self.nodes or event.node in self.nodes or self.has_broker(value.get("broker"))
             return 0.5 + 0.3 * is_own + 0.2 * (_SECTION.get(event.f) in self._sections)
         if any(f"/{topic}/" in f"{value.get('path')}/" for topic in self.topics):
             return 0.9

@@ -133,6 +133,16 @@ class Trace:
 
     # --- queries ------------------------------------------------------------------------------------------------------
 
+    @property
+    def event_count(self) -> int:
+        """The number of events that are traced. A replay may end before the run did."""
+        return len(self._event_steps)
+
+    @property
+    def end_us(self) -> int:
+        """The time of the last step."""
+        return self.time_us(len(self._times_us) - 1)
+
     def step_of(self, event: int) -> int:
         """Return the step that recorded the event with this index."""
         return self._event_steps[event]

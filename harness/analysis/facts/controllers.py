@@ -110,6 +110,16 @@ def controller_claimed(past: Past, event: Event) -> Iterator[Remark]:
                                f"began at offset {value['epoch_start_offset']}")
 
 
+def idle_driver(past: Past, event: Event) -> Iterator[Remark]:
+    is_migrating = past.header.get("mode") == "migration" and not any(
+        step.value["step"] == "finalise-controller" for step in past.earlier(event.index, "migration-step"))
+    if is_migrating and event.node in past.quorum and past.events[-1].time_us - event.time_us > 10 * _SOON_US and not (
+            past.following(event, "migration-claimed", "controller-renounced", "node-stopped")):
+        states = past.all("migration-state", node=event.node)
+        state = f"; its last state was {states[-1].value['state']}" if states else ""
+        yield Remark(CONTRARY - 1, f"its migration driver never took over ZooKeeper after this{state}")
+
+
 def controller_renounced(past: Past, event: Event) -> Iterator[Remark]:
     state, end = past.last(event.index, "raft-state", node=event.node), past.following(event, "raft-state")
     if state is not None and state.value["state"] == "leader" and (end is None or end.time_us > event.time_us + 10_000):
@@ -164,8 +174,8 @@ def broker_registered(past: Past, event: Event) -> Iterator[Remark]:
     claim = past.last(event.index, "controller-claimed", "migration-claimed")
     if claim is not None and claim.node not in past.quorum and not any(
             0 <= one.time_us - event.time_us + _SOON_US < 10 * _SOON_US for one in past.all("broker-list")):
-        yield Remark(UNUSUAL + 1, f"the controller, {past.names(claim.node or 0)}, did not read the list of brokers "
-                                  f"in the next {9 * _SOON_US // 1000} ms")
+        yield Remark(CONTRARY - 1, f"the controller, {past.names(claim.node or 0)}, did not read the list of brokers "
+                                   f"in the next {9 * _SOON_US // 1000} ms")
 
 
 def elected_again(past: Past, event: Event) -> Iterator[Remark]:

@@ -15,9 +15,13 @@ from fencepost.harness.analysis.facts.past import (
     records_of,
 )
 from fencepost.harness.analysis.sentences import record_partition
-from fencepost.histories.durations import seconds
+from fencepost.harness.text.words import joined
+from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
+
+#: A healthy node reacts well within this time.
+_PATIENCE_US = 500_000
 
 
 def _lack(log: Log, committed: Log) -> str | None:
@@ -139,14 +143,14 @@ def topic_identity(past: Past, event: Event) -> Iterator[Remark]:
         yield Remark(CONTEXT if event.f == "replica-stopped" else UNUSUAL + 1,
                      f"this replica belonged to the topic that was deleted {at(deletion)}")
     elif event.f == "log-opened" and earlier and (old := past.deletion(earlier.value["topic_id"], event.index)):
-        yield Remark(UNUSUAL, f"this is a new topic of the same name; the old one was deleted {at(old)}")
+        yield Remark(UNUSUAL, f"it had last had the topic of the same name that was deleted {at(old)}")
 
 
 def replica_stopped(past: Past, event: Event) -> Iterator[Remark]:
     state = past.metadata(str(event.key), event.index)[1]
     if state.get("topic_id") == event.value["topic_id"] and event.node in state.get("replicas", ()):
-        yield Remark(CONTRARY - 1, f"this replica belonged to the current topic, whose replicas were still "
-                                   f"{list(state['replicas'])}")
+        yield Remark(CONTRARY - 1, "the replica that it stopped belonged to the current topic, whose replicas were "
+                                   f"still {list(state['replicas'])}")
     yield Remark(CONTEXT, "it deleted the log") if event.value["deleted"] else Remark(UNUSUAL, "it kept the log")
 
 
@@ -193,10 +197,24 @@ def _waiting_records(past: Past, event: Event, isr: Sequence[int]) -> Iterator[R
     logs = past.logs(str(event.key)).after(event.index)
     own, reached = logs[event.node or 0], min(logs.get(member, Log()).end for member in isr)
     moved = past.following(event, "high-watermark", key=event.key)
-    if reached > own.high_watermark and (moved is None or moved.time_us - event.time_us > 500_000):
+    if reached > own.high_watermark and (moved is None or moved.time_us - event.time_us > _PATIENCE_US):
         until = "" if moved is None else f" until {seconds(moved.time_us)}"
         yield Remark(UNUSUAL + 1, f"its whole ISR {list(isr)} had the records below offset {reached}, but its high "
                                   f"watermark stayed at {own.high_watermark}{until}")
+
+
+def _never_leads(past: Past, write: Event, partition: str, leader: int) -> Iterator[Remark]:
+    """Remark if a running broker does not take the leadership that a write gives it."""
+    until_us = write.time_us + _PATIENCE_US
+    soon = [one for one in past.all("leader-start", "node-stopped", "node-paused", node=leader)
+            if write.time_us - _PATIENCE_US < one.time_us < until_us and one.key in (None, partition)]
+    if soon or past.stopped(leader, write.index) or past.events[-1].time_us < until_us:
+        return
+    sent = {one.value["request"]: None for one in past.all("control-request", node=write.node)
+            if one.value["to"] == leader and write.time_us <= one.time_us < until_us}
+    told = f"; in that time the controller sent it {joined(sent) if sent else 'no request'}"
+    yield Remark(UNUSUAL + 1, f"{past.names(leader)} did not become the leader of {partition} in the next "
+                              f"{rounded_duration(_PATIENCE_US)}{told if past.all('control-request') else ''}")
 
 
 def metadata_write(past: Past, event: Event, partitions: Collection[str]) -> Iterator[Remark]:
@@ -214,6 +232,9 @@ def metadata_write(past: Past, event: Event, partitions: Collection[str]) -> Ite
             new = [member for member in isr if is_whole or member not in before.get("isr", ())
                    or member == after.get("leader") != before.get("leader")]
             yield from _unfit(past, event, partition, new)
+        if after.get("leader", -1) >= 0 and (after["leader"], after["topic_id"]) != (
+                before.get("leader"), before.get("topic_id")):
+            yield from _never_leads(past, event, partition, after["leader"])
         for broker in registered:
             stop = past.last(event.index, "node-stopped", node=broker)
             if broker in (*isr, *elr) and stop is not None and stop.value["how"] != "shutdown":

@@ -112,7 +112,9 @@ class Past:
         """If a node was a controller and another had taken over since, return the latest takeover."""
         claims = [claim for claim in self.earlier(before, "controller-claimed", "migration-claimed")
                   if (claim.f == "controller-claimed" and claim.node in self.quorum) == (node in self.quorum)]
-        return claims[0] if any(claim.node == node for claim in claims) and claims[0].node != node else None
+        start = self.last(before, "node-started", node=node)
+        own = [claim for claim in claims if claim.node == node and (start is None or claim.index > start.index)]
+        return claims[0] if own and claims[0].node != node else None
 
     def voters(self, node: int | None, before: int) -> list[int]:
         """Return the voters of the metadata quorum, as a node knew them."""

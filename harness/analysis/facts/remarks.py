@@ -33,7 +33,7 @@ _REMARKERS: dict[str, tuple[_Remarker, ...]] = {
     "raft-high-watermark": (controllers.raft_high_watermark,),
     "raft-voters": (controllers.raft_voters,),
     "raft-snapshot-created": (controllers.snapshot,),
-    "controller-claimed": (controllers.controller_claimed, controllers.elected_again),
+    "controller-claimed": (controllers.controller_claimed, controllers.elected_again, controllers.idle_driver),
     "controller-renounced": (controllers.controller_renounced,),
     "broker-list": (controllers.broker_list,),
     "broker-registered": (controllers.broker_registered,),

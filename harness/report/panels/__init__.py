@@ -19,7 +19,10 @@ def panels(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> 
     moments.append(Moment("!", subject.time_us, subject.end - 1))
     found = [panel(past, key, moments) for key in subject.keys if key not in subject.partitions
              for panel in (group_panel, transaction_panel)]
-    found += [log_panel(past, partition, moments, steps) for partition in subject.partitions[:_MAX_LOGS]]
+    # A coordinator's own log matters only if it changed hands.
+    partitions = [one for one in subject.partitions if not (any(found) and one.startswith("__")) or len(
+        {start.node for start in past.earlier(subject.end, "leader-start", key=one)}) > 1]
+    found += [log_panel(past, partition, moments, steps) for partition in partitions[:_MAX_LOGS]]
     is_deposed = any("no longer the controller" in remark for step in steps for remark in step["remarks"])
     if is_deposed or not any(found):
         found.append(controller_panel(past, subject, moments))

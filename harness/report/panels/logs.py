@@ -10,6 +10,7 @@ from typing import Any
 from fencepost.harness.analysis.facts.logs import Entry, Log, PartitionLogs
 from fencepost.harness.analysis.facts.past import Past
 from fencepost.harness.report.panels.moments import Moment, distinct
+from fencepost.harness.report.panels.tables import table
 
 _MAX_MOMENTS, _MAX_COLUMNS = 3, 6
 
@@ -20,7 +21,7 @@ def log_panel(
     """Return {title, columns: [text], cards: [{marks, time_us, note, rows: [{name, role, cells, high_watermark}]}]}.
 
     A cell is None or {epoch, text, state: committed/uncommitted/diverging/missing, aborted}. A row's high_watermark is
-    the number of columns below it. Returns None if the history has no logs.
+    the number of columns below it. Empty logs give a table of roles, and a history without logs gives None.
     """
     logs = past.logs(partition)
     brokers = sorted(logs.after(moments[-1].index))
@@ -31,6 +32,11 @@ def log_panel(
               for log in (*logs.after(index).values(), logs.committed(index))]
     columns = _columns(logs, states, [(log, logs.committed(group[0].index))
                                       for group in shown for log in logs.after(group[0].index).values()])
+    if not columns:
+        return table(f"The replicas of {partition}, all empty", moments, lambda index: {
+            "controller": (_metadata_words(past, partition, index).removeprefix("Controller: "), ""),
+            **{past.names(broker): (role, "leads" if role.startswith("leader") else "") for broker in brokers
+               for role in (_role(past, logs.after(index).get(broker, Log()), broker, index),)}})
     return {
         "kind": "logs", "title": f"The replicas of {partition}",
         "columns": [str(low) if high == low + 1 else f"{low}\N{EN DASH}{high - 1}" for low, high in columns],
@@ -125,5 +131,5 @@ def _role(past: Past, log: Log, broker: int, index: int) -> str:
     if past.deletion(log.topic_id, index + 1):
         return "has the deleted topic"
     if log.role == "leader":
-        return f"leader, epoch {log.epoch}, ISR {list(log.isr)}"
+        return f"leader, epoch {log.epoch}, ISR\N{NO-BREAK SPACE}{','.join(map(str, log.isr))}"
     return f"follower, epoch {log.epoch}" if log.role else "not started"

@@ -13,10 +13,10 @@ Cells = dict[str, tuple[str, str]]
 _MAX_COLUMNS, _MAX_ROWS = 5, 12
 
 
-def _table(title: str, moments: Sequence[Moment], state: Callable[[int], Cells]) -> dict[str, Any] | None:
+def table(title: str, moments: Sequence[Moment], state: Callable[[int], Cells]) -> dict[str, Any] | None:
     """Return {title, columns: [{marks, time_us}], rows: [[name, [[text, style], ...]]]}, or None if it is empty."""
     columns = [column for column in distinct(moments, state) if column[1]][-_MAX_COLUMNS:]
-    names = list(dict.fromkeys(name for _, cells in columns for name in cells))[:_MAX_ROWS]
+    names = list(dict.fromkeys(name for _, cells in reversed(columns) for name in cells))[:_MAX_ROWS]
     return {
         "kind": "table", "title": title,
         "columns": [{"marks": [one.mark for one in group], "time_us": group[0].time_us} for group, _ in columns],
@@ -29,7 +29,7 @@ def _listed(partitions: Sequence[str]) -> str:
 
 def group_panel(past: Past, group: str, moments: Sequence[Moment]) -> dict[str, Any] | None:
     """Return what the coordinator had assigned to each member, and what each consumer believed it owned."""
-    return _table(f"Who owned what in the group {group}", moments, lambda index: {
+    return table(f"Who owned what in the group {group}", moments, lambda index: {
         **_assigned(past, group, index + 1), **_believed(past, group, index + 1), **_offsets(past, group, index + 1)})
 
 
@@ -45,11 +45,15 @@ def _assigned(past: Past, group: str, before: int) -> Cells:
         members = {member: f"epoch {one['epoch']}, assigned {_listed(one['assigned'])}"
                    + (f", revoking {_listed(one['revoking'])}" if one["revoking"] else "")
                    for member, one in last.value["members"].items()}
+    join = past.last(before, "group-generation", key=group)
+    if join is not None and join.index > last.index:
+        members = {member: f"{text} in {epoch}" for member, text in members.items()}
+        epoch = f"generation {epoch_of(join, 'generation')}, not yet assigned"
     for removal in past.earlier(before, "group-member-removed", key=group):
         if removal.index > last.index:
             members[removal.value["member"]] = f"removed ({removal.value['why']})"
     return {"coordinator": (f"{past.names(last.node or 0)}, {epoch}", "leads"),
-            **{f"member {member}": (text, "") for member, text in members.items()}}
+            **{member: (text, "") for member, text in members.items()}}
 
 
 def _believed(past: Past, group: str, before: int) -> Cells:
@@ -95,7 +99,7 @@ def transaction_panel(past: Past, transactional_id: str, moments: Sequence[Momen
             "coordinator": (f"{past.names(last.node or 0)}, epoch {epoch_of(last, 'coordinator_epoch')}", "leads"),
             "state": (f"{last.value['state']}, with {_listed(last.value['partitions'])}", ""),
             "producer": (f"id {epoch_of(last, 'producer_id')}, epoch {epoch_of(last, 'producer_epoch')}", "")}
-    return _table(f"The transactions of {transactional_id}", moments, state)
+    return table(f"The transactions of {transactional_id}", moments, state)
 
 
 def controller_panel(past: Past, subject: Subject, moments: Sequence[Moment]) -> dict[str, Any] | None:
@@ -104,7 +108,7 @@ def controller_panel(past: Past, subject: Subject, moments: Sequence[Moment]) ->
     is_about_ensemble = bool(subject.nodes) and subject.nodes <= set(ensemble) and not past.quorum
     nodes = ensemble if is_about_ensemble else [
         *past.quorum, *(broker for broker in brokers if ensemble or broker in subject.nodes)]
-    return _table("Who believed in which epoch", moments, lambda index: {
+    return table("Who believed in which epoch", moments, lambda index: {
         past.names(node): belief for node in nodes if (belief := _belief(past, node, index + 1))[0]})
 
 
@@ -134,5 +138,8 @@ def _belief(past: Past, node: int, before: int) -> tuple[str, str]:
         style = "wrong" if past.successor(node, before) else "leads"
     elif obeyed is not None and state is None:
         parts.append(f"obeys {past.names(obeyed.value['from'])} in epoch {epoch_of(obeyed, 'controller_epoch')}")
-        style = "wrong" if past.successor(obeyed.value["from"], obeyed.index) else ""
+        known = obeyed.value.get("local_controller_epoch", -1)
+        if known > epoch_of(obeyed, "controller_epoch"):
+            parts.append(f"knew epoch {known}")
+        style = "wrong" if parts[-1].startswith("knew") or past.successor(obeyed.value["from"], obeyed.index) else ""
     return "; ".join(parts), style

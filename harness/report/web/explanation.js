@@ -47,7 +47,7 @@ function writeWords(picture) {
 }
 
 function stepItem(step, place) {
-  const [, words, time] = step.words.match(/^(.*?)(?: at (\d+\.\d+ s))?$/s);
+  const [, words, time] = step.words.match(/^(.*?),?(?: at (\d+\.\d+ s))?$/s);
   const remarks = step.remarks.map(remark => `${capital(remark)}.`).join(" ");
   return element(
     "li",

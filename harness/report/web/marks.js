@@ -54,6 +54,10 @@ function drawViolation(timeline, view) {
     placed = [];
   for (const {mark, time_us, row} of timeline.badges.toSorted((one, other) => other.time_us - one.time_us)) {
     const x = view.x(time_us);
+    if (mark === "!" && x > view.right + 1) {
+      placed.push([mark, view.right - 96, row.top - GUTTER / 2 - 1]);
+      written(view, [`${seconds(time_us)} →`], view.right - 88, 96, row.top - GUTTER / 2 - 1, paint.paper, paint.broken);
+    }
     if (x < view.left - 1 || x > view.right + 1) continue;
     const centre = Math.min(x, (leftmost.get(row) ?? Infinity) - 19);
     leftmost.set(row, centre);

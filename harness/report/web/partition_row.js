@@ -31,8 +31,8 @@ class ReplicaRow {
   }
 
   words([, , role, epoch]) {
-    const name = {leads: "leader", follows: "follower", outside: "outside the ISR"}[role];
-    return [`${name}, leader epoch ${epoch}`, `leader epoch ${epoch}`, `${epoch}`];
+    const name = {leads: "leads", follows: "follows", outside: "outside the ISR"}[role];
+    return [`${name} in leader epoch ${epoch}`, `leader epoch ${epoch}`, `epoch ${epoch}`, `${epoch}`];
   }
 
   draw(view, top) {

@@ -71,8 +71,8 @@ class NodeRow {
 
   words([, , role, epoch]) {
     if (role === "runs") return [];
-    const leader = this.lane.epoch === "controller epoch" ? "controller" : "leader",
-      name = {leads: leader, elects: "candidate", follows: "follower"}[role];
+    const roles = this.lane.epoch === "controller epoch" ? ["active", "obeys"] : ["leader", "follower"],
+      name = {leads: roles[0], follows: roles[1], elects: "candidate"}[role];
     return [`${name}, ${this.lane.epoch} ${epoch}`, `${this.lane.epoch} ${epoch}`, `${epoch}`];
   }
 
@@ -106,7 +106,7 @@ class SpanRow {
       context.lineWidth = 1;
       context.strokeRect(left + 0.5, top + 0.5, Math.max(width, 3) - 1, BAR - 1);
       // The axis shows the times. A text that does not fit inside goes beside its span.
-      const text = words.replace(/ (from|at) \d+\.\d+ s.*$/, ""),
+      const text = words.replace(/,? (from|at) \d+\.\d+ s.*$/, ""),
         middle = top + BAR / 2,
         right = left + Math.max(width, 3),
         free = (place + 1 < shown.length ? shown[place + 1][1] : view.right) - right,

@@ -172,7 +172,10 @@ class Timeline {
     if (!violation) return this.show(0, this.end);
     const times = violation.steps.map(step => step.time_us);
     const from = Math.min(violation.time_us, ...times, ...(violation.span || [])),
-      to = Math.max(violation.time_us, ...times, ...(violation.span || []));
+      last = Math.max(from, ...times, ...(violation.span || []));
+    // After a long wait for a deadline, the steps get the room, and the violation's badge points off the edge.
+    const isFar = last > from && violation.time_us - last > 1.5 * (last - from),
+      to = isFar ? last + 0.15 * (last - from) : Math.max(violation.time_us, last);
     const margin = Math.max((to - from) * 0.12, 500 * this.grain);
     return this.show(from - margin / 2, to + margin);
   }
