@@ -3,11 +3,12 @@
 import os
 import platform
 
-from benchmarks import advise, kernel, linearizability, simulation
+from benchmarks import advise, explanations, kernel, linearizability, simulation
 
 print(f"{platform.python_implementation()} {platform.python_version()} on {platform.system()} {platform.machine()}, "
       f"{os.cpu_count()} cores")
 kernel.main()
 simulation.main([])
 advise.main([])
+explanations.main([])
 linearizability.main(["--timeout", "10"])

@@ -1,6 +1,6 @@
 """One sentence for each event or message. The sentences do not include the time."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import fields, is_dataclass
 from typing import Any
 
@@ -259,18 +259,42 @@ def _operation(event: Event, value: dict[str, Any]) -> str:
 
 
 def message_sentence(content: Any) -> str:
-    """Return a message's type and its non-default fields: "LeaderAndIsrRequest: controller id 2, ..."."""
+    """Return a message's type and all its non-default fields: "LeaderAndIsrRequest: controller id 2, ..."."""
     name = type(content).__name__
+    if not _is_record(content):
+        return f"{name} {_whole(content)}" if isinstance(content, str | int | tuple | list) else name
+    text = _given_fields(content, _whole)
+    return f"{name}: {text}" if text else name
+
+
+def _is_record(fact: Any) -> bool:
+    return is_dataclass(fact) or hasattr(fact, "_asdict")
+
+
+def _given_fields(content: Any, words: Callable[[Any], str]) -> str:
+    """Return the fields of a dataclass or named tuple that differ from their defaults."""
     if is_dataclass(content):
         defaults = {field.name: field.default for field in fields(content)}
-    elif hasattr(content, "_asdict"):
-        defaults = dict.fromkeys(content._fields) | content._field_defaults
     else:
-        return f"{name} {brief(content)}" if isinstance(content, str | int | tuple | list) else name
+        defaults = dict.fromkeys(content._fields) | content._field_defaults
     facts = {field: getattr(content, field) for field in defaults}
-    text = ", ".join(f"{field.replace('_', ' ')} {brief(fact)}" for field, fact in facts.items()
+    return ", ".join(f"{field.replace('_', ' ')} {words(fact)}" for field, fact in facts.items()
                      if fact not in (None, (), "") and fact != defaults[field])
-    return f"{name}: {text}" if text else name
+
+
+def _whole(fact: Any) -> str:
+    """Return a value with all its parts. A record is named by its value, and bytes by their number."""
+    if isinstance(fact, Record):
+        return str(fact.value)
+    if _is_record(fact):
+        return f"({_given_fields(fact, _whole)})"
+    if isinstance(fact, Mapping):
+        return f"[{', '.join(f'{name} {_whole(item)}' for name, item in fact.items())}]"
+    if isinstance(fact, list | tuple):
+        return f"[{', '.join(map(_whole, fact))}]"
+    if isinstance(fact, bytes):
+        return count(len(fact), "byte")
+    return str(fact) if isinstance(fact, str | int) or fact is None else type(fact).__name__
 
 
 def brief(fact: Any) -> str:
@@ -282,7 +306,7 @@ def brief(fact: Any) -> str:
         items = [f"{name} {brief(item)}" for name, item in list(fact.items())[:_MAX_ITEMS]]
     elif isinstance(fact, list | tuple) and not hasattr(fact, "_asdict"):
         items = [_item(item) for item in fact[:_MAX_ITEMS]]
-    elif hasattr(fact, "_asdict") or is_dataclass(fact):
+    elif _is_record(fact):
         return _item(fact)
     else:
         return type(fact).__name__
@@ -298,8 +322,8 @@ def _item(item: Any) -> str:
             "" if leader is None else f" leader {leader} epoch {item.leader_epoch}")
     if isinstance(item, RecordBatch):
         return " ".join(record_names(item)["records"][:_MAX_ITEMS]) or "an empty batch"
-    if hasattr(item, "_asdict") or is_dataclass(item):
-        return message_sentence(item).removeprefix(f"{type(item).__name__}: ")
+    if _is_record(item):
+        return _given_fields(item, brief) or type(item).__name__
     if isinstance(item, tuple) and len(item) == 2 and isinstance(item[0], str) and isinstance(item[1], int):
         return f"{item[0]}-{item[1]}"
     if isinstance(item, list | tuple) and item and isinstance(item[0], str):

@@ -7,6 +7,8 @@ from typing import Any, NamedTuple
 from unittest.mock import patch
 
 from fencepost.harness.runs.replay import first_difference
+from fencepost.harness.runs.run import check_events, violations_of
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import Event
@@ -14,6 +16,8 @@ from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.kernel.node import Node
 
 _BUGS = "fencepost.model.bugs."
+#: A changed run gets this much longer to break its rule.
+_GRACE_US = 2_000_000
 
 
 class Decision(NamedTuple):
@@ -41,7 +45,7 @@ def _running_node(component: Any) -> int | None:
         owners.append(frame.f_locals.get("self"))
         frame = frame.f_back
     nodes = (node for owner in owners if type(owner).__module__.startswith("fencepost.model")
-             for holder in (owner, getattr(owner, "_peer", None))
+             for holder in (owner, getattr(owner, "_peer", None), getattr(owner, "peer", None))
              for node in (holder, getattr(holder, "_node", None), getattr(holder, "node", None)))
     return next((node.node_id for node in nodes if isinstance(node, Node)), None)
 
@@ -51,11 +55,11 @@ def _differ(one: Any, other: Any) -> bool:
 
 
 def _watched(
-    bug: KnownBug, spec: RunSpec, until_us: int, compares: bool, is_on: bool = True
-) -> tuple[list[Event], list[Decision]]:
-    """Run a spec, and return its history and the bug's decisions.
+    bug: KnownBug, spec: RunSpec, until_us: int, compares: bool = False, is_on: Callable[[int], bool] = lambda _: True
+) -> tuple[Execution, list[Decision]]:
+    """Run a spec, and return the bug's decisions.
 
-    compares: also call the correct method, if it has a result. is_on: False calls only the correct methods.
+    compares: also call the correct method, if it has a result. is_on: whether the bug acts at a virtual time.
     """
     decisions: list[Decision] = []
     running: list[Execution] = []
@@ -65,13 +69,15 @@ def _watched(
                       and "super" not in wrong.__code__.co_names)
 
         def method(self: Any, *arguments: Any, **named: Any) -> Any:
+            now_us = running[0].cluster.now_us if running else 0
+            if not is_on(now_us):
+                return correct(self, *arguments, **named)
             result = wrong(self, *arguments, **named)
             if not has_result or _differ(result, correct(self, *arguments, **named)):
-                now_us = running[0].cluster.now_us if running else 0
                 decisions.append(Decision(now_us, _running_node(self), wrong.__name__, has_result))
             return result
         method.__name__ = wrong.__name__
-        return method if is_on else correct
+        return method
 
     with ExitStack() as stack:
         for one, name, correct in _overrides(bug):
@@ -79,7 +85,7 @@ def _watched(
         running.append(Execution(spec))
         with suppress(Exception):  # some bugs crash the model; the history up to there is enough
             running[0].run_until(until_us + 1)
-    return running[0].recorder.events, decisions
+    return running[0], decisions
 
 
 def wrong_decisions(bug: KnownBug, spec: RunSpec, events: Sequence[Event], until_us: int) -> list[Decision]:
@@ -89,13 +95,25 @@ def wrong_decisions(bug: KnownBug, spec: RunSpec, events: Sequence[Event], until
     effects, or that wraps the correct one, cannot be compared so. Its first wrong call is the last one before the
     history first differs from that of the correct methods.
     """
-    watched, decisions = _watched(bug, spec, until_us, compares=True)
-    if any(one != other for one, other in zip(watched, events, strict=False)):  # calling both has changed the run
-        watched, decisions = _watched(bug, spec, until_us, compares=False)
+    run, decisions = _watched(bug, spec, until_us, compares=True)
+    if any(one != other for one, other in zip(run.recorder.events, events, strict=False)):
+        run, decisions = _watched(bug, spec, until_us)  # calling both methods has changed the run
     if all(one.compared for one in decisions):
         return decisions
-    correct, _ = _watched(bug, spec, until_us, compares=False, is_on=False)
+    watched, correct = run.recorder.events, _watched(bug, spec, until_us, is_on=lambda _: False)[0].recorder.events
     index = first_difference(watched, correct)
     parting_us = until_us if index is None else min(one[index].time_us for one in (watched, correct) if one[index:])
     first_us = max((one.time_us for one in decisions if one.time_us <= parting_us), default=0)
     return [one for one in decisions if one.compared or one.time_us >= first_us]
+
+
+def is_first_harmful(bug: KnownBug, spec: RunSpec, rule: str, time_us: int, until_us: int) -> bool:
+    """Return whether the wrong decisions before a time are harmless, and those from then on break the rule.
+
+    Both are found by experiment. until_us: the time of the violation.
+    """
+    def breaks(is_on: Callable[[int], bool]) -> bool:
+        run, _ = _watched(bug, spec, until_us + _GRACE_US, is_on=is_on)
+        results = check_events(run.header, run.recorder.events, NO_PROGRESS)
+        return any(violation["rule"] == rule for violation in violations_of(results))
+    return breaks(lambda now_us: now_us >= time_us) and not breaks(lambda now_us: now_us < time_us)

@@ -23,6 +23,7 @@ from fencepost.harness.analysis.causes.steps import Step, Wording, choose
 from fencepost.harness.analysis.causes.subject import Subject
 from fencepost.harness.analysis.causes.trace import Message, Trace
 from fencepost.harness.analysis.facts.past import Past
+from fencepost.harness.analysis.facts.remarks import MALFORMED
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
@@ -59,15 +60,18 @@ class Causes:
     def steps(
         self, violation: Mapping[str, Any], passing: Sequence[PassingRun] = (), needed: Mapping[int, bool] | None = None
     ) -> list[Step]:
-        """Return the steps that lead to a violation, in time order.
+        """Return the steps that lead to a violation, in time order; none if an event is malformed.
 
         passing: variations of the run that pass. needed: by a fault's index, whether the violation needs it.
         """
-        subject = self.subject(violation)
-        ranked = Candidates(self.past, subject, self._traced, passing, needed or {}).ranked()
-        # The experiments list the faults too, so these take fewer of the steps.
-        chosen = choose(ranked, max_faults=2 if needed else 3)
-        return Wording(self.past, subject, self._traced and self._traced[1]).steps(chosen)
+        try:
+            subject = self.subject(violation)
+            ranked = Candidates(self.past, subject, self._traced, passing, needed or {}).ranked()
+            # The experiments list the faults too, so these take fewer of the steps.
+            chosen = choose(ranked, max_faults=2 if needed else 3)
+            return Wording(self.past, subject, self._traced and self._traced[1]).steps(chosen)
+        except MALFORMED:
+            return []  # the violation must still be reported
 
     def parting(self, violation: Mapping[str, Any], passing: Sequence[PassingRun]) -> dict[str, Any] | None:
         """Compare the run with the passing run that differs least in what happens to the violation's subject.

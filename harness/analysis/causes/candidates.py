@@ -113,9 +113,13 @@ class Candidates:
             if event.f != "metadata-applied" or self._origin(event) is None:
                 self._of_event(event).score += 5 if is_last else 3
             self._follow(event, 4 if is_last else 2.5)
+        # What is wrong spreads, so the first node that contradicts the cluster's state is the likeliest origin.
+        contrary = [one for one in self._found.values() if one.closeness == 1 and _strength(one.remarks) >= CONTRARY]
+        if contrary:
+            min(contrary, key=lambda one: one.position).score += 3
         takeovers = list(past.earlier(subject.end, "controller-claimed"))
         if subject.is_overdue and len(takeovers) > 1:
-            self._of_event(takeovers[0]).score += 2
+            self._of_event(takeovers[0]).score += 2.5
         self._add_recency()
         for strong in self.ranked()[:2]:
             if strong.event is not None and strong.event.type == OBSERVE and strong.event not in subject.evidence:
@@ -227,6 +231,8 @@ class Candidates:
             error, closeness = error_of(exchanges.response(request)), self._closeness(request, topics)
             if error == "STALE_CONTROLLER_EPOCH" and exchanges.is_resent_state(request):
                 error, closeness = None, closeness * 0.8
+            elif error == "NODEEXISTS" and closeness < 1:
+                error, closeness = None, 0.2
             is_order = is_control(request) and type(request.content).__name__ != "UpdateMetadataRequest"
             weight = (0 if is_steady(request) else 2 if is_order else 0.7) * (1 + (error is not None)) + bool(error)
             candidate = self._of_message(request, is_sent=is_for_zookeeper(request))
@@ -258,7 +264,10 @@ class Candidates:
             abandoned.score += 3 + _strength(abandoned.remarks)
         is_waiting = not subject.keys and request.source in subject.nodes and "Heartbeat" in name_of(request)
         if is_waiting and not error and _lasts(times_us, until_us):
-            waiting = self._of_message(request)
+            # A broker has caught up when it has applied its own registration, whose offset is its epoch.
+            ready = [one for one in series if getattr(one.content, "current_metadata_offset", -1) >= getattr(
+                one.content, "broker_epoch", 0)]
+            waiting = self._of_message(ready[0] if ready else request)
             waiting.remarks.append(Remark(UNUSUAL, f"it gave that answer {count(len(times_us), 'time')}, until "
                                                    f"{seconds(times_us[-1])}"))
             waiting.score += CONTRARY

@@ -2,7 +2,7 @@
 
 import re
 from bisect import bisect_right
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import is_dataclass
 from functools import cached_property
 from typing import Any
@@ -217,13 +217,13 @@ class Exchanges:
         """Return whether its sender never sent such a request again."""
         return request in self._last
 
-    def answer_remarks(self, response: Message, partitions: Collection[str]) -> Iterator[Remark]:
+    def answer_remarks(self, response: Message, partitions: Sequence[str]) -> Iterator[Remark]:
         """Remark on a response that took long, or that comes from a broker that has lost its leadership meanwhile."""
         request, past = response.answers, self._past
         if request is None or request.read_us is None or response.sent_us - request.read_us < _LATE_US:
             return
         yield Remark(CONTEXT, f"it had received the request at {seconds(request.read_us)}")
-        for partition in partitions if not error_of(response) else ():
+        for partition in partitions[:1] if not error_of(response) else ():
             start = past.last(response.read_event, "follower-start", node=response.source, key=partition)
             if start is not None and start.index >= request.read_event:
                 yield Remark(CONTRARY, f"it had become a follower of {partition} {at(start)}, in leader epoch "
@@ -278,6 +278,8 @@ class Exchanges:
             write = max(writes, key=lambda one: one.read_step)
             reply = self.response(write)
             is_lost = reply is None or reply.read_us is None
+            if error_of(self.response(request)) == "NODEEXISTS" and not is_lost:
+                return  # clients create the znodes that they need without looking first
             yield Remark(UNUSUAL + 1 if is_lost or write.source != request.source else CONTEXT,
                          f"{'it' if write.source == request.source else self._past.names(write.source)} had written "
                          f"{min(paths & _written_paths(write))} at {seconds(write.read_us or 0)}"

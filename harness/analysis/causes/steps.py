@@ -13,7 +13,7 @@ from fencepost.harness.analysis.causes.exchanges import (
     words_of,
 )
 from fencepost.harness.analysis.causes.subject import Subject
-from fencepost.harness.analysis.facts.past import CONTEXT, CONTRARY, UNUSUAL, Past, Remark, fields_of, records_of
+from fencepost.harness.analysis.facts.past import CONTRARY, UNUSUAL, Past, Remark, fields_of, records_of
 from fencepost.harness.analysis.sentences import event_sentence, records_words
 from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import FAULT, Event
@@ -25,7 +25,6 @@ _BURST_US = 5_000
 _MAX_CLAUSES, _MAX_REMARKS = 2, 3
 #: A candidate with a lower score is no step, and is not added to one.
 _MIN_SCORE = 2.0
-_HANDLING = "it was handling"
 
 
 class Step(NamedTuple):
@@ -111,6 +110,30 @@ def _is_implied(candidate: Candidate, others: Sequence[Candidate]) -> bool:
         and one.score >= candidate.score * 0.5 for one in others)
 
 
+def _clauses(candidates: Sequence[Candidate]) -> list[Candidate]:
+    """Return the candidates of a step that get a clause, in order: the best, and others that are close to it."""
+    top = candidates[0].score
+    closest = max(one.closeness for one in candidates if one.score >= top / 2) - 0.15
+    best, *others = [one for one in sorted(candidates, key=lambda one: -one.score) if not _is_implied(one, candidates)]
+    shown = {_kind(best): best}
+    for one in others:
+        is_unusual = one.closeness >= 0.7 and any(remark.weight >= UNUSUAL for remark in one.remarks)
+        is_strong = one.score >= top / 4 if is_unusual else one.score >= top / 2 and one.event is not None
+        is_related = one.closeness >= closest or one.message is best.message
+        if is_strong and is_related and len(shown) < _MAX_CLAUSES + is_unusual:
+            shown.setdefault(_kind(one), one)
+    return sorted(shown.values(), key=lambda one: (one.position, one.event is not None))
+
+
+def _strongest_remarks(clauses: Sequence[Candidate], candidates: Sequence[Candidate]) -> list[Remark]:
+    """Return the strongest remarks on the clauses and on their messages, in the order of the clauses."""
+    messages = [one.message for one in clauses]
+    sources = [*clauses, *(one for one in candidates if one.event is None and one.message in messages)]
+    remarks = list({remark.words: remark for one in sources for remark in one.remarks}.values())
+    strongest = sorted(remarks, key=lambda remark: -remark.weight)[:_MAX_REMARKS]
+    return [remark for remark in remarks if remark in strongest]
+
+
 class Wording:
     """Puts the steps of one violation into sentences."""
 
@@ -135,49 +158,36 @@ class Wording:
         if best.event is not None and best.event.type == FAULT:
             return Step(best.time_us, best.node, "fault", self.sentence(best.event), [], [best.position],
                         best.position, None)
-        shown: dict[tuple[Any, ...], Candidate] = {}
-        for one in sorted(candidates, key=lambda one: -one.score):
-            is_unusual = any(remark.weight >= UNUSUAL for remark in one.remarks) and one.closeness >= max(
-                0.7, best.closeness - 0.2 * (one.event is not None) - 0.1)
-            is_close = one.score >= best.score * (0.25 if is_unusual else 0.5) and (one.event is not None or is_unusual)
-            if len(shown) < _MAX_CLAUSES + is_unusual and (is_close or not shown) and not _is_implied(one, candidates):
-                shown.setdefault(_kind(one), one)
-        clauses = sorted(shown.values(), key=lambda one: (one.position, one.event is not None))
+        clauses = _clauses(candidates)
         first, *others = dict.fromkeys(map(self._clause, clauses))
         who = "" if best.node is None else f"{self._past.names(best.node)} "
         words = ", then ".join([first, *(other.removeprefix(who) for other in others)])
-        remarks = self._remarks(candidates, list(shown.values()))
-        is_named = any(remark.words.startswith(_HANDLING) for remark in remarks)
-        message = next((one.message for one in shown.values() if one.event is None), None) or next(
-            (one.message for one in shown.values() if is_named and one.message is not None), None)
+        remarks = _strongest_remarks(clauses, candidates)
+        is_contrary = any(remark.weight >= CONTRARY - 1 for remark in remarks)
+        lines = [remark.words for remark in remarks]
+        message = next((one.message for one in clauses if one.event is None), None)
+        if message is None and (handled := clauses[-1].message) is not None and self._matters(handled, is_contrary):
+            message = handled
+            lines.insert(0, f"it was handling {words_of(handled, self._subject.topics)} from "
+                            f"{self._past.names(handled.source)}")
         return Step(
-            best.time_us, best.node, "contrary" if any(one.weight >= CONTRARY - 1 for one in remarks) else "event",
-            f"{words} at {seconds(best.time_us)}", [one.words for one in remarks],
-            [one.position for one in clauses if one.event is not None],
+            best.time_us, best.node, "contrary" if is_contrary else "event", f"{words} at {seconds(best.time_us)}",
+            lines, [one.position for one in clauses if one.event is not None],
             max(one.position - (one.event is None) for one in clauses),
             None if message is None or message.read_us is None else (
                 message.source, message.sent_us, message.destination, message.read_us))
 
-    def _remarks(self, candidates: Sequence[Candidate], shown: Sequence[Candidate]) -> list[Remark]:
-        """Return the strongest remarks, after the message that the node was handling."""
-        messages = [one.message for one in shown]
-        sources = [*sorted(shown, key=lambda one: one.position), *(one for one in candidates if one.event is None and one.message in messages)]
-        remarks = list({remark.words: remark for one in sources for remark in one.remarks}.values())
-        strongest = sorted(remarks, key=lambda remark: -remark.weight)[:_MAX_REMARKS]
-        remarks = [remark for remark in remarks if remark in strongest]
-        for one in sorted(shown, key=lambda one: one.position)[-1:]:
-            message = one.message
-            is_internal = message is not None and message.source in (self._past.header.get("zookeepers") or ())
-            if message is None or is_internal or any(other.event is None for other in shown):
-                continue
-            is_contrary = any(remark.weight >= CONTRARY - 1 for remark in remarks)
-            is_plain = message.answers is not None or hasattr(message.content, "request") or (
-                is_steady(message) and not type(message.content).__name__.startswith("Follower"))
-            is_telling = (is_contrary and not is_plain) or not (is_plain or is_steady(message))
-            if is_telling or error_of(message) or (is_late(message) and message.answers is None):
-                words = f"{words_of(message, self._subject.topics)} from {self._past.names(message.source)}"
-                return [Remark(CONTEXT, f"{_HANDLING} {words}"), *remarks]
-        return remarks
+    def _matters(self, handled: Message, is_contrary: bool) -> bool:
+        """Return whether the message that a node was handling says more than the node's events do."""
+        if handled.source in (self._past.header.get("zookeepers") or ()):
+            return False
+        if handled.answers is not None:
+            return error_of(handled) is not None
+        if is_late(handled):
+            return True
+        if is_steady(handled):
+            return is_contrary and name_of(handled) not in ("RaftFetch", "Produce", "BeginQuorumEpoch")
+        return not hasattr(handled.content, "request")  # a forwarded request says what the write says
 
     def _clause(self, candidate: Candidate) -> str:
         if candidate.event is not None:

@@ -41,7 +41,11 @@ def _unfit(past: Past, event: Event, partition: str, members: Iterable[int]) -> 
         name, lack = past.names(member), _lack(logs.get(member, Log()), committed)
         stop, (change, broker) = past.stopped(member, event.index), past.metadata(member, event.index)
         if lack is not None:
-            yield Remark(CONTRARY, f"{name} {lack}, but the records below offset {committed.end} were committed")
+            # If the leader lacks them too, they were lost before, and this is only a consequence.
+            leader = next((log for log in logs.values() if log.role == "leader"), committed)
+            is_origin = event.f in ("leader-start", "metadata-write") or _lack(leader, committed) is None
+            yield Remark(CONTRARY if is_origin else CONTEXT,
+                         f"{name} {lack}, but the records below offset {committed.end} were committed")
         elif stop is not None:
             yield Remark(UNUSUAL + 1, f"{name} had been down since {seconds(stop.time_us)}")
         elif change is not None and is_kraft and (broker.get("fenced") or broker.get("in_controlled_shutdown")):
@@ -128,8 +132,9 @@ def log_shortened(past: Past, event: Event) -> Iterator[Remark]:
     if event.f == "disk-lost":
         yield Remark(UNUSUAL, f"{count(lost, 'committed record')} went with them")
     elif event.f == "log-truncate":
+        known = "" if before.high_watermark >= committed.end else f", but a leader's had reached {committed.end}"
         yield Remark(CONTRARY, f"this removed {count(lost, 'committed record')}: its own high watermark was "
-                               f"{before.high_watermark}, but a leader's had reached {committed.end}")
+                               f"{before.high_watermark}{known}")
     elif event.f == "log-opened":
         yield Remark(CONTRARY, f"its log had reached offset {before.end} before, and no fault had destroyed it, so "
                                f"the broker itself removed {count(lost, 'committed record')}")

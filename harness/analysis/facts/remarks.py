@@ -7,7 +7,7 @@ from fencepost.harness.analysis.facts.past import CONTEXT, CONTRARY, UNUSUAL, Pa
 from fencepost.histories.event import OBSERVE, Event
 
 #: What reading an event raises if it lacks a field. A history from another version may.
-MALFORMED: tuple[type[Exception], ...] = (KeyError, IndexError, TypeError, ValueError)
+MALFORMED: tuple[type[Exception], ...] = (AttributeError, KeyError, IndexError, TypeError, ValueError)
 
 _Remarker = Callable[[Past, Event], Iterator[Remark]]
 _REMARKERS: dict[str, tuple[_Remarker, ...]] = {

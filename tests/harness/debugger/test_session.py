@@ -104,6 +104,7 @@ def test_steps_are_chosen_by_words(zombie: StoredRun) -> None:
     output = ask(f"n message leaderandisrrequest {zombie_node.replace(' ', '-')}")
     assert zombie_node in output
     assert "LeaderAndIsrRequest: controller id" in output
+    assert ", isr [" in output, "the parts of a message are not cut"
     assert "orders-1" in ask("b partition orders-1")
 
 

@@ -1,0 +1,92 @@
+"""The state of the thing that broke: logs side by side, a group's owners, and the nested tables of the side panel."""
+
+from html import unescape
+from pathlib import Path
+from typing import Any
+
+from browser import opened
+
+from fencepost.harness.report.picture import explained_violations
+from fencepost.harness.report.writing import CheckedRun, write_report
+from fencepost.histories.recorder import Recorder
+
+HEADER = {"mode": "kraft", "controllers": [101], "brokers": [1, 2], "clients": [1001]}
+
+
+class _History(Recorder):
+    def add(self, f: str, node: int, key: str | None, epochs: dict[str, int], **value: Any) -> None:
+        self.observe(100_000 * (len(self.events) + 1), f, node, key, {"topic_id": "orders@1", **value}, None, epochs)
+
+    def violation(self, key: str) -> dict[str, Any]:
+        last = self.events[-1]
+        return {"rule": "Any", "message": "", "time_us": last.time_us, "node": last.node, "key": key,
+                "events": [last.index]}
+
+    def panel(self, key: str) -> dict[str, Any]:
+        return explained_violations(HEADER, self.events, [self.violation(key)])[0]["panels"][0]
+
+
+def _replicated() -> _History:
+    """Both replicas have a record, an aborted record and its marker. Only the leader knows that they are committed."""
+    history, epoch = _History(), {"leader_epoch": 0}
+    state = {"topic_id": "orders@1", "partition": 0, "leader": 1, "isr": [1, 2], "replicas": [1, 2]}
+    history.add("metadata-applied", 101, None, epoch, end_offset=1, records=[[0, "PartitionRecord", state]])
+    history.add("leader-start", 1, "orders-0", epoch, isr=[1, 2], replicas=[1, 2], end_offset=0, high_watermark=0)
+    history.add("follower-start", 2, "orders-0", epoch, leader=1, end_offset=0, high_watermark=0)
+    batches = ({"records": ["a"]}, {"records": ["b"], "transactional": True, "producer": [7, 0, 0]},
+               {"records": ["ABORT 7/0"], "marker": ["ABORT", 0], "producer": [7, 0, -1]})
+    for offset, batch in enumerate(batches):
+        history.add("log-append", 1, "orders-0", epoch, role="leader", base_offset=offset, **batch)
+        history.add("log-append", 2, "orders-0", epoch, role="follower", base_offset=offset, records=batch["records"])
+    history.add("high-watermark", 1, "orders-0", epoch, role="leader", high_watermark=3, isr=[1, 2], maximal_isr=[1, 2],
+                min_isr=1)
+    return history
+
+
+def _states(card: dict[str, Any]) -> list[list[str]]:
+    return [[cell and cell["state"] for cell in row["cells"]] for row in card["rows"]]
+
+
+def test_logs_are_shown_before_and_after_committed_records_are_lost() -> None:
+    history = _replicated()
+    history.add("log-truncate", 2, "orders-0", {"leader_epoch": 0}, end_offset=1, old_end_offset=3, high_watermark=0)
+    panel = history.panel("orders-0")
+    before, after = panel["cards"][-2:]
+    assert panel["columns"] == ["0", "1", "2"]
+    assert _states(before) == [["committed"] * 3, ["uncommitted"] * 3]
+    assert _states(after) == [["committed"] * 3, ["uncommitted", "missing", "missing"]]
+    assert [row["high_watermark"] for row in after["rows"]] == [3, 0]
+    assert [(cell["text"], cell["aborted"]) for cell in after["rows"][0]["cells"]] == [
+        ("a", False), ("b", True), ("ABORT", False)]
+
+
+def test_a_diverging_record_is_marked() -> None:
+    history = _replicated()
+    history.add("log-append", 2, "orders-0", {"leader_epoch": 1}, role="follower", base_offset=2, records=["other"])
+    assert _states(history.panel("orders-0")["cards"][-1])[1] == ["uncommitted", "uncommitted", "diverging"]
+
+
+def test_two_owners_of_a_partition_are_marked() -> None:
+    history = _History()
+    for consumer in "ab":
+        history.add("group-assignment", 1, "billing", {"generation": 1}, assignment={consumer: ["orders-0"]})
+        history.add("consumer-rebalanced", 1001, "billing", {"generation": 1}, consumer=consumer, member=consumer,
+                    how="assigned", partitions=["orders-0"])
+    rows = dict(history.panel("billing")["rows"])
+    assert [rows[f"consumer {name}"][-1][1] for name in "ab"] == ["wrong", "wrong"]
+    assert rows["consumer a"][-2][1] == ""
+    assert rows["b"][-1][0] == "assigned orders-0"
+
+
+def test_nested_fields_are_tables_with_special_values_in_words(tmp_path: Path) -> None:
+    history = _replicated()
+    change = {"topic_id": "orders@1", "partition": 0, "leader": -2, "isr": [1], "replicas": None}
+    history.add("metadata-write", 101, None, {"controller_epoch": 1}, base_offset=1, end_offset=2,
+                records=[["PartitionChangeRecord", change]])
+    results = {"verdict": "invalid", "violations": [history.violation("orders-0")]}
+    page = write_report(CheckedRun(tmp_path, results, HEADER, history.events))
+    document, console = opened(page.as_uri(), tmp_path / "profile")
+    assert console == []
+    for name in ("leader", "replicas"):
+        assert f"<tr><th>{name}</th><td>unchanged</td></tr>" in document
+    assert "The replicas of orders-0" in unescape(document)
