@@ -27,9 +27,9 @@ def stall_data(stalls: Stalls) -> dict[str, Any]:
 
 def _transactions(stalls: Stalls, release: Release) -> list[tuple[str, str]]:
     if "transactions" in stalls.problems:
-        return [("open txn", f"Not measured: {stalls.problems['transactions']}.")]
+        return [("timeout", f"Not measured: {stalls.problems['transactions']}.")]
     times_us, settings = stalls.times_us, stalls.properties
-    lines = [("open txn", (
+    lines = [("timeout", (
         "A producer that crashes in a transaction blocks read_committed consumers of its partitions for "
         f"{_time(times_us[TIMEOUT])}: transaction.timeout.ms={stalls.timeout_us // 1000}, plus up to "
         f"{_time(int(settings[_CLEANUP]) * 1000)} until the coordinator's next check. A restart with the same "
@@ -46,13 +46,13 @@ def _transactions(stalls: Stalls, release: Release) -> list[tuple[str, str]]:
 
 def _rebalances(stalls: Stalls) -> list[tuple[str, str]]:
     if "groups" in stalls.problems:
-        return [("rebalance", f"Not measured: {stalls.problems['groups']}.")]
+        return [("groups", f"Not measured: {stalls.problems['groups']}.")]
     times_us, settings = stalls.times_us, stalls.properties
     is_classic = settings.get("group.protocol", "classic").lower() == "classic"
     session = "session.timeout.ms" if is_classic else "group.consumer.session.timeout.ms"
     others = (f"stops the others' partitions for {_time(times_us[STUCK])}" if times_us[STUCK]
               else "does not stop the others")
-    return [("rebalance", (
+    return [("groups", (
         f"A partition is not read for {_time(times_us[JOIN])} when a member joins, {_time(times_us[LEAVE])} when its "
         f"owner leaves, and {_time(times_us[CRASH])} when its owner crashes ({session}={settings[session]}). A member "
         f"that does not poll during a rebalance {others} (max.poll.interval.ms={settings['max.poll.interval.ms']})."))]

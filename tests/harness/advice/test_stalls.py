@@ -16,7 +16,7 @@ def test_the_timeouts_of_clients_decide_the_stalls():
     assert transaction["restart"] < 1 < 15 <= transaction["timeout"] <= 26
     assert max(rebalance["join"], rebalance["leave"]) <= 1.5
     assert 9 <= rebalance["crash"] <= 12 < 15 <= rebalance["stuck"] <= 22
-    assert "transaction.timeout.ms=15000" in dict(stall_lines(stalls, release_of("kraft", None, None)))["open txn"]
+    assert "transaction.timeout.ms=15000" in dict(stall_lines(stalls, release_of("kraft", None, None)))["timeout"]
     assert "No timeout ends it" in dict(stall_lines(stalls, release_of("kraft", "3.5", None)))["hanging"]
 
 
