@@ -8,7 +8,7 @@ TRANSACTIONAL = ("txn", "init-transactions")
 MAX_STEPS = MAX_RECORDS = 1000
 _ENDS = ("commit", "abort", "crash")
 _FORMS = ('["send", topic, partition], ["send-too-large", topic, partition], ["poll"], ["flush"], ["offsets"], '
-          '["pause", microseconds] or ["lose-group", "leave" or "crash"]')
+          '["offsets", topic, partition, offset], ["pause", microseconds] or ["lose-group", "leave" or "crash"]')
 
 
 def check_transaction(operation: dict[str, Any], where: str) -> None:
@@ -32,6 +32,8 @@ def check_transaction(operation: dict[str, Any], where: str) -> None:
     if (["poll"] in steps or "output" in operation) and not (
             isinstance(operation.get("group"), str) and isinstance(operation.get("topics"), list)):
         raise InputError(f"{where}: a transaction that polls needs a group and a list of topics")
+    if any(step[0] == "offsets" and step[1:] for step in steps) and ("group" not in operation or "output" in operation):
+        raise InputError(f"{where}: a transaction that names its offsets needs a group, and must have no output")
 
 
 def _is_step(step: Any) -> bool:
@@ -40,6 +42,8 @@ def _is_step(step: Any) -> bool:
             return _is_whole(partition, 0)
         case ["send", str(), partition, count]:
             return _is_whole(partition, 0) and _is_whole(count, 1) and count <= MAX_RECORDS
+        case ["offsets", str(), partition, offset]:
+            return _is_whole(partition, 0) and _is_whole(offset, 0)
         case ["pause", time_us]:
             return _is_whole(time_us, 0)
         case ["poll" | "flush" | "offsets"] | ["lose-group", "leave" | "crash"]:

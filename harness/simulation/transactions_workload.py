@@ -12,12 +12,14 @@ Each seed uses a random subset of the rare episodes:
 - *crash*: a producer or a worker leaves its transaction open. Its id is initialised again, or never used again.
 - *rival*: a second client initialises the id, or the worker's static instance, in the middle of a transaction.
 - *zombie*: a worker drops out of its group before or after it sends its offsets, and commits later.
+- *mixed*: while a transaction has an offset pending, another client commits or deletes that offset, and reads it.
 - *idle*: an id is used so seldom that it may expire. *deleted*: a topic is deleted during a transaction.
 
 After the heal every id is initialised again and commits. Then the partitions are read at read_committed too.
 """
 
 from collections.abc import Callable
+from itertools import count
 from typing import Any
 
 from fencepost.harness.simulation.timing import Phases
@@ -40,11 +42,13 @@ INPUT, OUTPUT, PIPELINE = TOPICS[0], TOPICS[1], "pipeline"
 #: The prefix of the transactional ids, unless transactional.id is set.
 PREFIX = "app"
 DOOMED_TOPIC = "scratch"
+#: A group without members, whose clients assign their partitions themselves.
+MANUAL = "manual"
 _PRODUCERS, _WORKERS = (0, 1, 3), (2, 4, 5)
 _COMMON = (("txn", 30), ("burst", 12), ("transform", 36))
 _RARE = (
     ("empty", 3), ("too large", 4), ("timeout", 5), ("crash", 5), ("rival", 6), ("zombie", 8), ("idle", 4),
-    ("deleted", 2), ("slow", 12))
+    ("deleted", 2), ("slow", 12), ("mixed", 8))
 #: The plain operations that make room for transactions, and the share of them that stays, in percent.
 _THINNED, _KEPT = ("produce", "poll", "commit-offsets", "fetch-offsets", "describe-config", "describe-topics"), 30
 #: An episode costs about as much CPU time as this many plain operations.
@@ -87,7 +91,7 @@ def service_transaction(key: str, client: int, at_us: int, topic: str, partition
 
 
 def committed_reads(topics: tuple[str, ...], groups: list[str], clients: int, at_us: int) -> Operations:
-    """Return the final reads at read_committed, and those of the offsets of pipelines."""
+    """Return the final reads at read_committed, and those of the groups' offsets."""
     reads: Operations = [
         *({"f": "final-read", "topic": topic, "partition": index, "isolation_level": READ_COMMITTED}
           for topic, index in partitions_of(topics)),
@@ -116,10 +120,12 @@ class _Generator:
         self._ids: dict[str, tuple[int, int]] = {}
         self._abandoned: list[str] = []
         self._has_doomed_topic = False
+        self._offsets = count(1)
         self._episodes: dict[str, Callable[[int], Operations]] = {
             "txn": self._plain, "burst": self._burst, "transform": self._transform, "empty": self._empty,
             "too large": self._too_large, "timeout": self._timeout, "crash": self._crash, "rival": self._rival,
-            "zombie": self._zombie, "idle": self._idle, "deleted": self._deleted, "slow": self._slow}
+            "zombie": self._zombie, "idle": self._idle, "deleted": self._deleted, "slow": self._slow,
+            "mixed": self._mixed}
 
     def beginning(self, at_us: int) -> Operations:
         """Return one transaction of a producer and one of each worker, so that the faults meet working ones."""
@@ -140,7 +146,7 @@ class _Generator:
             key, client, at_us, self._rng.choice((INPUT, OUTPUT)), self._rng.below(PARTITIONS))]
         work = [{**self._work(at_us + 1, worker=worker), "end": "commit", "quiet": "service"}
                 for worker in self._workers]
-        return [*tests, *work, *committed_reads(TOPICS, [PIPELINE], self._clients, times.final_us)]
+        return [*tests, *work, *committed_reads(TOPICS, [PIPELINE, MANUAL], self._clients, times.final_us)]
 
     def with_isolation_level(self, operation: dict[str, Any]) -> dict[str, Any]:
         """Return the operation; a poll gets the level of its group, and every other `list-offsets` read_committed."""
@@ -293,6 +299,18 @@ class _Generator:
         if self._is_static:
             successor["instance"] = zombie["instance"]
         return [self._input(at_us, zombie["client"]), zombie, successor]
+
+    def _mixed(self, at_us: int) -> Operations:
+        rng, pause = self._rng, self._pause()
+        place = [INPUT, rng.below(PARTITIONS)]
+        own = {**self._txn(at_us, [["offsets", *place, next(self._offsets)], pause]), "group": MANUAL}
+        other = {"client": (own["client"] + 1) % self._clients, "group": MANUAL}
+        write = rng.weighted((
+            ({"f": "commit-offsets", "offsets": [[*place, next(self._offsets)]]}, 4),
+            ({"f": "delete-offsets", "partitions": [place]}, 1), ({"f": "delete-group"}, 1)))
+        read = {"f": "fetch-offsets", "partitions": [place], "require_stable": rng.chance(3, 4)}
+        return [own, {**other, **write, "at_us": at_us + rng.between(1, pause[1] + 5_000)},
+                {**other, **read, "at_us": at_us + pause[1] + rng.between(5_000, 100_000)}]
 
     def _idle(self, at_us: int) -> Operations:
         return [self._txn(at_us, [self._send()], producer=self._producers[0], name="idle")]

@@ -5,6 +5,7 @@ import io
 import json
 import re
 from pathlib import Path
+from typing import Any
 
 import pytest
 from command_line import Command, in_process
@@ -141,3 +142,11 @@ def test_the_readmes_histories(tmp_path: Path, command: Command) -> None:
         "{:process 0, :type :invoke, :f :cas, :value [0 1]}\n{:process 0, :type :ok, :f :cas, :value [0 1]}\n")
     found = [example for example in examples(ROOT / "README.md") if example.arguments[0] == "check"]
     assert [command(*example.arguments)[0] for example in found] == [0]
+
+
+def test_the_transactions_of_the_how_to_are_valid(command: Command, cluster: Any) -> None:
+    page = ROOT / "docs" / "how-to" / "test-transactions.md"
+    assert command(*examples(page)[0].arguments)[0] == 0
+    defined: dict[str, Any] = {}
+    exec(page.read_text().split("```python\n")[1].split("```")[0], defined)
+    defined["test_an_abort_hides_its_record"](cluster)

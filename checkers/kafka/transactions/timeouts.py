@@ -19,7 +19,7 @@ from fencepost.checkers.kafka.transactions.base import ENDS, HANGING, INTACT_REC
 from fencepost.checkers.kafka.transactions.clocks import ClockError
 from fencepost.checkers.kafka.transactions.progress import CLEANUP_INTERVAL, OWN_ERRORS, STATE_ERRORS, AfterFaults
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.transaction_logs import ONGOING, PREPARED, Appended, State
+from fencepost.checkers.state.transaction_logs import COMPLETED, ONGOING, PREPARED, Appended, State
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INVOKE, OK, Event
@@ -86,7 +86,7 @@ class TransactionTimeouts(AfterFaults):
         else:
             since = _last_applied(before)
             limit_us, words = self._timing.get("transactional_id_expiration_us", 0), f"{words} expired the id {key}"
-        waited_us = state.event.time_us - since.event.time_us
+        waited_us = state.event.time_us - _last_update(since).event.time_us
         if state.why == "expired" and (since.name == ONGOING or since.name in PREPARED):
             words = f"{words}, although its state was {since.name}"
         elif waited_us + self._clocks.bound_us < limit_us and since is not state:
@@ -199,5 +199,12 @@ def _last_applied(state: State) -> State:
     """Return the last state whose append did not time out. The coordinator's memory may lack the later ones."""
     while state.previous is not None and (state.why == "expired" or state.replicated is None or (
             state.replicated.time_us - state.event.time_us >= state.event.value["timeout_us"])):
+        state = state.previous
+    return state
+
+
+def _last_update(state: State) -> State:
+    """Return the state from which the expiry counts. A completed transaction counts from its decision."""
+    while state.previous is not None and state.name in COMPLETED:
         state = state.previous
     return state

@@ -160,7 +160,7 @@ def _topics(operation: dict[str, Any]) -> list[str]:
     """Return the topics that an operation needs."""
     if operation.get("f") == "produce":
         return [str(operation.get("topic"))]
-    sent = [step[1] for step in operation.get("steps", ()) if step[0].startswith("send")]
+    sent = [step[1] for step in operation.get("steps", ()) if step[0] != "lose-group" and step[2:]]
     return [str(topic) for topic in (*operation.get("topics", ()), *sent, *filter(None, [operation.get("output")]))]
 
 

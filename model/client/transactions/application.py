@@ -7,6 +7,7 @@ A `txn` {key: transactional id, steps, end} is one transaction. Its steps are:
 - ["flush"] waits for all sends. ["pause", microseconds] keeps the transaction open.
 - ["poll"] polls the client's consumer {group, topics, instance, isolation_level}.
 - ["offsets"] sends the positions after the polled records. Without this step they are sent last.
+- ["offsets", topic, partition, offset] sends that offset for {group} without being a member, as after `assign`.
 - ["lose-group", "leave" or "crash"]: the consumer drops out of its group, as after max.poll.interval.ms or in a long
   pause. The application does not notice, and goes on as a zombie.
 
@@ -38,6 +39,8 @@ ABORTED = "ABORTED"
 #: Each call of the producer ends within max.block.ms. An operation has time for this many calls, and for its pauses.
 _CALLS = 6
 _POLL_FIELDS = ("group", "topics", "instance", "isolation_level", "restart", "protocol", "assignor")
+#: (generation, member id, instance id)
+_Membership = tuple[int, str, str | None]
 
 
 class _Producer(NamedTuple):
@@ -51,7 +54,7 @@ class _Transaction:
     """A `txn` in progress. did: the fields of its completion. waiting: the number of unanswered sends.
 
     offsets: partition -> (position, leader epoch) after the polled records; inputs: those that have no output yet.
-    membership: (generation, member id, instance id) at the last poll.
+    membership: that of the last poll.
     """
 
     __slots__ = (
@@ -72,7 +75,7 @@ class _Transaction:
         self.is_flushing = False
         self.offsets: dict[TopicPartition, tuple[int, int]] = {}
         self.inputs: list[tuple[TopicPartition, int]] = []
-        self.membership: tuple[int, str, str | None] = (-1, "", None)
+        self.membership: _Membership = (-1, "", None)
 
 
 class TransactionalApplication:
@@ -181,6 +184,9 @@ class TransactionalApplication:
             self._client.schedule(arguments[0], self._continue, None, transaction)
         elif name == "poll":
             self._poll(transaction)
+        elif name == "offsets" and arguments:
+            topic, partition, offset = arguments
+            return self._commit_offsets(transaction, {(topic, partition): (offset, -1)}, (-1, "", None))
         elif name == "offsets":
             return self._send_offsets(transaction)
         elif transaction.consumer.member is not None:
@@ -252,13 +258,21 @@ class TransactionalApplication:
                 (output, [partition_name(tp), offset]) for output, offset in zip(outputs, inputs, strict=True))
             self._send(transaction, (data["output"], tp[1]), outputs)
         transaction.inputs = []
-        did["offsets"] = {partition_name(tp): offset for tp, (offset, _) in offsets.items()}
+        return self._commit_offsets(transaction, offsets, self._group_metadata(transaction))
+
+    def _commit_offsets(
+        self, transaction: _Transaction, offsets: dict[TopicPartition, tuple[int, int]], member: _Membership
+    ) -> bool:
+        """Send the offsets, unless the transaction already has some. Return whether they were sent."""
+        if transaction.did["offsets"]:
+            return False
+        transaction.did["offsets"] = {partition_name(tp): offset for tp, (offset, _) in offsets.items()}
         transaction.producer.send_offsets(
-            data["group"], tuple((tp, *position) for tp, position in offsets.items()),
-            *self._group_metadata(transaction), self._continue, transaction)
+            transaction.operation.data["group"], tuple((tp, *position) for tp, position in offsets.items()), *member,
+            self._continue, transaction)
         return True
 
-    def _group_metadata(self, transaction: _Transaction) -> tuple[int, str, str | None]:
+    def _group_metadata(self, transaction: _Transaction) -> _Membership:
         """Return what `groupMetadata()` returns. In the consumer protocol, the epoch can rise between two polls."""
         member, (generation, member_id, instance_id) = transaction.consumer.member, transaction.membership
         if member is not None and member.member_id == member_id:
