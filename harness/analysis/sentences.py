@@ -12,7 +12,7 @@ from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, Event
 from fencepost.histories.plurals import count
 from fencepost.model.broker.partition_core import record_names
 from fencepost.model.metadata.records import NO_LEADER_CHANGE
-from fencepost.model.protocol.records import RecordBatch
+from fencepost.model.protocol.records import Record, RecordBatch
 
 #: Fields whose values are node ids.
 _NODES = ("broker", "candidate", "from", "leader", "replica", "to", "told_by")

@@ -13,6 +13,7 @@ from fencepost.harness.analysis.causes.exchanges import (
     words_of,
 )
 from fencepost.harness.analysis.causes.subject import Subject
+from fencepost.harness.analysis.causes.trace import Message
 from fencepost.harness.analysis.facts.past import CONTRARY, UNUSUAL, Past, Remark, fields_of, records_of
 from fencepost.harness.analysis.sentences import event_sentence, records_words
 from fencepost.histories.durations import rounded_duration, seconds
