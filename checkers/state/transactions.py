@@ -75,6 +75,7 @@ class Transactions:
     all: the transactions, in the order of their completions. writers: record -> the transaction that sent it.
     plain: the records of plain producers -> their `produce`. initialised: the `init-transactions` that succeeded.
     final_reads: by partition. final_offsets: by group. unclean: partition -> a request for an unclean election.
+    timed_out: the last `txn` or `init-transactions` that blocked its client until a timeout.
     """
 
     def __init__(self, header: dict[str, Any]) -> None:
@@ -89,6 +90,7 @@ class Transactions:
         self.final_reads: dict[str, FinalReadCommitted] = {}
         self.final_offsets: dict[str, Call] = {}
         self.unclean: dict[str, Event] = {}
+        self.timed_out: Event | None = None
         self._open: dict[int | None, Event] = {}
 
     def take(self, event: Event) -> None:
@@ -100,6 +102,8 @@ class Transactions:
                 self.unclean[event.key or ""] = event
             return
         call = Call(self._open.pop(event.process), event)
+        if event.error == "TIMED_OUT" and event.f in ("txn", "init-transactions"):
+            self.timed_out = event
         if event.f == "txn":
             self._take_transaction(Transaction(*call))
         elif event.type != OK:

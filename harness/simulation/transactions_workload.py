@@ -74,7 +74,8 @@ def with_transactions(
     for at_us in sorted(rng.sample(load, min(episodes, len(load)))):
         if at_us < end_us:
             added += generator.episode(at_us)
-    operations = [*map(generator.with_isolation_level, kept), *added, *generator.service_tests()]
+    last_us = max(operation["at_us"] for operation in plain if operation["at_us"] < times.final_us)
+    operations = [*map(generator.with_isolation_level, kept), *added, *generator.service_tests(last_us)]
     return sorted(operations, key=lambda operation: operation["at_us"])
 
 
@@ -137,16 +138,15 @@ class _Generator:
             return [{**each, "quiet": "load"} for each in self._episodes[self._rng.weighted(_COMMON)](at_us)]
         return self._episodes[self._rng.weighted(self._mix)](at_us)
 
-    def service_tests(self) -> Operations:
-        times, at_us = self._times, services_us(self._times)
+    def service_tests(self, at_us: int) -> Operations:
+        """Return the tests of all ids and the final reads. A test can block its client, so the groups' come first."""
+        times = self._times
         longest_us = (times.final_us - times.heal_us) // 4 - self._config.kafka.transaction_abort_interval_us
         ids = [(key, client) for key, (client, timeout_us) in self._ids.items()
                if key not in self._abandoned or timeout_us > longest_us]
         tests = [test for key, client in ids for test in service_transaction(
             key, client, at_us, self._rng.choice((INPUT, OUTPUT)), self._rng.below(PARTITIONS))]
-        work = [{**self._work(at_us + 1, worker=worker), "end": "commit", "quiet": "service"}
-                for worker in self._workers]
-        return [*tests, *work, *committed_reads(TOPICS, [PIPELINE, MANUAL], self._clients, times.final_us)]
+        return [*tests, *committed_reads(TOPICS, [PIPELINE, MANUAL], self._clients, times.final_us)]
 
     def with_isolation_level(self, operation: dict[str, Any]) -> dict[str, Any]:
         """Return the operation; a poll gets the level of its group, and every other `list-offsets` read_committed."""

@@ -26,15 +26,16 @@ from fencepost.checkers.core.observations import Epochs
 from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_QUORUM, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.recovery.applied_images import AppliedImages
+from fencepost.checkers.kafka.recovery.blocking_transactions import blocked_by_transaction
 from fencepost.checkers.kafka.recovery.remaining_faults import RemainingFaults
-from fencepost.checkers.kafka.recovery.services import CONSUMED, FETCHED, SERVICE_RULES, SERVICES, LateOperations
+from fencepost.checkers.kafka.recovery.services import CONSUMED, SERVICE_RULES, SERVICES, LateOperations
 from fencepost.checkers.policy import causes
-from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.metadata_view import Changes, PartitionMetadata
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC, group_partition
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 
 LEADER_ELECTED = Rule(
     "EventuallyLeaderElected", "After the faults, all voters or ZooKeeper servers follow one leader in one epoch.",
@@ -233,23 +234,9 @@ class Liveness(BaseChecker):
         if why is not None:
             self.report(rule, f"{what}: {why}", event, (index,), cause=NODE_MISSING)
         else:
-            cause = self._open_transaction(identity) if rule in (FETCHED, CONSUMED) else NO_CAUSE
+            is_cut_off = any(map(self._why_unavailable, self.state.metadata.partitions))
+            cause = blocked_by_transaction(self.state, rule, identity, self._operations.late_us or 0, is_cut_off)
             self.report(rule, f"{what}, although {self._healed}{last}.", event, (index,), key=key, cause=cause)
-
-    def _open_transaction(self, identity: str | None) -> Cause:
-        """Return why a transaction that blocks the partition's reads, or a fetch of offsets, cannot end."""
-        for record in self.state.transaction_logs.open_at_end():
-            blocked = record.partition
-            if blocked.name != identity and blocked.topic != OFFSETS_TOPIC:
-                continue
-            words = f"A transaction is still open at offset {record.entry.offset} of {blocked.key}"
-            logs = [each for each in self.state.ledger.partitions.values()
-                    if each is blocked or each.topic == TRANSACTIONS_TOPIC]
-            if any(loss.excused for log in logs for loss in log.known_losses):
-                return Cause(causes.LOST_WITH_LOG, words, (record.event.index,))
-            needs_failed_nodes = any(self._why_unavailable(name) for name in self.state.metadata.partitions)
-            return Cause(causes.NODE_MISSING if needs_failed_nodes else None, words, (record.event.index,))
-        return NO_CAUSE
 
     def _why_unavailable(self, identity: str) -> str | None:
         """Return why the surviving nodes cannot serve a partition, or None."""
