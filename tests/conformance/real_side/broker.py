@@ -46,8 +46,8 @@ class Ports(NamedTuple):
 
 
 @contextmanager
-def combined_node(version: str) -> Iterator[Ports]:
-    """Start a combined node of that version. It ends with the block."""
+def combined_node(version: str, changes: dict[str, str] | None = None) -> Iterator[Ports]:
+    """Start a combined node of that version, with these changes to its properties. It ends with the block."""
     ports = Ports(*free_ports(3))
     properties = {
         **PROPERTIES, "process.roles": "broker,controller", "node.id": "1",
@@ -58,7 +58,7 @@ def combined_node(version: str) -> Iterator[Ports]:
         "replica.lag.time.max.ms": "3600000", "log.retention.ms": "-1", "offsets.topic.num.partitions": "1",
         "offsets.topic.replication.factor": "1", "group.initial.rebalance.delay.ms": "0",
         "group.min.session.timeout.ms": "1", "log.cleaner.enable": "false", "num.network.threads": "1",
-        "num.io.threads": "1", "log.index.size.max.bytes": "4096",
+        "num.io.threads": "1", "log.index.size.max.bytes": "4096", **(changes or {}),
     }
     with node(version, properties, ports.broker):  # the broker starts after the controller
         yield ports
