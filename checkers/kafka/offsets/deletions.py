@@ -5,9 +5,10 @@ topic, or from before its expiry. Example: `delete-group` is acknowledged, and t
 again because it ignores tombstones.
 
 A coordinator that deleted an offset must not return it to a fetch with requireStable, until it loads again. After the
-tombstone is committed, that also holds for its other fetches, and for the stable fetches of later coordinators. Kafka
-deletes a topic's offsets on a best-effort basis. So that is required only of a coordinator that accepted the commit,
-later dropped a replica of the deleted topic, and could write; and not in a migration.
+tombstone is committed, that also holds for the stable fetches of later coordinators. It holds for its own other fetches
+if it committed the tombstone itself; a deposed coordinator does not learn what its successor commits. Kafka deletes a
+topic's offsets on a best-effort basis. So that is required only of a coordinator that accepted the commit, later
+dropped a replica of the deleted topic, and could write; and not in a migration.
 
 *DeletionRequested.* A coordinator writes a tombstone only if a client asked to delete that offset, its group or its
 topic. `CommittedOffsetReadable` finds offsets that vanish without a tombstone.
@@ -59,6 +60,10 @@ class _Deletion:
     @property
     def is_committed(self) -> bool:
         return self.tombstone is not None and self.tombstone[0].is_committed(self.tombstone[1])
+
+    @property
+    def is_committed_by_its_coordinator(self) -> bool:
+        return self.tombstone is not None and self.tombstone[1] in self.tombstone[0].committed_before(self.epoch + 1)
 
 
 class _Open(NamedTuple):
@@ -192,7 +197,8 @@ class OffsetDeletions(BaseChecker):
         is_committed = deletion in begun.committed and deletion.is_committed
         if _epoch(fetch) > deletion.epoch:
             return is_stable and is_committed
-        return self._loads.get((home, deletion.epoch), -1) < deletion.since and (is_stable or is_committed)
+        is_known = is_stable or (is_committed and deletion.is_committed_by_its_coordinator)
+        return self._loads.get((home, deletion.epoch), -1) < deletion.since and is_known
 
 
 def _deletes(invocation: Event, partition: str | None) -> bool:

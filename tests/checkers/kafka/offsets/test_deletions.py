@@ -50,6 +50,18 @@ def test_a_tombstone_binds_other_fetches_when_it_is_committed(is_committed, epoc
     assert history.fetched(7, epoch, stable) == rules
 
 
+def test_a_deposed_coordinator_does_not_learn_that_its_tombstone_was_committed():
+    history = Committed()
+    history.tombstone("offset-expired")
+    history.observe("log-append", 2, HOME, {
+        "topic_id": "o", "base_offset": 0, "records": ["commit", "tombstone"], "role": "follower"}, leader_epoch=4)
+    view = {"topic_id": "o", "isr": [2, 3], "maximal_isr": [2, 3], "min_isr": 2}
+    history.observe("leader-start", 2, HOME, {**view, "high_watermark": 0, "end_offset": 2}, leader_epoch=5)
+    history.observe("high-watermark", 2, HOME, {**view, "high_watermark": 2, "role": "leader"}, leader_epoch=5)
+    assert history.fetched(7, 4, stable=False) == []
+    assert history.fetched(7, 5) == RETURNED
+
+
 @pytest.mark.parametrize(("f", "partition", "then", "rules"), [
     ("delete-group", None, None, RETURNED), ("delete-offsets", KEY, None, RETURNED),
     ("delete-offsets", "clicks-0", None, []), ("delete-group", None, "commit", []), ("delete-group", None, "load", [])])
