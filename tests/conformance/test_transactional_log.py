@@ -26,13 +26,13 @@ _START = (Init("p"), Init("q"), Send(None))
 _producers, _versions, _flags = st.sampled_from("ppq"), st.sampled_from((1, 2, 2)), st.booleans()
 _epochs = st.sampled_from((0, 0, 0, 0, -1, 1))
 _times = st.sampled_from((0, 1000, 2000, 3000))
+_sequences = st.sampled_from((0, 0, 0, -2, -1, 2))
 _STEPS = st.lists(st.one_of(
-    st.builds(Send, _producers, time_ms=_times),
-    st.builds(Send, _producers, st.sampled_from((0, 1, 1, 2, 2)), _epochs, st.sampled_from((0, 0, 0, -2, -1, 2))),
-    st.builds(Send, st.none(), time_ms=_times),
+    st.builds(lambda producer, time_ms: Send(producer, time_ms=time_ms), _producers | st.none(), _times),
+    _producers.map(Send),
+    st.tuples(_producers, st.sampled_from((0, 1, 1, 2, 2)), _epochs, _sequences).map(lambda fields: Send(*fields)),
     st.builds(Add, _producers),
     st.builds(End, _producers, _flags, _versions),
-    st.builds(End, _producers, _flags),
     st.builds(Init, _producers),
     st.builds(Mark, _producers, _flags, _versions, _epochs, st.sampled_from((0, 0, 0, -1))),
     st.builds(Read, st.integers(0, 8), _flags, st.sampled_from((1, 1 << 20))),

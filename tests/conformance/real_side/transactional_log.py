@@ -81,9 +81,10 @@ class RealSide:
         return error_name(response.error_code), getattr(response, "producer_epoch", -1)
 
     def is_ending(self, transactional_id: str, expected: bool) -> bool:
-        request = schema("describe_transactions", 0).DescribeTransactionsRequest(transactional_ids=(transactional_id,))
+        api = schema("list_transactions", 0)
+        request = api.ListTransactionsRequest(state_filters=("PrepareCommit", "PrepareAbort"))
         return not wait_until(
-            lambda: not self._ask(request).transaction_states[0].transaction_state.startswith("Prepare"),
+            lambda: all(one.transactional_id != transactional_id for one in self._ask(request).transaction_states),
             0.5 if expected else 30)
 
     def send(self, who: Identity, topic: str, sequence: int, step: Send) -> tuple[str | None, int]:
