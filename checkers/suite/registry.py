@@ -4,6 +4,7 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.black_box.kept_writes import KeptWrites
 from fencepost.checkers.kafka.black_box.leaders import ReportedEpochs, ReportedLeaders
 from fencepost.checkers.kafka.black_box.logs import ReadLogs
+from fencepost.checkers.kafka.black_box.owners import DescribedOwners
 from fencepost.checkers.kafka.black_box.refusals import Refusals
 from fencepost.checkers.kafka.black_box.services import Services
 from fencepost.checkers.kafka.black_box.stale_requests import StaleRequests
@@ -92,7 +93,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     TransactionReads, ExactlyOnce, ReplacedProducers, TransactionProgress,
     Markers, TransactionalOffsets, TransactionTimeouts,
     ConsumerGroupStates, Ownership, Delivery, Convergence,
-    Refusals, ReadLogs, KeptWrites, ReportedLeaders, ReportedEpochs, Services, StaleRequests,
+    Refusals, ReadLogs, KeptWrites, ReportedLeaders, ReportedEpochs, Services, StaleRequests, DescribedOwners,
     ClientMetadata, InvalidRequestRefused, FalseRefusals,
     DuringFaults, DuringMigration, Liveness, ZkLiveness, UnfinishedWork,
     ZkRegistration, EligibleMembers, ZooKeeperLog, ZooKeeperSessions,

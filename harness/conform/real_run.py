@@ -71,6 +71,9 @@ def read_real_run(run_directory: Path) -> RealRun:
     if "properties" not in header:
         raise InputError(f"{run_directory}: a run on an existing cluster; its settings are not known, so the model "
                          "cannot repeat it")
+    if {"workload", "consumer_properties"} & header.keys():
+        raise InputError(f"{run_directory}: its clients were librdkafka's, and the model's follow Java's; give a run "
+                         "without --workload, --consumer-property and --scenario")
     heal = next((event for event in history.events if event.type == FAULT and event.f == "heal"), None)
     if heal is None or not history.finished or not is_recovery_checked(header):
         raise InputError(f"{run_directory}: its history ends too early; run it again")

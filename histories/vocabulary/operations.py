@@ -16,6 +16,7 @@ OPERATIONS: dict[str, str] = {
     "subscribe": "Key: group. {topics}. `ok` {assignment, member} (generation).",
     "unsubscribe": "Key: group.",
     "delete-offsets": "Key: group. {partitions}.",
+    "describe-group": "Key: group. Real clients only. `ok` {members: id→partitions, static: ids}.",
     "delete-group": "Key: group.",
     "list-offsets": "Key: partition. `ok` {offset} (leader_epoch).",
     "create-topic": "Key: topic. {partitions, replication_factor, configs}. `ok` {topic_id}.",

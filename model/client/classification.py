@@ -24,7 +24,7 @@ FINAL_READS = ("final-read", "final-offsets")
 #: Operations that change nothing. Without a response they count as `fail`.
 READS = (
     "poll", "fetch-offsets", "list-offsets", "describe-config", "describe-client", "describe-acls", "describe-topics",
-    *FINAL_READS)
+    "describe-group", *FINAL_READS)
 
 #: The errors for a consumer that may not read a group or one of its topics.
 AUTHORISATION_FAILED = (errors.GROUP_AUTHORIZATION_FAILED, errors.TOPIC_AUTHORIZATION_FAILED)

@@ -52,6 +52,16 @@ class Injector:
                 self._triggers.wait(fault.at_point, self._inject, index)
         self._triggers.listen(trigger for fault in self._faults for trigger in fault.triggers.values())
 
+    def inject_now(self, fault: Fault) -> bool:
+        """Append a lasting fault to the schedule and inject it at once. Return whether it is active."""
+        self._faults.append(fault)
+        self._inject(len(self._faults) - 1, Occurrence())
+        return len(self._faults) - 1 in self._active
+
+    def end_now(self, index: int) -> None:
+        """End an active fault before its duration is over, as its `until` would."""
+        self._end_early(index, Occurrence())
+
     def leave_out(self, index: int) -> bool:
         """Cancel a fault, or end it now if it is active. Return whether that changed anything."""
         if index not in self._active and (self._healed or index in self._done):

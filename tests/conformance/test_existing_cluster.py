@@ -129,6 +129,25 @@ def test_an_existing_node_is_valid_and_left_unchanged(
     assert _FOREIGN not in stored
 
 
+def test_transactions_and_the_consumer_protocol_work_over_tls(
+    kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path
+) -> None:
+    (tmp_path / "tls.properties").write_text(
+        f"security.protocol=SSL\nssl.truststore.location={kafka.stores}/trust.jks\n"
+        f"ssl.keystore.password={PASSWORD}\nssl.keystore.location={kafka.stores}/store.p12\n")
+    report, _ = _run(
+        tmp_path, kafka, "admin", 0, "--bootstrap-server", kafka.tls, "--command-config", "tls.properties",
+        "--workload", "transactions", "--consumer-property", "group.protocol=consumer")
+    assert (report["left_behind"], _names(admin)) == ([], [])
+    assert "txn ok" in report["coverage"]["operations"]
+
+
+@pytest.mark.usefixtures("admin")
+def test_transactions_without_a_right_on_their_ids_are_unknown(kafka: SecuredNode, tmp_path: Path) -> None:
+    report, _ = _run(tmp_path, kafka, "prefixed", 2, "--workload", "transactions")
+    assert "lacks the right Write on the transactional id" in json.dumps(report["evidence"])
+
+
 @pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGTERM])
 def test_nothing_stays_after_an_interruption(
     kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path, how: signal.Signals

@@ -17,13 +17,13 @@ LOGIN_REFUSED = "SASL_AUTHENTICATION_FAILED"
 _BY_SETTINGS = frozenset({
     "POLICY_VIOLATION", "UNSUPPORTED_VERSION", "UNSUPPORTED_COMPRESSION_TYPE", "MESSAGE_TOO_LARGE", "INVALID_RECORD",
     "RECORD_LIST_TOO_LARGE", "INVALID_SESSION_TIMEOUT", "SECURITY_DISABLED", "TOPIC_DELETION_DISABLED",
-    "INVALID_TRANSACTION_TIMEOUT"})
+    "INVALID_TRANSACTION_TIMEOUT", "UNSUPPORTED_ASSIGNOR"})
 #: An operation that a run needs -> the ACL operations that permit it (Kafka's manual, "Operations and Resources on
 #: Protocols").
 _RIGHTS = {
     "create-topic": "Create on the topic", "produce": "Write on the topic", "final-read": "Read on the topic",
     "describe-config": "DescribeConfigs on the topic", "final-offsets": "Describe on the group and its topics",
-    "init-transactions": "Write on the transactional id",
+    "init-transactions": "Write on the transactional id", "txn": "Write on the topics, or Read on the group",
     **dict.fromkeys(("subscribe", "poll", "commit-offsets"), "Read on the group and its topics")}
 
 

@@ -96,7 +96,7 @@ def run_and_report(target: Target, options: dict[str, Any]) -> int:
         spec = RealRunSpec(
             target.name, target.mode, target.nodes, asked.seed, asked.duration_us, faults, target.setup)
         if not options["as_json"]:
-            _print_setup(target, cluster)
+            _print_setup(target, cluster, spec.is_scenario)
         with Progress() as watch:
             clients = target.clients(cluster, spec)
             watch.begin("starting the servers")
@@ -149,7 +149,8 @@ def _stored(target: Target, cluster: "RealCluster", result: "RealRunResult", sto
             "unstored": None}
     try:
         data["run_directory"] = str(runs.store_run(result, store))
-        data["replay"] = f"{result.spec.replay_command} {shlex.quote(data['run_directory'])}"
+        data["replay"] = result.spec.replay_command + (
+            "" if result.spec.is_scenario else f" {shlex.quote(data['run_directory'])}")
         store_logs(cluster, Path(data["run_directory"]), target.secrets)
         data["unstored"] = report_failure(result, data)
     except StoreError as error:
@@ -215,14 +216,14 @@ def _kinds(cluster: "RealCluster", selection: str, mode: str) -> tuple[str, ...]
         raise InputError(f"--faults: {error}") from None
 
 
-def _print_setup(target: Target, cluster: "RealCluster") -> None:
-    """Print the cluster, and the faults that it does not support."""
+def _print_setup(target: Target, cluster: "RealCluster", is_scenario: bool) -> None:
+    """Print the cluster and, unless a scenario chooses them, the faults that it does not support."""
     from fencepost.harness.real.network.proxies import LIMITS
     from fencepost.harness.text.printer import Printer
     from fencepost.nemesis.schedule.reading import kinds_of
 
     reasons: dict[str, list[str]] = {}
-    for kind in kinds_of(target.kinds_mode):
+    for kind in () if is_scenario else kinds_of(target.kinds_mode):
         why = cluster.cannot(kind, (*cluster.brokers, *cluster.zookeepers)[0])
         if why is not None and why != cluster.NOT_APPLICABLE:
             reasons.setdefault(why, []).append(kind)

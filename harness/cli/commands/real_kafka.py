@@ -16,12 +16,16 @@ from fencepost.harness.text.plain import say
 from fencepost.histories.errors import InputError
 
 if TYPE_CHECKING:
+    from fencepost.harness.real.kafka.clients.choice import ClientChoice
     from fencepost.model.configuration.cluster import GivenCluster
     from fencepost.model.configuration.shape import Shape
 
 #: The default release for each mode.
 _RELEASES = {"kraft": "4.4.0", "zk": "3.9.1"}
-
+_SCENARIOS = ("late-end-txn", "unreplicated-decision", "late-join")
+#: The only options that a scenario takes.
+_SCENARIO_OPTIONS = ("scenario", "control", "kafka_version", "kafka_home", "store", "verbose", "as_json")
+_CLIENT_OPTIONS = ("clients", "rate", "producer_properties", "consumer_property", "workload")
 
 #: The options for a cluster that Fencepost starts, and those for an existing one.
 _MANAGED_OPTIONS = ("mode", "controllers", "brokers", "combined", "zookeepers", "kafka_version", "kafka_home",
@@ -53,6 +57,13 @@ def _command(name: str, does: str) -> Callable[[Callable[..., Any]], Callable[..
               help="Your own server.properties, or a folder of them. Repeat it for each node. Fencepost sets ids, "
                    "addresses and folders.")
 @click.option("--producer-properties", type=path_type(), help="Your own producer.properties, for all producers.")
+@click.option("--consumer-property", multiple=True, metavar="NAME=VALUE",
+              help="Set a property of all consumers, such as group.protocol=consumer.")
+@click.option("--workload", type=Choice(["plain", "transactions"]), default="plain", show_default=True,
+              help="With transactions: Jepsen's transactions, and a consume-transform-produce pipeline.")
+@click.option("--scenario", type=Choice(list(_SCENARIOS)),
+              help="Show a flaw of Kafka, with its own cluster, clients and faults.")
+@click.option("--control", is_flag=True, help="Run the scenario without the step that causes the flaw.")
 @click.option("--bootstrap-server", metavar="HOST:PORT,...",
               help="Test an existing cluster. The run touches only its own topics, groups and ACLs, and removes them.")
 @click.option("--command-config", type=path_type(),
@@ -68,6 +79,7 @@ def kafka(**options: Any) -> int:
 
     \b
     fencepost real kafka --duration 2m
+    fencepost real kafka --workload transactions
     fencepost real kafka --mode zk --faults kill,isolate
     fencepost real kafka --bootstrap-server localhost:9092
 
@@ -77,33 +89,70 @@ def kafka(**options: Any) -> int:
     for package, module in (("kafka-python", "kafka"), ("kio", "kio"), ("kazoo", "kazoo")):
         if find_spec(module) is None:
             raise InputError(f"this command needs {package}, which is not installed; pip install 'fencepost[real]'")
+    if options["scenario"] is not None:
+        return _run_scenario(options)
+    if options["control"]:
+        raise InputError("--control: use it with --scenario")
     if options["bootstrap_server"] is not None:
         return _test_existing(options)
     for name in _EXISTING_OPTIONS:
         if options.pop(name) is not None:
             raise InputError(f"--{name.replace('_', '-')}: use it with --bootstrap-server")
     from fencepost.harness.cli.commands.one_real_run import run_and_report
-    from fencepost.harness.real.java.distributions import kafka_class_path
     from fencepost.harness.real.kafka.connection.codecs import require_codec
 
-    setup = {name: options.pop(name) for name in (
-        "mode", "controllers", "brokers", "combined", "zookeepers", "clients", "rate", "kafka_version", "kafka_home",
-        "server_properties", "producer_properties")}
-    if None not in (setup["kafka_version"], setup["kafka_home"]):
-        raise InputError("--kafka-version: cannot be used with --kafka-home, which fixes the version")
+    setup = {name: options.pop(name) for name in (*_MANAGED_OPTIONS, *_CLIENT_OPTIONS)}
     mode, cluster = _given_cluster(setup, options["schedule"])
     producer = _producer_settings(setup["producer_properties"], mode)
+    choice = _client_choice(setup, producer)
     own = {name: item.value for name, item in cluster.given.items.items()}
     require_codec(own.get("compression.type"), "--server-properties")
-    unpacked = setup["kafka_home"] or os.environ.get("KAFKA_HOME")
-    class_path = kafka_class_path(
-        setup["kafka_home"], setup["kafka_version"] or (None if unpacked else _RELEASES[mode]))
+    class_path = _class_path(setup, mode)
     from fencepost.harness.real.kafka.managed.target import KafkaTarget, release_of
 
-    if mode == "zk" and not release_of(class_path).startswith(("2.", "3.")):
+    is_old = release_of(class_path).startswith(("2.", "3."))
+    if mode == "zk" and not is_old:
         raise InputError(f"--mode zk: Kafka {release_of(class_path)} cannot run on ZooKeeper; use 3.9 or older")
+    choice.check_brokers(not is_old)
     return run_and_report(KafkaTarget(
-        mode, _shape(setup, cluster), class_path, own, {}, producer, setup["rate"], changed_options(setup)), options)
+        mode, _shape(setup, cluster), class_path, own, {}, producer, setup["rate"], changed_options(setup), choice),
+        options)
+
+
+def _class_path(setup: dict[str, Any], mode: str) -> str:
+    from fencepost.harness.real.java.distributions import kafka_class_path
+
+    if None not in (setup["kafka_version"], setup["kafka_home"]):
+        raise InputError("--kafka-version: cannot be used with --kafka-home, which fixes the version")
+    unpacked = setup["kafka_home"] or os.environ.get("KAFKA_HOME")
+    return kafka_class_path(setup["kafka_home"], setup["kafka_version"] or (None if unpacked else _RELEASES[mode]))
+
+
+def _run_scenario(options: dict[str, Any]) -> int:
+    """Run a scenario. Return the exit code."""
+    from fencepost.harness.cli.commands.one_real_run import run_and_report
+    from fencepost.harness.real.kafka.clients.choice import require_librdkafka
+
+    context = click.get_current_context()
+    for name in options:
+        if name not in _SCENARIO_OPTIONS and context.get_parameter_source(name) is ParameterSource.COMMANDLINE:
+            raise InputError(f"--{name.replace('_', '-')}: cannot be used with --scenario, which has its own cluster, "
+                             "clients and faults")
+    require_librdkafka()
+    from fencepost.harness.real.kafka.scenarios.target import LIMIT_US, ScenarioTarget
+
+    setup = {name: options[name] for name in ("scenario", "control", "kafka_version", "kafka_home")}
+    target = ScenarioTarget(setup["scenario"], setup["control"], _class_path(setup, "kraft"), changed_options(setup))
+    return run_and_report(target, {**options, "duration": LIMIT_US})
+
+
+def _client_choice(setup: dict[str, Any], producer: dict[str, str]) -> "ClientChoice":
+    """Return the workload and the consumers' settings. Raises InputError for what would have no effect."""
+    from fencepost.harness.cli.configuration_files import named
+    from fencepost.harness.real.kafka.clients.choice import choose_clients
+
+    consumer = named(setup["consumer_property"], "--consumer-property", "group.protocol=consumer")
+    return choose_clients(setup["workload"] == "transactions", setup["clients"], producer, consumer)
 
 
 def _test_existing(options: dict[str, Any]) -> int:
@@ -120,13 +169,14 @@ def _test_existing(options: dict[str, Any]) -> int:
             raise InputError(
                 f"--{name.replace('_', '-')}: cannot be used with --bootstrap-server, which starts no servers")
         options.pop(name)
-    setup = {name: options.pop(name) for name in (*_EXISTING_OPTIONS, "clients", "rate", "producer_properties")}
+    setup = {name: options.pop(name) for name in (*_EXISTING_OPTIONS, *_CLIENT_OPTIONS)}
     commands = Commands({name: setup[name] for name in COMMANDS if setup[name] is not None})
     config = setup["command_config"]
     security = {} if config is None else read_command_config(config)
+    producer = _producer_settings(setup["producer_properties"], "kraft")
     return run_and_report(ExistingTarget(
-        addresses(setup["bootstrap_server"]), security, commands, setup["clients"],
-        _producer_settings(setup["producer_properties"], "kraft"), setup["rate"], changed_options(setup)), options)
+        addresses(setup["bootstrap_server"]), security, commands, setup["clients"], producer, setup["rate"],
+        changed_options(setup), _client_choice(setup, producer)), options)
 
 
 def _given_cluster(setup: dict[str, Any], schedule: Path | None) -> "tuple[str, GivenCluster]":

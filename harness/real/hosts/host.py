@@ -8,6 +8,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any
 
@@ -121,6 +122,10 @@ class Host:
         return "\n".join(text.splitlines()[-_LAST_LINES:])
 
     # --- clients ------------------------------------------------------------------------------------------------------
+
+    def entered(self) -> AbstractContextManager[None]:
+        """Move the calling thread onto this host. The sockets and threads that it creates there stay there."""
+        return self._endpoint.entered()
 
     def start_thread(self, target: Callable[..., None], *arguments: Any) -> threading.Thread:
         """Start a thread on this host. Its sockets, and those of the threads that it starts, belong to the host."""

@@ -3,9 +3,9 @@
 import threading
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any, Protocol, runtime_checkable
 
 from fencepost.checkers.suite.conclusion import conclude
 from fencepost.harness.analysis.coverage import coverage
@@ -67,6 +67,14 @@ class Clients(Protocol):
         """Send the last requests of a run that was not cut short."""
 
 
+@runtime_checkable
+class Script(Protocol):
+    """Clients that inject their own faults, and end the fault period before its duration is over."""
+
+    def direct(self, injector: Injector, heal: Callable[[], None]) -> None:
+        """Take the nemesis and the function that heals. Both may be used only in callbacks of the clock."""
+
+
 def execute(
     cluster: RealCluster, clients: Clients, spec: RealRunSpec, recovery_us: int, watch: ProgressListener,
     interrupted: threading.Event,
@@ -84,25 +92,31 @@ def execute(
     healed = threading.Event()
 
     def heal() -> None:
-        injector.heal(recovery_us)
+        if not healed.is_set():
+            injector.heal(recovery_us)
         healed.set()
 
     def wait(is_over: Callable[[], bool], until_us: int) -> None:
         while not (is_over() or clients.have_ended or interrupted.is_set()) and clock.now_us < until_us:
             if clock.failure is not None:
                 raise clock.failure
-            if not healed.is_set():
+            if not (healed.is_set() or isinstance(clients, Script)):
                 watch.at(min(clock.now_us, spec.duration_us) / 1_000_000, f"{len(cluster.recorder.events):,} events")
             time.sleep(_POLL_INTERVAL_S)
 
     observer = threading.Thread(target=_poll_loop, args=(cluster,), name="observer", daemon=True)
+    if isinstance(clients, Script):
+        clients.direct(injector, heal)
     clock.schedule(0, injector.start)
     clock.schedule(spec.duration_us, heal)
     clock.begin()
     try:
         observer.start()
         clients.start()
-        watch.begin("injecting faults", "seconds", spec.duration_us / 1_000_000)
+        if isinstance(clients, Script):
+            watch.begin("running the scenario")
+        else:
+            watch.begin("injecting faults", "seconds", spec.duration_us / 1_000_000)
         wait(healed.is_set, spec.duration_us + _LATE_HEAL_US)
         if healed.is_set():
             watch.begin("recovering", limit_s=recovery_us / 1_000_000)
@@ -162,6 +176,9 @@ def check_run(
     for host in cluster.sandbox.hosts.values():
         host.kill()
     events = list(cluster.recorder.events)  # a client that did not stop may still write
+    if spec.is_scenario:
+        heal = next((event for event in events if event.f == "heal"), events[-1])
+        spec = replace(spec, duration_us=round(heal.time_us, -5))
     whole = {
         "mode": spec.mode, "seed": spec.seed, "target": spec.target, "controllers": list(cluster.controllers),
         "brokers": list(cluster.brokers), "zookeepers": list(cluster.zookeepers), "clients": list(cluster.client_ids),

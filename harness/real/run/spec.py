@@ -34,12 +34,22 @@ class RealRunSpec:
     @property
     def name(self) -> str:
         """The run's name in the store."""
+        if self.is_scenario:
+            return f"real-{self.setup['scenario']}{'-control' if self.setup.get('control') else ''}"
         return f"real-{self.target}-{self.seed}"
 
     @property
+    def is_scenario(self) -> bool:
+        """Whether a script has injected the faults. `faults` then lists them as they happened."""
+        return "scenario" in self.setup
+
+    @property
     def replay_command(self) -> str:
-        """The command that injects the same faults again; the run's directory must be appended."""
+        """The command that injects the same faults again; the run's directory must be appended.
+
+        A scenario has its own faults, and takes no directory.
+        """
         options = [word for name, value in self.setup.items() if value is not None
                    for one in (value if isinstance(value, list) else [value])
                    for word in (f"--{name.replace('_', '-')}", *([] if one is True else [str(one)]))]
-        return shlex.join(["fencepost", "real", self.target, *options, "--schedule"])
+        return shlex.join(["fencepost", "real", self.target, *options, *(() if self.is_scenario else ("--schedule",))])

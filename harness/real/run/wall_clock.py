@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.histories.event import FAULT, Event
+from fencepost.histories.event import FAULT, OBSERVE, Event
 from fencepost.histories.recorder import Recorder
 from fencepost.histories.vocabulary import MARKS
 
@@ -105,6 +105,12 @@ class WallRecorder(Recorder):
         """Set why a fault did not happen, or None if it did. Its event is recorded before that is known."""
         with self._lock:
             self.events[index] = self.events[index]._replace(error=error)
+
+    def observe(
+        self, time_us: int, f: str, node: int | None, key: str | None, value: Any, error: str | None,
+        epochs: dict[str, int] | None,
+    ) -> None:
+        self._add(Event(0, time_us, OBSERVE, f, None, node, key, value, error, epochs))
 
     def _add(self, event: Event) -> None:
         with self._lock:

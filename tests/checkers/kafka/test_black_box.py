@@ -305,3 +305,36 @@ def test_a_right_that_was_missing_only_for_a_while_is_no_gap() -> None:
     history.ask("final-read", KEY, {}, {}, type_=FAIL, error="TOPIC_AUTHORIZATION_FAILED")
     history.final()
     assert history.results()["refusals"].verdict == "valid"
+
+
+def _two_owners(*between: tuple[str, str], members: tuple[str, ...] = ("a", "b"), static: tuple[str, ...] = ()) -> Any:
+    """Consumer a gets the partition, then come these callbacks, and then the group lists it at member b."""
+    history = ClientHistory(observations=["consumer-rebalanced"])
+    for name, how in (("a", "assigned"), *between):
+        history.recorder.observe(history.now_us, "consumer-rebalanced", 1001, "g", {
+            "consumer": name, "member": name, "how": how, "partitions": [KEY]}, None, None)
+    history.ask("describe-group", "g", {}, {
+        "members": {name: [KEY] * (name == "b") for name in members}, "static": list(static)})
+    return list(history.broken())
+
+
+def test_two_members_must_not_own_one_partition() -> None:
+    assert _two_owners(("b", "assigned")) == ["NoDoubleClientAssignment"]
+    assert _two_owners(("a", "revoked"), ("b", "assigned")) == []
+
+
+def test_a_consumer_that_may_have_left_its_group_is_no_second_owner() -> None:
+    assert _two_owners(("b", "assigned"), members=("b",)) == []
+    assert _two_owners(("b", "assigned"), static=("a",)) == []
+    assert _two_owners(("b", "assigned"), ("a", "lost"), ("a", "assigned")) == []  # a deposed coordinator answers
+
+
+def test_with_auto_commit_only_a_polled_position_may_be_committed() -> None:
+    def broken(offset: int, auto_commit: str) -> list[str]:
+        history = ClientHistory(consumer_properties={"enable.auto.commit": auto_commit})
+        history.poll((0, "a"), (1, "b"))
+        history.ask("final-offsets", "g", {"partitions": [KEY]}, {"offsets": {KEY: offset}})
+        return list(history.broken())
+
+    assert broken(2, "true") == []
+    assert broken(3, "true") == broken(2, "false") == ["CommittedOffsetReadable"]

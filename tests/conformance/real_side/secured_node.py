@@ -60,6 +60,7 @@ def secured_node(folder: Path) -> Iterator[SecuredNode]:
         "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "super.users": "User:admin;User:ANONYMOUS;User:CN=localhost", "compression.type": "zstd",
         "offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "3",
-        "group.initial.rebalance.delay.ms": "0"}
+        "transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
+        "transaction.state.log.num.partitions": "3", "group.initial.rebalance.delay.ms": "0"}
     with node(VERSION, properties, ports[0]) as pid:
         yield SecuredNode(plain, sasl, tls, folder, pid)

@@ -9,14 +9,15 @@ import sys
 import threading
 import time
 from collections.abc import Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.harness.real.kafka.clients.admin import AdminOperations
 from fencepost.harness.real.kafka.clients.consumer import Answer, ConsumerOperations
 from fencepost.harness.real.kafka.clients.final_read import read_all
+from fencepost.harness.real.kafka.clients.process import Process
 from fencepost.harness.real.kafka.clients.producer import ProducerOperations
-from fencepost.harness.real.kafka.connection.connector import Connector
+from fencepost.harness.real.kafka.connection.connector import READ_COMMITTED, Connector
 from fencepost.harness.real.kafka.connection.failures import RequestFailed
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
@@ -32,6 +33,11 @@ from fencepost.model.client.classification import (
 )
 from fencepost.model.protocol import errors
 
+if TYPE_CHECKING:
+    from fencepost.harness.real.kafka.clients.librdkafka.member import Member
+    from fencepost.harness.real.kafka.clients.librdkafka.transactions import Transactions
+
+_TRANSACTIONAL = ("txn", "init-transactions")
 _REQUESTS = {"produce": PRODUCE, "commit-offsets": COMMIT, "subscribe": JOIN}
 #: The fields of an operation that control the workload and are not part of the request.
 _WORKLOAD_FIELDS = ("at_us", "client", "f", "key", "retry", "repeat_until_us", "insist", "latest_us")
@@ -42,22 +48,27 @@ class Application:
     """One client. index: its number and first process id. Each retirement adds `clients` to the process id.
 
     stopping: once it is set, no further operation begins. prefix: of the topics that may be recorded.
+    node: the client's node id, if its consumer is to be librdkafka's. Transactions need that.
     """
 
     def __init__(
         self, index: int, clients: int, connector: Connector, clock: WallClock, recorder: WallRecorder,
-        stopping: threading.Event, prefix: str = "",
+        stopping: threading.Event, prefix: str = "", node: int | None = None,
     ) -> None:
-        self.process = index
-        self._clients = clients
+        self._process = Process(index, clients, clock, recorder)
         self._connector = connector
         self._clock = clock
         self._recorder = recorder
         self._stopping = stopping
         self._producer_operations = ProducerOperations(connector, stopping)
-        self._consumer = ConsumerOperations(connector)
         self._admin = AdminOperations(connector, prefix)
-        self._produced = 0
+        self._consumer: ConsumerOperations | Member = ConsumerOperations(connector)
+        self.transactions: Transactions | None = None
+        if node is not None:
+            from fencepost.harness.real.kafka.clients.librdkafka import member, transactions
+
+            self._consumer = member.Member(connector, recorder, node)
+            self.transactions = transactions.Transactions(connector, self._process, self._consumer, stopping)
 
     def run_all(self, operations: Sequence[dict[str, Any]]) -> None:
         """Run the operations, each at its time."""
@@ -70,8 +81,9 @@ class Application:
 
     def close(self) -> None:
         """Close every connection."""
-        for part in (self._producer_operations, self._consumer, self._admin):
-            part.close()
+        for part in (self._producer_operations, self.transactions, self._consumer, self._admin):
+            if part is not None:
+                part.close()
 
     def do(self, operation: dict[str, Any]) -> str | None:
         """Run one operation. Return its error, or None if it succeeded.
@@ -87,41 +99,36 @@ class Application:
 
     def _attempt(self, operation: dict[str, Any]) -> str | None:
         """Record an invocation, send the request, and record the completion."""
+        if operation["f"] in _TRANSACTIONAL:
+            assert self.transactions is not None
+            return self.transactions.run(operation)
         f, invocation = operation["f"], self._invocation(operation)
         if invocation is None:
             return None  # for example, a commit with no positions
         key, value = invocation
-        self._write(INVOKE, f, key, value)
+        self._process.write(INVOKE, f, key, value)
         try:
             answer, epochs = self._answer(operation, value)
         except RequestFailed as failure:
             self._record_failure(operation, key, value, failure)
             return failure.error
-        self._write(OK, f, key, {**value, **answer}, epochs=epochs or None)
+        self._process.write(OK, f, key, {**value, **answer}, epochs=epochs or None)
         if operation.get("busy_us"):
             self._stopping.wait(operation["busy_us"] / 1_000_000)
         return None
-
-    def _write(
-        self, type_: str, f: str, key: str | None, value: dict[str, Any], error: str | None = None,
-        epochs: dict[str, int] | None = None,
-    ) -> None:
-        """Record an event: an invocation before its request is sent, a completion after the response."""
-        self._recorder.client(self._clock.now_us, type_, f, self.process, key, value, error, epochs)
 
     def _invocation(self, operation: dict[str, Any]) -> tuple[str | None, dict[str, Any]] | None:
         """Return the invocation's key and value, as simulated clients record them; None if there is nothing to do."""
         f = operation["f"]
         if f in ("produce", "final-read"):
-            value = {}
+            value = _isolation(operation.get("isolation_level"))
             if f == "produce":
-                value = {"records": [f"p{self.process}-{self._produced}"], "acks": operation["acks"],
+                value = {"records": [self._process.new_record()], "acks": operation["acks"],
                          "idempotent": operation["idempotent"]}
-                self._produced += 1
             return f"{operation['topic']}-{operation['partition']}", value
         if f == "poll":
             instance = {"instance": operation["instance"]} if operation["instance"] else {}
-            return None, {"group": operation["group"], **instance}
+            return None, {"group": operation["group"], **instance, **_isolation(self._connector.isolation_level)}
         if f == "subscribe":
             return operation["group"], {"topics": list(operation["topics"])}
         if f == "commit-offsets":
@@ -129,7 +136,8 @@ class Application:
             return None if positions is None else (operation["group"], positions)
         if f in ("fetch-offsets", "final-offsets"):
             return operation["group"], {
-                "partitions": [f"{topic}-{index}" for topic, index in operation["partitions"]], "require_stable": False}
+                "partitions": [f"{topic}-{index}" for topic, index in operation["partitions"]],
+                "require_stable": self._is_read_by_librdkafka(operation)}
         return operation.get("key"), {name: operation[name] for name in operation if name not in _WORKLOAD_FIELDS}
 
     def _answer(self, operation: dict[str, Any], value: dict[str, Any]) -> Answer:
@@ -142,9 +150,17 @@ class Application:
             return self._consumer.subscribe(operation)
         if f == "commit-offsets":
             return self._consumer.commit(operation, value)
+        if self._is_read_by_librdkafka(operation):
+            from fencepost.harness.real.kafka.clients.librdkafka.reads import read
+
+            return read(self._connector, operation), {}
         if f == "final-read":
             return read_all(self._connector, operation), {}
         return self._administer(operation), {}
+
+    def _is_read_by_librdkafka(self, operation: dict[str, Any]) -> bool:
+        return self.transactions is not None and bool(
+            operation["f"] == "describe-group" or operation.get("isolation_level") or operation.get("require_stable"))
 
     def _administer(self, operation: dict[str, Any]) -> dict[str, Any]:
         """Send an admin request. With `retry`, and for offset fetches, repeat it until the answer is final.
@@ -174,13 +190,17 @@ class Application:
             type_ = outcome(request, failure.error, failure.in_doubt)
         is_unsent = failure.never_sent and f not in READS and not is_refusal(failure.error)
         error = errors.NEVER_SENT if is_unsent else failure.error
-        self._write(type_, f, key, value, error)
+        self._process.write(type_, f, key, value, error)
         if type_ == INFO:
-            self.process += self._clients
             if f == "produce":
                 self._producer_operations.forget(operation)
             elif f in ("commit-offsets", "subscribe"):
                 self._consumer.close()
+
+
+def _isolation(level: str | None) -> dict[str, Any]:
+    """Return an invocation's field for the isolation level. The default, read_uncommitted, has none."""
+    return {"isolation_level": level} if level == READ_COMMITTED else {}
 
 
 def _is_decided(error: str) -> bool:

@@ -1,20 +1,24 @@
 """All clients of a run on real Kafka, and the operations that they get."""
 
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.harness.real.kafka.clients.application import Application
+from fencepost.harness.real.kafka.clients.choice import ClientChoice
+from fencepost.harness.real.kafka.clients.transactions_workload import BARRIER, TransactionsWorkload
 from fencepost.harness.real.kafka.clients.workload import (
     for_real_clients,
+    group_descriptions,
     load,
     renamed,
     with_load,
     without_conflicting_admin,
 )
 from fencepost.harness.real.kafka.connection.connector import Connector
+from fencepost.harness.real.kafka.connection.consumer_settings import ISOLATION
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.harness.real.system.deadlines import stop_clients
@@ -28,6 +32,7 @@ from fencepost.model.kernel.randomness import Stream
 WARM_UP_US = 5_000_000
 #: How long clients continue after the faults, before everything is read back.
 _QUIET_US = 12_000_000
+_BARRIER_POLL_S = 0.1
 
 StartThread = Callable[..., threading.Thread]
 
@@ -47,6 +52,7 @@ class WorkloadPlan:
     per_second: int
     prefix: str = ""
     as_configured: bool = False
+    choice: ClientChoice = field(default_factory=ClientChoice)
 
     @property
     def times(self) -> Phases:
@@ -57,18 +63,30 @@ class WorkloadPlan:
 
     @property
     def load_header(self) -> dict[str, Any]:
-        """The header's entry for the extra load: its rate per second, its beginning and its end."""
+        """The header's entries for the clients, and for the extra load: its rate per second, beginning and end."""
         times = self.times
-        return {"load": {"rate": self.per_second, "begin_us": times.faults_us, "end_us": times.heal_us}}
+        if self.choice.has_transactions:
+            return self.choice.header
+        return {**self.choice.header,
+                "load": {"rate": self.per_second, "begin_us": times.faults_us, "end_us": times.heal_us}}
 
     def operations(self) -> list[Operations]:
         """Return the operations of each client, generated from the seed."""
         times, config, clients = self.times, self.config, self.shape.clients
+        if self.choice.has_transactions:
+            generated = TransactionsWorkload(
+                self.spec.seed, clients, times, self.per_second, config.client.max_poll_interval_us,
+                self.choice.consumer[ISOLATION], config.producer.transactional_id or "worker",
+            ).operations(min(config.kafka.default_replication_factor, self.shape.brokers), self.topic_config)
+            generated = renamed(generated, self.prefix)
+            return [[one for one in generated if one["client"] == index] for index in range(clients)]
         generated = generate_workload(
             Stream(self.spec.seed, "workload"), self.shape, config.kafka, config.client, times, self.topic_config)
         if self.as_configured:
             generated = sent_as_configured(generated, config.producer)
         generated = for_real_clients(without_conflicting_admin(generated, self.spec.faults, times), clients, times)
+        if self.choice.needs_librdkafka:
+            generated = with_load(generated, group_descriptions(times))
         return [self._with_extras(index, [one for one in generated if one["client"] == index])
                 for index in range(clients)]
 
@@ -83,22 +101,25 @@ class WorkloadPlan:
 class KafkaClients:
     """All clients of a run. Implements `run.execution.Clients`.
 
-    start_threads: for each client, a function that starts a thread on its host.
+    start_threads: each client's node id -> a function that starts a thread on its host.
     afterwards: called once the clients have ended.
     """
 
     def __init__(
         self, work: WorkloadPlan, connector: Connector, clock: WallClock, recorder: WallRecorder,
-        start_threads: Sequence[StartThread], afterwards: Callable[[], None] | None = None,
+        start_threads: Mapping[int, StartThread], afterwards: Callable[[], None] | None = None,
     ) -> None:
-        clients = len(start_threads)
+        clients, nodes = len(start_threads), list(start_threads)
         self._operations = work.operations()
         self._afterwards = afterwards
         self._start_threads = start_threads
         self._stopping = threading.Event()
         self._applications = [
-            Application(index, clients, connector, clock, recorder, self._stopping, work.prefix)
+            Application(index, clients, connector, clock, recorder, self._stopping, work.prefix,
+                        nodes[index] if work.choice.needs_librdkafka else None)
             for index in range(clients)]
+        #: The clients that have reached the barrier, or have failed before it.
+        self._arrived: set[int] = set()
         self._threads: list[threading.Thread] = []
         self._failures: dict[int, Exception] = {}
 
@@ -106,7 +127,7 @@ class KafkaClients:
         """Do nothing: the first operations create the topics."""
 
     def start(self) -> None:
-        for number, start in enumerate(self._start_threads):
+        for number, start in enumerate(self._start_threads.values()):
             self._threads.append(start(self._run_client, number))
 
     def begin_recovery(self) -> None:
@@ -125,8 +146,16 @@ class KafkaClients:
             self._afterwards()
 
     def _run_client(self, number: int) -> None:
+        operations = self._operations[number]
+        barrier = next((place for place, one in enumerate(operations) if one["f"] == BARRIER), len(operations))
         try:
             with closing(self._applications[number]) as application:
-                application.run_all(self._operations[number])
+                application.run_all(operations[:barrier])
+                self._arrived.add(number)
+                while operations[barrier:] and len(self._arrived) < len(self._applications):
+                    if self._stopping.wait(_BARRIER_POLL_S):
+                        return
+                application.run_all(operations[barrier + 1:])
         except Exception as failure:
             self._failures[number] = failure
+            self._arrived.add(number)

@@ -27,6 +27,7 @@ from fencepost.nemesis.kinds import KINDS
 ALL_TOPICS = (*TOPICS, *EXTRA_TOPICS, LATE_TOPIC, "impossible")
 #: In each cycle of this many load operations, one is a poll and one is a commit.
 _POLL_CYCLE = 8
+_DESCRIBE_US = 1_000_000
 _ADMINISTRATION = (
     "create-topic", "delete-topic", "alter-config", "create-acl", "delete-acl", "elect-leader", "reassign")
 #: An operation is skipped if it is this late: one of the extra load, and one of the generated workload.
@@ -80,6 +81,13 @@ def load(seed: int, client: int, pause_us: int, producer: ClientConfig, begin_us
                    "count": 1, "acks": producer.required_acks, "idempotent": producer.enable_idempotence}
 
 
+def group_descriptions(times: Phases) -> Iterator[Any]:
+    """Yield operations in which client 0 describes the groups in turn, so that the history shows their members."""
+    for number, at_us in enumerate(range(times.faults_us, times.heal_us, _DESCRIBE_US)):
+        yield {"at_us": at_us, "latest_us": at_us + _LATE_US, "client": 0, "f": "describe-group",
+               "key": GROUPS[number % len(GROUPS)]}
+
+
 def with_load(workload: Operations, more: Iterator[Any]) -> Operations:
     """Merge both lists of operations by time."""
     return sorted(itertools.chain(workload, more), key=lambda operation: operation["at_us"])
@@ -89,7 +97,7 @@ def with_load(workload: Operations, more: Iterator[Any]) -> Operations:
 
 
 def renamed(workload: Operations, prefix: str) -> Operations:
-    """Put `prefix` before the names of all topics and groups.
+    """Put `prefix` before the names of all topics, groups and transactional ids.
 
     Operations that concern all topics or the whole cluster are removed.
     """
@@ -99,7 +107,12 @@ def renamed(workload: Operations, prefix: str) -> Operations:
 
 def _renamed(operation: dict[str, Any], prefix: str) -> dict[str, Any]:
     changed = dict(operation)
-    if "key" in operation:
+    if "steps" in operation:
+        changed["steps"] = [[step[0], prefix + step[1]] if step[0] in ("send", "transform") else step
+                            for step in operation["steps"]]
+    if operation["f"] in ("txn", "init-transactions"):
+        changed["key"] = prefix + operation["key"]
+    elif "key" in operation:
         kind, colon, name = operation["key"].rpartition(":")
         changed["key"] = f"{kind}{colon}{prefix}{name}"
     for name in ("topic", "group"):

@@ -16,18 +16,22 @@ from fencepost.model.configuration.modelled import ClientConfig
 
 #: The highest number of retries that the library accepts.
 _ALWAYS = 2**31 - 1
+READ_COMMITTED, READ_UNCOMMITTED = "read_committed", "read_uncommitted"
 
 
 class Connector:
     """bootstrap: HOST:PORT of each bootstrap server. security: from `security.security_arguments`.
 
-    clients, producers: timeouts and similar settings. own: the user's producer properties, by Kafka's names.
+    clients, producers: timeouts and similar settings. own, consumer: the user's producer and consumer properties, by
+    Kafka's names. The clients of librdkafka are created from the same attributes.
     """
 
     def __init__(
         self, bootstrap: Sequence[str], security: Mapping[str, Any], clients: ClientConfig, producers: ClientConfig,
-        own: Mapping[str, str],
+        own: Mapping[str, str], consumer: Mapping[str, str] | None = None,
     ) -> None:
+        self.security = dict(security)
+        self.own_producer, self.own_consumer = own, consumer or {}
         self.bootstrap = tuple(bootstrap)
         self.clients = clients
         self.producers = producers
@@ -38,6 +42,11 @@ class Connector:
             "retry_backoff_ms": clients.retry_backoff_us // 1_000}
         self._request_timeout_ms = clients.request_timeout_us // 1_000
         self._own = _own_settings(own)
+
+    @property
+    def isolation_level(self) -> str:
+        """The `isolation.level` of consumers for which the workload sets none."""
+        return self.own_consumer.get("isolation.level", READ_UNCOMMITTED)
 
     def patient(self) -> "Connector":
         """Return a copy whose requests wait longer than a broker waits for the controller before it retries."""

@@ -16,8 +16,8 @@ from kafka.errors import (
 
 from fencepost.model.protocol import errors
 
-#: The library's error names that differ from Kafka's.
-_KAFKA_NAMES = {
+#: The libraries' error names that differ from Kafka's.
+KAFKA_NAMES = {
     "NOT_LEADER_FOR_PARTITION": errors.NOT_LEADER_OR_FOLLOWER, "UNKNOWN": errors.UNKNOWN_SERVER_ERROR,
     "INVALID_TOPIC": errors.INVALID_TOPIC_EXCEPTION, "NETWORK_EXCEPTION": errors.DISCONNECTED,
 }
@@ -44,7 +44,7 @@ def name_of(failure: BaseException | type[BaseException]) -> str:
     kind = failure if isinstance(failure, type) else type(failure)
     if issubclass(kind, BrokerResponseError):
         name = str(getattr(kind, "message", ""))
-        return _KAFKA_NAMES.get(name, name)
+        return KAFKA_NAMES.get(name, name)
     if issubclass(kind, KafkaTimeoutError | TimeoutError):
         return errors.TIMED_OUT
     if issubclass(kind, KafkaConnectionError | NodeNotReadyError | UnknownBrokerIdError | OSError):

@@ -30,9 +30,15 @@ _MAX_BYTES = 16 << 20
 _TOOL_S = 120
 
 
-def tls_context(given: Given) -> ssl.SSLContext:
+class TlsContext(ssl.SSLContext):
+    """A context that also keeps its certificates and its key in PEM, for librdkafka. Each is empty if not given."""
+
+    trusted = chain = key = key_password = ""
+
+
+def tls_context(given: Given) -> TlsContext:
     """Return a context with the truststore, the keystore and the TLS versions. Raises InputError, in one line."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context = TlsContext(ssl.PROTOCOL_TLS_CLIENT)
     # Java trusts each certificate of a truststore, also one that is not a root.
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     versions = _versions(given)
@@ -68,14 +74,15 @@ def _blocks(text: str, kind: str) -> str:
 # --- the truststore ---------------------------------------------------------------------------------------------------
 
 
-def _load_truststore(context: ssl.SSLContext, given: Given) -> None:
+def _load_truststore(context: TlsContext, given: Given) -> None:
     source = _one_of(given, "ssl.truststore.certificates", "ssl.truststore.location")
     if source is None:
         context.load_default_certs()
         return
     text = source.value if source.name.endswith("certificates") else _truststore(source, given)
+    context.trusted = _blocks(text, "CERTIFICATE")
     try:
-        context.load_verify_locations(cadata=_blocks(text, "CERTIFICATE"))
+        context.load_verify_locations(cadata=context.trusted)
     except (ssl.SSLError, ValueError):
         raise InputError(f"{source.origin}: the truststore holds no certificate that can be read") from None
 
@@ -91,7 +98,7 @@ def _truststore(store: Property, given: Given) -> str:
 # --- the keystore -----------------------------------------------------------------------------------------------------
 
 
-def _load_keystore(context: ssl.SSLContext, given: Given) -> None:
+def _load_keystore(context: TlsContext, given: Given) -> None:
     """Load the client's own certificate and key, if there are any."""
     source = _one_of(given, "ssl.keystore.key", "ssl.keystore.location")
     chain = given.get("ssl.keystore.certificate.chain")
@@ -103,7 +110,9 @@ def _load_keystore(context: ssl.SSLContext, given: Given) -> None:
         text, password = (f"{source.value}\n{_value(chain)}", _value(given.get("ssl.key.password"))) if (
             source.name.endswith("key")) else _keystore(source, given, Path(folder))
         file = Path(folder) / "client.pem"
-        file.write_text(_blocks(text, "PRIVATE KEY") + _blocks(text, "CERTIFICATE"), encoding="ascii")
+        context.key, context.chain = _blocks(text, "PRIVATE KEY"), _blocks(text, "CERTIFICATE")
+        context.key_password = password
+        file.write_text(context.key + context.chain, encoding="ascii")
         try:
             # Without a password OpenSSL would ask for it at the terminal.
             context.load_cert_chain(file, password=password)

@@ -15,6 +15,7 @@ from kafka.errors import for_code
 
 from fencepost.checkers.kafka.black_box.refusals import is_denied, is_refusal
 from fencepost.harness.real.hosts.sandbox import Sandbox
+from fencepost.harness.real.kafka.clients.choice import ClientChoice
 from fencepost.harness.real.kafka.clients.pool import KafkaClients, WorkloadPlan
 from fencepost.harness.real.kafka.connection.bootstrap import connect
 from fencepost.harness.real.kafka.connection.codecs import require_codec
@@ -49,7 +50,7 @@ _CLIENTS = {
 _DURABILITY_SETTINGS = ("min.insync.replicas", "unclean.leader.election.enable")
 #: The mode of brokers that have neither a KRaft quorum nor ZooKeeper, such as other implementations of the protocol.
 OTHER_MODE = "kafka-compatible"
-_LEADER_AND_ISR, _DESCRIBE_QUORUM = 4, 55
+_LEADER_AND_ISR, _DESCRIBE_QUORUM, _CONSUMER_GROUP_HEARTBEAT = 4, 55, 68
 #: The time limit for the first few requests together.
 _INSPECTION_LIMIT_S = 60
 #: A fault had no effect if the broker answered this often during it, and never failed to answer.
@@ -63,6 +64,7 @@ class ClusterInfo(NamedTuple):
     mode: str
     brokers: tuple[int, ...]
     settings: dict[str, Any]
+    has_consumer_protocol: bool = False
 
 
 class _Pending(NamedTuple):
@@ -207,18 +209,22 @@ class ExistingTarget:
 
     def __init__(
         self, bootstrap: Sequence[str], security: Mapping[str, Any], commands: Commands, clients: int,
-        producer: Mapping[str, str], per_second: int, setup: dict[str, Any],
+        producer: Mapping[str, str], per_second: int, setup: dict[str, Any], choice: ClientChoice | None = None,
     ) -> None:
+        self._choice = choice or ClientChoice()
+        self._choice.check_security(security)
         self.setup = setup
         self.place = f"at {', '.join(bootstrap)}"
         self._commands = commands
         self._producer = producer
         self._per_second = per_second
         self._config = self._configured(Shape(clients=clients))
-        self._connector = Connector(bootstrap, security, self._config.client, self._config.producer, producer)
+        self._connector = Connector(
+            bootstrap, security, self._config.client, self._config.producer, producer, self._choice.consumer)
         self._prefix = f"{_PREFIX}{token_hex(4)}-"
         self._found = _inspect(self._connector, self._prefix + TOPICS[0])
         require_codec(self._found.settings.get("compression.type"), "the cluster's default for topics")
+        self._choice.check_brokers(self._found.has_consumer_protocol)
         brokers = self._found.brokers
         self._shape = Shape(brokers=len(brokers), clients=clients, own_broker_ids=brokers)
         self._config = self._configured(self._shape)
@@ -230,19 +236,20 @@ class ExistingTarget:
     def _configured(self, shape: Shape) -> Any:
         own = {name: value for name, value in self._producer.items() if name in client_fields()}
         return config_of(RunSpec(
-            seed=0, profile=AS_CONFIGURED, shape=shape, consumer_properties=_CLIENTS,
+            seed=0, profile=AS_CONFIGURED, shape=shape, consumer_properties=self._choice.consumer_properties(_CLIENTS),
             properties={"default.replication.factor": str(min(_REPLICAS, shape.brokers))},
-            producer_properties={**_CLIENTS, **own}))
+            producer_properties={**self._choice.producer_defaults(_CLIENTS), **own}))
 
     def cluster(self, sandbox: Sandbox, clock: WallClock) -> ExistingCluster:
         return ExistingCluster(
             sandbox, clock, self._found, self._shape.clients, self._connector, self._commands, self._prefix)
 
     def clients(self, cluster: ExistingCluster, spec: RealRunSpec) -> KafkaClients:
-        work = WorkloadPlan(spec, self._shape, self._config, {}, self._per_second, self._prefix, bool(self._producer))
+        work = WorkloadPlan(
+            spec, self._shape, self._config, {}, self._per_second, self._prefix, bool(self._producer), self._choice)
         self._load = work.load_header
         return KafkaClients(
-            work, self._connector, cluster.clock, cluster.recorder, [_start_thread] * self._shape.clients)
+            work, self._connector, cluster.clock, cluster.recorder, dict.fromkeys(cluster.client_ids, _start_thread))
 
     def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
         return random_kafka_schedule(seed, duration_us, kinds, self._config, self.mode == "zk")
@@ -252,7 +259,7 @@ class ExistingTarget:
         described = (event.value["entries"] for event in reversed(cluster.recorder.events)
                      if event.f == "describe-config" and event.type == OK and event.key == self._prefix + TOPICS[0])
         settings = next(described, self._found.settings)
-        return {"release": "", "observations": list(OBSERVATIONS), "excuses": True,
+        return {"release": "", "observations": [*OBSERVATIONS, *self._choice.observations], "excuses": True,
                 "topic_config": {name: settings[name] for name in _DURABILITY_SETTINGS if name in settings},
                 **self._load, **acks}
 
@@ -278,7 +285,8 @@ def _inspect(connector: Connector, topic: str) -> ClusterInfo:
             brokers = tuple(sorted(broker["broker_id"] for broker in client.describe_cluster()["brokers"]))
             keys = api_keys(client)
             mode = "kraft" if _DESCRIBE_QUORUM in keys else "zk" if _LEADER_AND_ISR in keys else OTHER_MODE
-            return ClusterInfo(mode, brokers, _would_create(client, topic, min(_REPLICAS, len(brokers))))
+            return ClusterInfo(mode, brokers, _would_create(client, topic, min(_REPLICAS, len(brokers))),
+                               mode != "zk" and _CONSUMER_GROUP_HEARTBEAT in keys)
 
     try:
         return within(_INSPECTION_LIMIT_S, ask)

@@ -21,7 +21,7 @@ from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.harness.simulation.workload import TOPICS
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.fault_traits import Trait, kinds_with
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.kinds import KINDS
@@ -83,7 +83,7 @@ class KafkaCluster(ObservedCluster):
 
     def __init__(
         self, sandbox: Sandbox, clock: WallClock, shape: Shape, class_path: str, settings: Mapping[str, str],
-        config: EffectiveConfig, producer: Mapping[str, str],
+        config: EffectiveConfig, producer: Mapping[str, str], consumer: Mapping[str, str],
     ) -> None:
         super().__init__(sandbox, clock, WallRecorder(clock))
         self.brokers, self.controllers = shape.broker_ids(), shape.controller_ids()
@@ -93,8 +93,9 @@ class KafkaCluster(ObservedCluster):
         self._metadata: MetadataLog | None = None
         self.connector = Connector(
             [f"{self.host(broker).address}:{BROKER_PORT}" for broker in self.brokers], {}, config.client,
-            config.producer, producer)
-        self.observer = Observer(self.connector, self.recorder, (*TOPICS, OFFSETS_TOPIC), self.on_zookeeper)
+            config.producer, producer, consumer)
+        self.observer = Observer(
+            self.connector, self.recorder, (*TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC), self.on_zookeeper)
         self.operators = Operators(self.connector, clock, self.recorder)
 
     @property

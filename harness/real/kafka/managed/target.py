@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.harness.real.hosts.sandbox import Sandbox
+from fencepost.harness.real.kafka.clients.choice import ClientChoice
 from fencepost.harness.real.kafka.clients.pool import KafkaClients, WorkloadPlan
 from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster, settings_for
 from fencepost.harness.real.kafka.managed.stale_requests import send_stale_requests
@@ -13,6 +14,7 @@ from fencepost.harness.real.kafka.managed.zk_cluster import KafkaOnZooKeeper
 from fencepost.harness.real.kafka.observation.figures import figures
 from fencepost.harness.real.kafka.observation.observer import OBSERVATIONS
 from fencepost.harness.real.kafka.schedule import random_kafka_schedule
+from fencepost.harness.real.run.execution import Clients
 from fencepost.harness.real.run.redaction import public, secrets_in
 from fencepost.harness.real.run.spec import RealRunSpec
 from fencepost.harness.real.run.wall_clock import WallClock
@@ -42,8 +44,9 @@ class KafkaTarget:
 
     def __init__(
         self, mode: str, shape: Shape, class_path: str, own: Mapping[str, str], topic_config: dict[str, str],
-        producer: Mapping[str, str], per_second: int, setup: dict[str, Any],
+        producer: Mapping[str, str], per_second: int, setup: dict[str, Any], choice: ClientChoice | None = None,
     ) -> None:
+        self._choice = choice = choice or ClientChoice()
         self.mode = self.kinds_mode = mode
         self.setup = setup
         self.nodes = f"{shape_words(mode, shape)}, {count(shape.clients, 'client')}"
@@ -52,25 +55,27 @@ class KafkaTarget:
         self._topic_config = topic_config
         self._producer = producer
         self._per_second = per_second
-        self._settings = settings_for(shape, own)
+        self._settings = settings_for(shape, choice.with_server_defaults(own))
         self.secrets = [*secrets_in(own), *secrets_in(producer)]
         self._load: dict[str, Any] = {}
         self._config = config_of(RunSpec(
             seed=0, mode=mode, profile=AS_CONFIGURED, shape=shape, topic_config=topic_config,
-            properties=known(self._settings, modelled_fields()), consumer_properties=CLIENTS,
-            producer_properties={**CLIENTS, **known(producer, client_fields())}))
+            properties=known(self._settings, modelled_fields()),
+            consumer_properties=choice.consumer_properties(CLIENTS),
+            producer_properties={**choice.producer_defaults(CLIENTS), **known(producer, client_fields())}))
 
     def cluster(self, sandbox: Sandbox, clock: WallClock) -> KafkaCluster:
         make = KafkaOnZooKeeper if self.mode == "zk" else KafkaCluster
-        return make(sandbox, clock, self._shape, self._class_path, self._settings, self._config, self._producer)
+        return make(sandbox, clock, self._shape, self._class_path, self._settings, self._config, self._producer,
+                    self._choice.consumer)
 
-    def clients(self, cluster: KafkaCluster, spec: RealRunSpec) -> KafkaClients:
+    def clients(self, cluster: KafkaCluster, spec: RealRunSpec) -> Clients:
         work = WorkloadPlan(spec, self._shape, self._config, self._topic_config, self._per_second,
-                    as_configured=bool(self._producer))
+                            as_configured=bool(self._producer), choice=self._choice)
         self._load = work.load_header
         return KafkaClients(
             work, cluster.connector, cluster.clock, cluster.recorder,
-            [cluster.host(client).start_thread for client in cluster.client_ids],
+            {client: cluster.host(client).start_thread for client in cluster.client_ids},
             lambda: send_stale_requests(cluster))
 
     def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
@@ -80,7 +85,8 @@ class KafkaTarget:
         producer = {**public(known(self._producer, client_fields())), "acks": self._config.producer.acks}
         return {
             "release": release_of(self._class_path), "excuses": True,
-            "observations": [*OBSERVATIONS, "stale-request", "node-started", "metadata-applied"],
+            "observations": [*OBSERVATIONS, "stale-request", "node-started", "metadata-applied",
+                             *self._choice.observations],
             "voters": list(cluster.controllers), "properties": public(self._settings),
             "topic_config": self._topic_config, **self._load,
             **({"producer_properties": producer} if self._producer else {})}

@@ -35,9 +35,9 @@ class KafkaOnZooKeeper(KafkaCluster):
 
     def __init__(
         self, sandbox: Sandbox, clock: WallClock, shape: Shape, class_path: str, settings: Mapping[str, str],
-        config: EffectiveConfig, producer: Mapping[str, str],
+        config: EffectiveConfig, producer: Mapping[str, str], consumer: Mapping[str, str],
     ) -> None:
-        super().__init__(sandbox, clock, shape, class_path, settings, config, producer)
+        super().__init__(sandbox, clock, shape, class_path, settings, config, producer, consumer)
         self.controllers = ()
         self.zookeepers = shape.zookeeper_ids()
         self._ensemble = Ensemble(sandbox, clock, shape, class_path, {})

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from fencepost.checkers.kafka.black_box.refusals import is_denied
-from fencepost.histories.event import INFO, INVOKE, OK, Event
+from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.plurals import count
 
 #: The operations that `--rate` counts.
@@ -21,8 +21,26 @@ def figures(header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[s
              "denied": [f"the user lacks the rights for {', '.join(denied)}"] if denied else []}
     return {
         "release": [f"Kafka {header['release']}"] if header["release"] else [],
-        "written": [f"{written[OK]:,} of {count(written[INVOKE], 'record')} acknowledged{unknown}"],
+        "written": [f"{written[OK]:,} of {count(written[INVOKE], 'record')} acknowledged{unknown}"] if written else [],
+        **_transactions(events),
         **{label: lines for label, lines in notes.items() if lines}}
+
+
+def _transactions(events: Sequence[Event]) -> dict[str, list[str]]:
+    """Return the outcomes of the transactions, and how many of their records the final reads have returned."""
+    ended = [event for event in events if event.f == "txn" and event.type != INVOKE and event.value["sends"]]
+    if not ended:
+        return {}
+    read = {record for event in events if event.f == "final-read" and event.type == OK
+            for _, record in event.value["records"]}
+    lines = []
+    for type_, outcome in ((OK, "committed"), (FAIL, "aborted"), (INFO, "indeterminate")):
+        sends = [event.value["sends"] for event in ended if event.type == type_]
+        records = [record for sent in sends for _, record, offset in sent if offset is not None or record in read]
+        if sends:
+            lines.append(f"{len(sends):,} {outcome}: read_committed returns {len(read.intersection(records)):,} of "
+                         f"their {count(len(records), 'written record')}")
+    return {"txns": lines}
 
 
 def _low_rate(header: dict[str, Any], events: Sequence[Event]) -> list[str]:

@@ -2,6 +2,7 @@
 
 import threading
 import time
+from unittest.mock import Mock
 
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 
@@ -51,3 +52,9 @@ def test_events_of_many_threads_are_numbered_in_the_order_of_their_times() -> No
     assert [event.index for event in recorder.events] == list(range(2_000))
     times = [event.time_us for event in recorder.events]
     assert times == sorted(times)
+
+
+def test_an_observation_gets_the_time_at_which_it_is_recorded() -> None:
+    recorder = WallRecorder(Mock(elapsed_us=7))
+    recorder.observe(0, "node-started", 1, None, {}, None, None)
+    assert recorder.events[0].time_us == 7

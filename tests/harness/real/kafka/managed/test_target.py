@@ -61,7 +61,7 @@ def _run(folder: Path, *arguments: str) -> dict[str, Any]:
     assert list((folder / "temporary").iterdir()) == []
     report: dict[str, Any] = json.loads(done.stdout)
     assert done.returncode == (report["verdict"] != "valid")
-    assert report["coverage"]["operations"]["produce ok"] > 0
+    assert {"produce ok", "txn ok"} & set(report["coverage"]["operations"])
     return report
 
 
@@ -118,3 +118,28 @@ def test_an_example_shows_a_flaw_of_a_release(
     report = _run(tmp_path, "--schedule", schedule, *arguments)
     assert {violation["rule"] for violation in report["violations"]} == {rule}
     assert any(message in violation["message"] for violation in report["violations"])
+
+
+@pytest.mark.conformance
+@pytest.mark.parametrize("is_control", [False, True])
+@pytest.mark.parametrize(("scenario", "rule"), [
+    ("late-end-txn", "TxnAtomicity"), ("unreplicated-decision", "TxnAtomicity"),
+    ("late-join", "NoDoubleClientAssignment")])
+def test_a_scenario_shows_its_flaw_and_its_control_does_not(
+    tmp_path: Path, scenario: str, rule: str, is_control: bool
+) -> None:
+    report = _run(tmp_path, "--scenario", scenario, *["--control"] * is_control)
+    assert {violation["rule"] for violation in report["violations"]} == (set() if is_control else {rule})
+
+
+@pytest.mark.conformance
+@pytest.mark.parametrize(("arguments", "operations"), [
+    (("--workload", "transactions"), {"txn ok", "txn fail"}),
+    (("--consumer-property", "group.protocol=consumer", "--consumer-property", "enable.auto.commit=true"),
+     {"poll ok", "describe-group ok"})])
+def test_the_clients_of_librdkafka_are_valid_when_a_leader_is_cut_off(
+    tmp_path: Path, arguments: tuple[str, ...], operations: set[str]
+) -> None:
+    report = _run_schedule(tmp_path, _CUT_OFF, "--combined", *arguments)
+    assert report["violations"] == []
+    assert operations < set(report["coverage"]["operations"])

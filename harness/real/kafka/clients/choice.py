@@ -1,0 +1,130 @@
+"""Which workload the clients of a real run have, and with which consumer properties."""
+
+import ssl
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from importlib.util import find_spec
+from typing import Any
+
+from fencepost.harness.real.kafka.clients.transactions_workload import LEAST_CLIENTS
+from fencepost.harness.real.kafka.connection.connector import READ_COMMITTED
+from fencepost.harness.real.kafka.connection.consumer_settings import (
+    AUTO_COMMIT,
+    ISOLATION,
+    PROTOCOL,
+    read_consumer_settings,
+    uses_consumer_protocol,
+)
+from fencepost.histories.errors import InputError
+from fencepost.model.configuration.known import client_fields
+from fencepost.model.configuration.properties_file import Property
+
+#: Few partitions and a quick abort of timed-out transactions, on clusters that Fencepost starts.
+_TRANSACTION_SETTINGS = {
+    "transaction.state.log.num.partitions": "3", "transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000"}
+#: Short timeouts for KIP-848. librdkafka waits only one interval for a heartbeat's response.
+_GROUP_SETTINGS = {
+    "group.consumer.heartbeat.interval.ms": "1000", "group.consumer.min.heartbeat.interval.ms": "1000",
+    "group.consumer.session.timeout.ms": "6000", "group.consumer.min.session.timeout.ms": "6000"}
+_SESSION, _MAX_POLL, _TIMEOUT = "session.timeout.ms", "max.poll.interval.ms", "transaction.timeout.ms"
+#: A worker must be able to exceed max.poll.interval.ms within a run, and its transaction must outlast that.
+_POLL_BEYOND_SESSION_MS, _TRANSACTION_BEYOND_DELIVERY_MS = 2_000, 5_000
+#: The shortest transaction.timeout.ms of librdkafka.
+_LEAST_TIMEOUT_MS = 1_000
+
+
+@dataclass(frozen=True, slots=True)
+class ClientChoice:
+    """has_transactions: `--workload transactions`. consumer: the consumers' properties, by Kafka's names."""
+
+    has_transactions: bool = False
+    consumer: Mapping[str, str] = field(default_factory=dict)
+
+    @property
+    def needs_librdkafka(self) -> bool:
+        """Whether the consumers are librdkafka's, and not kafka-python's."""
+        return self.has_transactions or bool(self.consumer)
+
+    @property
+    def observations(self) -> tuple[str, ...]:
+        """What the clients record besides their operations."""
+        return ("consumer-rebalanced",) if self.needs_librdkafka else ()
+
+    @property
+    def header(self) -> dict[str, Any]:
+        """The entries for the history's header."""
+        return {**({"workload": "transactions"} if self.has_transactions else {}),
+                **({"consumer_properties": dict(self.consumer)} if self.consumer else {})}
+
+    def with_server_defaults(self, own: Mapping[str, str]) -> dict[str, str]:
+        """Return the user's server settings with the defaults for these clients.
+
+        The timeouts of KIP-848 depend on each other, so they are added only if the user sets none.
+        """
+        is_short = uses_consumer_protocol(self.consumer) and not any(name.startswith("group.consumer.") for name in own)
+        return {**(_TRANSACTION_SETTINGS if self.has_transactions else {}), **(_GROUP_SETTINGS if is_short else {}),
+                **own}
+
+    def consumer_properties(self, defaults: Mapping[str, str]) -> dict[str, str]:
+        """Return the consumers' modelled properties: the user's on top of `defaults`."""
+        merged = {**defaults, **self.consumer}
+        session_ms = int(merged[_SESSION])
+        if _MAX_POLL not in self.consumer:
+            merged[_MAX_POLL] = str(session_ms + _POLL_BEYOND_SESSION_MS if self.has_transactions else max(
+                session_ms, int(merged[_MAX_POLL])))
+        elif int(merged[_MAX_POLL]) < session_ms and not uses_consumer_protocol(self.consumer):
+            raise InputError(f"--consumer-property {_MAX_POLL}: librdkafka needs at least {_SESSION} ({session_ms})")
+        return {name: value for name, value in merged.items() if name in client_fields() and name != PROTOCOL}
+
+    def producer_defaults(self, defaults: Mapping[str, str]) -> dict[str, str]:
+        """Return `defaults` with a transaction.timeout.ms that fits them."""
+        return {**defaults, _TIMEOUT: str(int(defaults["delivery.timeout.ms"]) + _TRANSACTION_BEYOND_DELIVERY_MS)}
+
+    def check_brokers(self, has_consumer_protocol: bool) -> None:
+        """Raise InputError if the consumers need KIP-848 and the brokers lack it."""
+        if uses_consumer_protocol(self.consumer) and not has_consumer_protocol:
+            raise InputError(f"--consumer-property {PROTOCOL}=consumer: needs Kafka 4.0 or later")
+
+    def check_security(self, security: Mapping[str, Any]) -> None:
+        """Raise InputError if librdkafka would be less safe than the user asked for."""
+        context = security.get("ssl_context")
+        if self.needs_librdkafka and context is not None and context.minimum_version > ssl.TLSVersion.TLSv1_2:
+            raise InputError("--command-config: ssl.enabled.protocols: librdkafka, which these clients use, cannot "
+                             "turn TLSv1.2 off; list it too")
+
+
+def choose_clients(
+    has_transactions: bool, clients: int, producer: Mapping[str, str], consumer: Sequence[Property]
+) -> ClientChoice:
+    """Check the options and return the choice. A producer's transactional.id chooses transactions, too.
+
+    Raises InputError, in one line, for a setting that could not take effect.
+    """
+    own = read_consumer_settings(consumer)
+    has_transactions = has_transactions or bool(producer.get("transactional.id"))
+    if has_transactions:
+        _check_transactions(clients, producer, own)
+        own.setdefault(ISOLATION, READ_COMMITTED)
+    choice = ClientChoice(has_transactions, own)
+    if choice.needs_librdkafka:
+        require_librdkafka()
+    return choice
+
+
+def _check_transactions(clients: int, producer: Mapping[str, str], consumer: Mapping[str, str]) -> None:
+    if clients < LEAST_CLIENTS:
+        raise InputError(f"--clients {clients}: transactions need at least {LEAST_CLIENTS}")
+    if consumer.get(AUTO_COMMIT) == "true":
+        raise InputError(f"--consumer-property {AUTO_COMMIT}=true: cannot be used with transactions, which commit the "
+                         "offsets")
+    for name, allowed in (("acks", ("all", "-1")), ("enable.idempotence", ("true",))):
+        if producer.get(name, allowed[0]).lower() not in allowed:
+            raise InputError(f"--producer-properties: {name}={producer[name]}: transactions need {allowed[0]}")
+    if int(producer.get(_TIMEOUT, _LEAST_TIMEOUT_MS)) < _LEAST_TIMEOUT_MS:
+        raise InputError(f"--producer-properties: {_TIMEOUT}: librdkafka needs at least {_LEAST_TIMEOUT_MS}")
+
+
+def require_librdkafka() -> None:
+    """Raise InputError if confluent-kafka is not installed."""
+    if find_spec("confluent_kafka") is None:
+        raise InputError("these clients need confluent-kafka, which is not installed; pip install 'fencepost[real]'")

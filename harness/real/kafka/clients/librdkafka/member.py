@@ -1,0 +1,174 @@
+"""A group member that records its rebalances, with either group protocol."""
+
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+from confluent_kafka import Consumer, KafkaException, TopicPartition
+
+from fencepost.checkers.kafka.black_box.refusals import is_refusal
+from fencepost.harness.real.kafka.clients.consumer import Answer, name, parse_partition
+from fencepost.harness.real.kafka.clients.librdkafka.library import consumer_settings, error_name
+from fencepost.harness.real.kafka.connection.connector import Connector
+from fencepost.harness.real.kafka.connection.consumer_settings import AUTO_COMMIT
+from fencepost.harness.real.kafka.connection.failures import RequestFailed
+from fencepost.harness.real.run.wall_clock import WallRecorder
+from fencepost.model.protocol import errors
+
+_POLL_S = 0.2
+_NO_GENERATION = -1
+#: partition -> [[offset, record], ...]
+Records = dict[str, list[list[Any]]]
+
+
+class Member:
+    """Runs the operations `poll`, `subscribe` and `commit-offsets`, like `ConsumerOperations`.
+
+    As in Java, callbacks run inside a poll, and auto-commit covers what earlier polls have returned. The library does
+    not tell the generation.
+
+    node: the client's id. consumer: the library's consumer, or None. name: of that consumer, unique in the run.
+    assignment: its partitions, according to its callbacks.
+    """
+
+    def __init__(self, connector: Connector, recorder: WallRecorder, node: int) -> None:
+        self._connector = connector
+        self._recorder = recorder
+        self._node = node
+        self._created = 0
+        self.consumer: Any = None
+        self.name = ""
+        self._identity: tuple[str, str | None] | None = None
+        self._is_subscribed = False
+        self.assignment: set[str] = set()
+        #: The next offset of each partition that was polled since it was assigned.
+        self._positions: dict[str, int] = {}
+        self._polled: Records = {}
+
+    def open(self, operation: dict[str, Any]) -> Any:
+        """Return the consumer for {group, instance, isolation_level, restart}. A new one does not join yet."""
+        identity = operation["group"], operation.get("instance")
+        if operation.get("restart") == "crash":
+            self.crash()
+        elif operation.get("restart") or self._identity != identity:
+            self.close()
+        if self.consumer is None:
+            settings = consumer_settings(
+                self._connector, identity[0], operation.get("isolation_level") or self._connector.isolation_level)
+            self.consumer = Consumer({**settings, **({"group.instance.id": identity[1]} if identity[1] else {})})
+            self._created += 1
+            self._identity, self.name = identity, f"{self._node}.{self._created}"
+        return self.consumer
+
+    def _subscribed(self, operation: dict[str, Any]) -> Any:
+        consumer = self.open(operation)
+        if not self._is_subscribed:
+            callback: Callable[[str], Any] = partial(partial, self._rebalanced, operation["group"])
+            consumer.subscribe(list(operation["topics"]), on_assign=callback("assigned"),
+                               on_revoke=callback("revoked"), on_lost=callback("lost"))
+            self._is_subscribed = True
+        return consumer
+
+    def _rebalanced(self, group: str, how: str, consumer: Any, partitions: list[Any]) -> None:
+        names = sorted(map(name, partitions))
+        self.assignment = self.assignment.union(names) if how == "assigned" else self.assignment.difference(names)
+        for partition in names:
+            # The current poll must not return what it has collected for a partition that is given up.
+            self._polled.pop(partition, None)
+            self._positions.pop(partition, None)
+        self._recorder.observe(0, "consumer-rebalanced", self._node, group, {
+            "consumer": self.name, "member": consumer.memberid() or "", "how": how, "partitions": names}, None, None)
+
+    def poll(self, operation: dict[str, Any]) -> Answer:
+        """Poll once. The result may be empty, for example during a rebalance."""
+        records = self._poll(self._subscribed(operation), operation.get("wait_s", _POLL_S))
+        self._positions |= {partition: found[-1][0] + 1 for partition, found in records.items()}
+        return {"records": records, "consumer": self.name}, {}
+
+    def _poll(self, consumer: Any, wait_s: float) -> Records:
+        self._store_positions()
+        self._polled = {}
+        for _ in range(self._connector.clients.max_poll_records):
+            try:
+                message = consumer.poll(0 if self._polled else wait_s)
+            except KafkaException as failure:
+                self.crash()
+                raise RequestFailed(error_name(failure)) from None
+            if message is None:
+                break
+            if (error := message.error()) is None:
+                text = (message.value() or b"").decode(errors="replace")
+                self._polled.setdefault(f"{message.topic()}-{message.partition()}", []).append([message.offset(), text])
+            elif error.fatal() or error_name(error) == "FATAL":
+                self.crash()
+                raise RequestFailed(error_name(error))
+            elif not self._polled:
+                raise RequestFailed(error_name(error))
+        polled, self._polled = self._polled, {}
+        return polled
+
+    def _store_positions(self) -> None:
+        if self._positions and self._connector.own_consumer.get(AUTO_COMMIT) == "true":
+            with suppress(KafkaException):  # the partitions were lost meanwhile
+                self.consumer.store_offsets(offsets=with_offsets(self._positions))
+
+    def rewind(self, records: Records) -> None:
+        """Make later polls return these records again. Raises KafkaException."""
+        for partition, found in records.items():
+            if partition in self._positions:
+                self._positions[partition] = min(self._positions[partition], found[0][0])
+                self.consumer.seek(*with_offsets({partition: self._positions[partition]}))
+
+    def subscribe(self, operation: dict[str, Any]) -> Answer:
+        """Join the group and wait for an assignment."""
+        until_s = time.monotonic() + self._connector.clients.default_api_timeout_us / 1_000_000
+        consumer = self._subscribed(operation)
+        while not self.assignment and time.monotonic() < until_s:
+            try:
+                for partition, found in self._poll(consumer, _POLL_S).items():
+                    consumer.seek(*with_offsets({partition: found[0][0]}))  # leave these records for the next poll
+            except KafkaException as failure:
+                raise RequestFailed(error_name(failure), in_doubt=True) from None
+            except RequestFailed as failure:
+                if self.consumer is None or is_refusal(failure.error):
+                    raise RequestFailed(failure.error, in_doubt=True) from None
+        if not self.assignment:
+            raise RequestFailed(errors.TIMED_OUT, in_doubt=True)
+        return {"assignment": sorted(self.assignment), "member": consumer.memberid() or ""}, {}
+
+    def positions(self, operation: dict[str, Any]) -> dict[str, Any] | None:
+        """Return the `offsets`, `member` and `generation` of a commit, or None if there is nothing to commit."""
+        if not self._positions or self._identity != (operation["group"], operation.get("instance")):
+            return None
+        return {"offsets": dict(self._positions), "member": self.consumer.memberid() or "",
+                "generation": _NO_GENERATION}
+
+    def commit(self, _operation: dict[str, Any], asked: dict[str, Any]) -> Answer:
+        """Commit the positions. Every failure is indeterminate, because the library retries."""
+        try:
+            answers = self.consumer.commit(offsets=with_offsets(asked["offsets"]), asynchronous=False)
+        except KafkaException as failure:
+            raise RequestFailed(error_name(failure), in_doubt=True) from None
+        for answer in answers:
+            if answer.error is not None:
+                raise RequestFailed(error_name(answer.error), in_doubt=True)
+        return {}, {}
+
+    def close(self) -> None:
+        """Close the consumer. It leaves its group, unless it is a static member."""
+        if self.consumer is not None:
+            self._store_positions()
+            with suppress(KafkaException):
+                self.consumer.close()
+        self.crash()
+
+    def crash(self) -> None:
+        """Drop the consumer. It closes its connections, but neither commits nor leaves."""
+        self.consumer, self._is_subscribed, self.assignment, self._positions = None, False, set(), {}
+
+
+def with_offsets(offsets: dict[str, int]) -> list[Any]:
+    """Return the library's form of partition -> offset."""
+    return [TopicPartition(*parse_partition(partition), offset) for partition, offset in offsets.items()]

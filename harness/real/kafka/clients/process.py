@@ -1,0 +1,36 @@
+"""A client's identity in the history."""
+
+from typing import Any
+
+from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
+from fencepost.histories.event import INFO
+
+
+class Process:
+    """Records one client's operations. first: its first process id. Each `info` adds `clients` to the id."""
+
+    def __init__(self, first: int, clients: int, clock: WallClock, recorder: WallRecorder) -> None:
+        self.first = self._id = first
+        self._clients = clients
+        self._clock = clock
+        self._recorder = recorder
+        self._records = 0
+
+    @property
+    def now_us(self) -> int:
+        """Microseconds since the start of the run."""
+        return self._clock.now_us
+
+    def new_record(self) -> str:
+        """Return a record id that is unique in the run."""
+        self._records += 1
+        return f"p{self._id}-{self._records - 1}"
+
+    def write(
+        self, type_: str, f: str, key: str | None, value: dict[str, Any], error: str | None = None,
+        epochs: dict[str, int] | None = None,
+    ) -> None:
+        """Record an event: an invocation before its request is sent, a completion after the response."""
+        self._recorder.client(self._clock.now_us, type_, f, self._id, key, value, error, epochs)
+        if type_ == INFO:
+            self._id += self._clients

@@ -1,0 +1,123 @@
+"""The operations of `--workload transactions` on real Kafka, generated from the seed.
+
+Client 0 creates the topics and writes the pipeline's input, `orders`. Odd clients are the pipeline's workers, which
+write one record to `payments` for each input. The others run Jepsen's transactions of sends and polls on `payments`
+and `clicks`. Each has a transactional id of its own.
+
+Some transactions abort, crash or pause. During a pause, client 0 may initialise the same id, as a replacement would.
+After a long pause, the worker's partitions belong to the others.
+
+After the faults, each id commits once more. When all clients have done so, everything is read at read_committed.
+"""
+
+from collections.abc import Iterator
+from typing import Any
+
+from fencepost.harness.real.kafka.connection.connector import READ_COMMITTED
+from fencepost.harness.simulation.timing import Phases
+from fencepost.harness.simulation.workload import (
+    GROUPS,
+    PARTITIONS,
+    TOPICS,
+    Operations,
+    late_writes,
+    partitions_of,
+    topic_creations,
+)
+from fencepost.model.kernel.randomness import Stream
+
+#: One client writes the input, one transforms it, and one runs the other transactions.
+LEAST_CLIENTS = 3
+#: The operation at which a client waits until all others have reached it.
+BARRIER = "await-others"
+_INPUT, _OUTPUT = TOPICS[:2]
+_WRITTEN = [f"{topic}-{index}" for topic in TOPICS[1:] for index in range(PARTITIONS)]
+_PIPELINE_GROUP, _OTHER_GROUP = GROUPS
+#: Of 100 transactions during the faults. Afterwards they only commit or abort.
+_ENDINGS = (("commit", 82), ("abort", 14), ("crash", 1), ("replaced", 2), ("long pause", 1))
+_REPLACED_AFTER_US, _SHORT_PAUSE_US, _LATE_US = 200_000, 1_500_000, 500_000
+#: A transaction counts as this many of the operations of `--rate`. The slowest rate is `_LEAST_RATE`.
+_OPERATIONS_PER_TRANSACTION, _LEAST_RATE = 5, 10
+
+
+class TransactionsWorkload:
+    """Generates the operations of all clients.
+
+    per_second: `--rate`. max_poll_us: max.poll.interval.ms. isolation_level: of the consumers outside the pipeline.
+    id_prefix: of the transactional ids.
+    """
+
+    def __init__(
+        self, seed: int, clients: int, times: Phases, per_second: int, max_poll_us: int, isolation_level: str,
+        id_prefix: str,
+    ) -> None:
+        self._rng = Stream(seed, "transactions")
+        self._clients = clients
+        self._times = times
+        self._pause_us = 1_000_000 * clients // max(per_second, _LEAST_RATE)
+        self._max_poll_us = max_poll_us
+        self._isolation_level = isolation_level
+        self._id_prefix = id_prefix
+
+    def operations(self, replication_factor: int, topic_config: dict[str, str]) -> Operations:
+        """Return the operations, sorted by time."""
+        operations = [*topic_creations(TOPICS, 0, replication_factor, topic_config), *self._inputs()]
+        for client in range(1, self._clients):
+            operations += self._transactions(client)
+        operations += [{**write, "client": 0, "insist": True} for write in late_writes([_INPUT], 1, self._times)]
+        return sorted([*operations, *self._final_operations()], key=lambda operation: operation["at_us"])
+
+    def _inputs(self) -> Iterator[dict[str, Any]]:
+        for at_us in range(self._times.faults_us, self._times.heal_us, self._pause_us):
+            yield {"at_us": at_us, "latest_us": at_us + _LATE_US, "client": 0, "f": "produce", "topic": _INPUT,
+                   "partition": self._rng.below(PARTITIONS), "count": 1, "acks": -1, "idempotent": True}
+
+    def _transactions(self, client: int) -> Iterator[dict[str, Any]]:
+        times, pause_us = self._times, self._pause_us * _OPERATIONS_PER_TRANSACTION
+        for at_us in range(times.faults_us + self._rng.below(pause_us), times.final_us, pause_us):
+            ending = self._rng.weighted(_ENDINGS if at_us < times.heal_us else _ENDINGS[:2])
+            steps = self._steps(client)
+            if ending in ("replaced", "long pause"):
+                steps += [["flush"], ["pause", _SHORT_PAUSE_US + self._max_poll_us * (ending == "long pause")]]
+            steps.append(["offsets"])
+            if ending != "commit" and self._rng.chance(3, 4):
+                steps.append(["flush"])  # otherwise the records of an aborted transaction rarely reach the log
+            due = {"at_us": at_us, "latest_us": at_us + pause_us}
+            yield {**due, **self._transaction(client), "steps": steps,
+                   "end": ending if ending in ("abort", "crash") else "commit"}
+            if ending == "replaced":
+                yield {"at_us": at_us + _REPLACED_AFTER_US, "latest_us": at_us + _SHORT_PAUSE_US, "client": 0,
+                       "f": "init-transactions", "key": self._id(client)}
+
+    def _steps(self, client: int) -> list[list[Any]]:
+        if client % 2:
+            return [["transform", _OUTPUT]]
+        return [["poll"] if self._rng.chance(1, 3) else ["send", self._rng.choice(_WRITTEN)]
+                for _ in range(self._rng.between(2, 5))]
+
+    def _transaction(self, client: int) -> dict[str, Any]:
+        consumer = (
+            {"group": _PIPELINE_GROUP, "topics": [_INPUT], "isolation_level": READ_COMMITTED} if client % 2 else
+            {"group": _OTHER_GROUP, "topics": list(TOPICS[1:]), "isolation_level": self._isolation_level})
+        return {"client": client, "f": "txn", "key": self._id(client), "transform": bool(client % 2), **consumer}
+
+    def _id(self, client: int) -> str:
+        return f"{self._id_prefix}-{client}"
+
+    def _final_operations(self) -> Iterator[dict[str, Any]]:
+        at_us = self._times.final_us
+        for client in range(1, self._clients):
+            yield {"at_us": at_us, "client": client, "f": "txn", "key": self._id(client), "insist": True,
+                   "steps": [["send", partition] for partition in _WRITTEN], "end": "commit"}
+        yield from ({"at_us": at_us + 1, "client": client, "f": BARRIER} for client in range(self._clients))
+        reads = [*committed_reads(partitions_of(TOPICS)), *(
+            {"f": "final-offsets", "group": group, "partitions": partitions_of(topics), "require_stable": True}
+            for group, topics in ((_PIPELINE_GROUP, [_INPUT]), (_OTHER_GROUP, TOPICS[1:])))]
+        for place, read in enumerate(reads):
+            yield {"at_us": at_us + 2, "client": place % self._clients, "insist": True, **read}
+
+
+def committed_reads(partitions: list[Any]) -> Operations:
+    """Return a final read at read_committed of each (topic, index), without a time or a client."""
+    return [{"f": "final-read", "topic": topic, "partition": index, "isolation_level": READ_COMMITTED}
+            for topic, index in partitions]

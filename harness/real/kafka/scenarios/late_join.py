@@ -1,0 +1,58 @@
+"""KIP-848: a late copy of a member's first heartbeat counts as the confirmation of a revocation.
+
+1. The connection to the coordinator stalls with A's first heartbeat on it. A resends it, and gets both partitions.
+2. B joins. The coordinator asks A to give up one partition. A is busy, and does not poll.
+3. The first copy arrives. It lists no partitions, so the coordinator gives the partition to B.
+
+In the control, the first copy arrives before step 2.
+"""
+
+from fencepost.harness.real.kafka.clients.librdkafka.member import Member, with_offsets
+from fencepost.harness.real.kafka.scenarios.stage import FIRST, PATIENCE_S, SECOND, TOPIC, Stage
+from fencepost.harness.simulation.workload import GROUPS, PARTITIONS
+
+_A, _B, _ADMINISTRATOR = 1, 2, 0
+_POLL = {"f": "poll", "group": GROUPS[0], "topics": [TOPIC], "instance": None}
+#: More than two heartbeat intervals: every member has then learned of a change.
+_HEARTBEATS_S = 12.0
+
+
+def late_join(stage: Stage) -> None:
+    """Run the steps."""
+    def polled(client: int) -> set[str]:
+        stage.do(client, _POLL)
+        return _member(stage, client).assignment
+
+    def members() -> int:
+        """Describe the group. Return the number of its members, or 0 if that fails."""
+        if stage.do(_ADMINISTRATOR, {"f": "describe-group", "key": GROUPS[0]}) is not None:
+            return 0
+        events = reversed(stage.cluster.recorder.events)
+        return next(len(event.value["members"]) for event in events if event.f == "describe-group")
+
+    for index in range(PARTITIONS):
+        stage.must(_ADMINISTRATOR, {
+            "f": "produce", "topic": TOPIC, "partition": index, "acks": -1, "idempotent": True, "insist": True})
+    with stage.cluster.host(stage.cluster.client_ids[_A]).entered():
+        # This opens the connection to the coordinator, so that the heartbeat is the first request to stall.
+        _member(stage, _A).open(_POLL).committed(with_offsets({FIRST: 0}), PATIENCE_S)
+    stall = stage.stall_connections(_A)
+    stage.wait("A has both partitions", lambda: polled(_A) == {FIRST, SECOND})
+    if stage.is_control:
+        stage.end(stall)
+        stage.happens(lambda: not polled(_A), _HEARTBEATS_S)
+        stage.wait("A has both partitions", lambda: polled(_A) == {FIRST, SECOND})
+    stage.wait("B has joined", lambda: polled(_B) or members() == 2)
+    stage.happens(lambda: polled(_B), _HEARTBEATS_S)  # B gets nothing, because A has not confirmed
+    if not stage.is_control:
+        stage.end(stall)
+    stage.happens(lambda: polled(_B), _HEARTBEATS_S)
+    stage.wait("the group is described", members)
+    stage.heal()
+    stage.wait("each has one partition", lambda: len(polled(_A)) == len(polled(_B)) == 1)
+
+
+def _member(stage: Stage, client: int) -> Member:
+    transactions = stage.clients[client].transactions
+    assert transactions is not None
+    return transactions.member

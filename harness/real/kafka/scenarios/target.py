@@ -1,0 +1,64 @@
+"""A run of a scenario: its cluster, its settings and its script."""
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from fencepost.harness.real.kafka.clients.choice import ClientChoice
+from fencepost.harness.real.kafka.managed.kraft_cluster import KafkaCluster
+from fencepost.harness.real.kafka.managed.target import KafkaTarget, release_of
+from fencepost.harness.real.kafka.scenarios.late_end_txn import late_end_txn
+from fencepost.harness.real.kafka.scenarios.late_join import late_join
+from fencepost.harness.real.kafka.scenarios.stage import Stage
+from fencepost.harness.real.kafka.scenarios.unreplicated_decision import unreplicated_decision
+from fencepost.harness.real.run.spec import RealRunSpec
+from fencepost.histories.errors import InputError
+from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.core.faults import Fault
+
+#: The faults end after this time, even if the script has not ended them.
+LIMIT_US = 600_000_000
+#: Kafka's default timeouts, in place of the short ones of other runs. One partition fixes each coordinator.
+_SETTINGS = {
+    "broker.heartbeat.interval.ms": "2000", "broker.session.timeout.ms": "9000", "replica.lag.time.max.ms": "30000",
+    "replica.socket.timeout.ms": "30000", "controller.socket.timeout.ms": "30000",
+    "controller.quorum.fetch.timeout.ms": "2000", "controller.quorum.request.timeout.ms": "2000",
+    "group.consumer.heartbeat.interval.ms": "5000", "group.consumer.session.timeout.ms": "45000",
+    "transaction.abort.timed.out.transaction.cleanup.interval.ms": "10000",
+    "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1"}
+_PRODUCER = {"transaction.timeout.ms": "60000", "delivery.timeout.ms": "60000"}
+
+
+class Scenario(NamedTuple):
+    """A script, and the cluster and clients that it needs."""
+
+    script: Callable[[Stage], None]
+    shape: Shape
+    choice: ClientChoice
+
+
+SCENARIOS: Mapping[str, Scenario] = {
+    "late-end-txn": Scenario(late_end_txn, Shape(1, 3, 1, combined=True), ClientChoice(has_transactions=True)),
+    "unreplicated-decision": Scenario(unreplicated_decision, Shape(1, 4, 2), ClientChoice(has_transactions=True)),
+    "late-join": Scenario(late_join, Shape(1, 1, 3, combined=True), ClientChoice(
+        consumer={"group.protocol": "consumer", "max.poll.interval.ms": "300000"}))}
+
+
+class ScenarioTarget(KafkaTarget):
+    """Implements `one_real_run.Target`. name: of one of `SCENARIOS`. Raises InputError if the release is too old."""
+
+    def __init__(self, name: str, is_control: bool, class_path: str, setup: dict[str, Any]) -> None:
+        self._scenario, self._is_control = SCENARIOS[name], is_control
+        shape, choice = self._scenario.shape, self._scenario.choice
+        if choice.consumer and release_of(class_path).startswith(("2.", "3.")):
+            raise InputError(f"--scenario {name}: needs Kafka 4.0 or later")
+        super().__init__("kraft", shape, class_path, _SETTINGS, {}, _PRODUCER, 0, setup, choice)
+        self._load = choice.header
+
+    def clients(self, cluster: KafkaCluster, spec: RealRunSpec) -> Stage:
+        for client in cluster.client_ids:
+            cluster.host(client)
+        return Stage(self._scenario.script, self._is_control, cluster, spec)
+
+    def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
+        """Return no faults: the script injects its own."""
+        return []
