@@ -20,7 +20,7 @@ settings.load_profile("repeatable")
 
 os.environ.pop("COLUMNS", None)
 # With the default, a tenth of the time goes into walking through thousands of collected tests and their modules.
-gc.set_threshold(50_000, 20, 20)
+gc.set_threshold(50_000, 20, 200)
 
 _LEFT_OUT = {
     "conformance": "needs a JVM; `make conformance` runs it",
@@ -42,6 +42,11 @@ def pytest_configure(config: pytest.Config) -> None:
     # a handler, so with this one every program that a test starts gets the default.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
+
+
+def pytest_runtest_teardown() -> None:
+    # `run_check` freezes all objects. Each later `check_history` would spend a tenth of a second counting them.
+    gc.unfreeze()
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:

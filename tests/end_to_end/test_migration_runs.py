@@ -4,6 +4,7 @@ import json
 from typing import Any
 
 import pytest
+from soak_cases import soak_after
 from steady_workload import with_steady_workload
 
 from fencepost.harness.runs.run import RunResult, run
@@ -62,7 +63,7 @@ def test_a_written_out_spec_gives_the_same_history() -> None:
     assert run(spec_from_data(json.loads(json.dumps(first.spec.to_data())), "spec.json")).digest == first.digest
 
 
-@pytest.mark.parametrize("seed", [1, 2, 3])
+@pytest.mark.parametrize("seed", soak_after(1, [1, 2, 3]))
 def test_a_broker_that_lost_power_without_a_controller_leaves_the_isr(seed: int) -> None:
     """The quorum has claimed /controller, and is cut off from ZooKeeper before it has read the metadata."""
     point = {"point": "migration.claimed", "count": 1, "from_us": 1_800_000}

@@ -9,6 +9,7 @@ import zipfile
 
 import pytest
 from locations import ROOT
+from soak_cases import soak_after
 
 import fencepost
 from docs.generate import __main__ as reference
@@ -52,7 +53,7 @@ def test_every_folder_is_linked_into_the_package():
         assert link.resolve() == ROOT / folder
 
 
-@pytest.mark.parametrize("links", [True, False])
+@pytest.mark.parametrize("links", soak_after(1, [True, False]))
 def test_a_checkout_gives_the_whole_package_by_way_of_an_sdist(tmp_path, links):
     """Git on Windows writes small text files instead of the links."""
     checkout = tmp_path / "checkout"

@@ -17,6 +17,8 @@ def run_pytest(folder: Path, source: str, *arguments: str) -> subprocess.Complet
     (folder / "test_kafka.py").write_text(source, encoding="utf-8")
     path = os.pathsep.join([str(ROOT / "src"), str(_installed(folder))])
     environment = {**os.environ, "PYTHONPATH": path, "COLUMNS": "160", "CI": "true"}
+    # Hypothesis collects the constants of all imported sources, which takes seconds without its cache.
+    environment["HYPOTHESIS_STORAGE_DIRECTORY"] = str(ROOT / ".hypothesis")
     environment.pop("PYTEST_ADDOPTS", None)
     return subprocess.run(
         [sys.executable, "-m", "pytest", "--strict-markers", "-W", "error", *arguments],

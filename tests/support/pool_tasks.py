@@ -1,5 +1,6 @@
 """Tasks for worker processes; they must be importable by name in a spawned process."""
 
+import multiprocessing
 import os
 import signal
 
@@ -27,10 +28,17 @@ def count_up(number: int) -> str:
     return f"counted to {number}"
 
 
+def _press_ctrl_c() -> None:
+    parent = multiprocessing.parent_process()
+    assert parent is not None
+    assert parent.pid is not None
+    os.kill(parent.pid, signal.SIGINT)
+
+
 def interrupt_parent(number: int) -> int:
     """As `square`, but with item 3 the user presses Ctrl-C."""
     if number == 3:
-        os.kill(os.getppid(), signal.SIGINT)
+        _press_ctrl_c()
     return number * number
 
 
@@ -61,5 +69,5 @@ def dying_seed(item: Item) -> SeedOutcome:
 def interrupted_seed(item: Item) -> SeedOutcome:
     """As `fake_seed`, but seed 3 presses Ctrl-C, and repeats that if it has no effect."""
     if item[1] % 1_000 == 3:
-        os.kill(os.getppid(), signal.SIGINT)
+        _press_ctrl_c()
     return SeedOutcome(item[1], "valid", f"digest {item[1]}")

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from command_line import Command, in_process
 from peers import HISTORIES, MODEL_ARGUMENTS, Expected, expected, needs_histories
+from soak_cases import soak_after
 
 from fencepost.checkers.core.budget import Exhausted, WorkBudget
 from fencepost.checkers.linearizability import compiled
@@ -64,7 +65,7 @@ def test_the_histories_of_other_checkers_get_their_verdicts(
 
 
 @needs_histories
-@pytest.mark.parametrize("engine", ["pure", "auto"])
+@pytest.mark.parametrize("engine", soak_after(1, ["pure", "auto"]))
 def test_the_recorded_ensembles_synced_operations_are_linearizable(fencepost: Command, engine: str) -> None:
     code, out, _ = fencepost(
         "check", ENSEMBLE, "--model", "versioned-register", *SYNCED, "--engine", engine, "--json")
@@ -73,7 +74,7 @@ def test_the_recorded_ensembles_synced_operations_are_linearizable(fencepost: Co
 
 
 @needs_histories
-@pytest.mark.parametrize("engine", ["pure", "auto"])
+@pytest.mark.parametrize("engine", soak_after(1, ["auto", "pure"]))
 def test_the_recorded_ensembles_plain_reads_are_stale_on_two_keys(fencepost: Command, engine: str) -> None:
     code, out, _ = fencepost("check", ENSEMBLE, "--model", "versioned-register", "--engine", engine, "--json")
     data = json.loads(out)

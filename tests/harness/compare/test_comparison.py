@@ -8,6 +8,7 @@ import pytest
 from command_line import in_process
 from compare_table import rows
 from locations import ROOT
+from soak_cases import soak_after
 
 from fencepost.harness.compare.benchmark import SECOND_US, Benchmark
 from fencepost.harness.compare.comparison import Comparison, ComparisonConfig, Measured, WorkItem, measure
@@ -202,7 +203,7 @@ def test_without_matplotlib_a_plot_is_refused_before_anything_is_measured(fencep
     assert "pip install 'fencepost[report]'" in err
 
 
-@pytest.mark.parametrize("suffix", ["png", "svg"])
+@pytest.mark.parametrize("suffix", soak_after(1, ["png", "svg"]))
 def test_the_plot_is_drawn(fencepost, tmp_path, suffix):
     pytest.importorskip("matplotlib")
     figure = tmp_path / f"figure.{suffix}"

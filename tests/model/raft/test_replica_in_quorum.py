@@ -3,6 +3,7 @@
 import pytest
 from kernel_nodes import stall_disk
 from raft_cluster import MS, SECOND, RaftCluster, violations
+from soak_cases import soak_after
 
 from fencepost.model.kernel.randomness import Stream
 
@@ -161,7 +162,7 @@ def test_same_seed_same_history():
     assert histories[0] == histories[1]
 
 
-@pytest.mark.parametrize("seed", range(24))
+@pytest.mark.parametrize("seed", soak_after(8, range(24)))
 def test_random_faults_break_no_rule(seed):
     stream = Stream(seed, "faults")
     cluster = RaftCluster(

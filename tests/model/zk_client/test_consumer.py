@@ -3,6 +3,7 @@
 from typing import Any
 
 import pytest
+from soak_cases import soak_after
 
 from fencepost.harness.runs.run import RunResult, run
 from fencepost.harness.simulation.execution import Execution
@@ -246,7 +247,7 @@ def test_no_operation_begins_before_a_broker_is_known() -> None:
 # --- whole runs -------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("config", [IN_ZOOKEEPER, FENCED, DUAL])
+@pytest.mark.parametrize("config", soak_after(1, [IN_ZOOKEEPER, FENCED, DUAL]))
 def test_a_seed_gives_the_same_history_again(config: dict[str, str]) -> None:
     spec = RunSpec(seed=2, mode="zk", consumer_config=config, duration_us=6 * SECOND)
     first = run(spec)

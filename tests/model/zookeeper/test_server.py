@@ -2,6 +2,7 @@
 
 import pytest
 from kernel_nodes import stall_disk
+from soak_cases import soak_after
 from zookeeper_ensemble import MS, SECOND, Ensemble
 from zookeeper_workload import VersionedRegister, run_with_faults
 
@@ -476,7 +477,7 @@ def test_the_race_for_the_controller_has_one_winner():
 # --- under faults -----------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("seed", range(24))
+@pytest.mark.parametrize("seed", soak_after(8, range(24)))
 def test_under_faults_writes_are_linearizable_and_every_rule_holds(seed):
     outcome = run_with_faults(seed, servers=(3, 5, 1, 3)[seed % 4])
     ensemble = outcome.ensemble

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from plugged_pytest import run_pytest
+from soak_cases import soak_after
 
 from fencepost.harness.property.cluster.failed_runs import _name
 from fencepost.histories.store import read_json
@@ -58,7 +59,7 @@ def test_several_in_one(cluster, request):
 """
 
 
-@pytest.mark.parametrize("workers", [[], ["-n", "2"]], ids=["alone", "xdist"])
+@pytest.mark.parametrize("workers", soak_after(1, [[], ["-n", "2"]]), ids=["alone", "xdist"])
 def test_a_replay_line_replays_its_own_test(tmp_path: Path, workers: list[str]) -> None:
     if workers:
         pytest.importorskip("xdist")

@@ -14,6 +14,7 @@ from command_line import Command, in_process
 from fake_kafka import ADDRESS, FOREIGN, FakeKafka
 from kafka import codec
 from kafka import errors as library
+from soak_cases import soak_after
 
 from fencepost.harness.real.kafka.clients.admin import AdminOperations
 from fencepost.harness.real.kafka.connection.connector import Connector
@@ -173,7 +174,7 @@ main()
 """
 
 
-@pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
+@pytest.mark.parametrize("how", soak_after(2, [signal.SIGINT, signal.SIGTERM, signal.SIGHUP]))
 def test_a_signal_resumes_brokers_and_removes_topics_and_a_second_one_does_not_prevent_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, how: signal.Signals
 ) -> None:
