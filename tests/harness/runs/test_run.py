@@ -2,12 +2,17 @@
 
 import json
 import os
+import pickle
 import subprocess
 import sys
 
 import pytest
 from locations import ROOT
 
+from fencepost.checkers.suite.checker_set import CheckerSet
+from fencepost.harness.analysis.coverage import coverage
+from fencepost.harness.analysis.outages.measurement import outages
+from fencepost.harness.analysis.outages.totals import OutageStats
 from fencepost.harness.runs import recheck, replay
 from fencepost.harness.runs import run as runs
 from fencepost.harness.simulation.execution import Execution
@@ -45,6 +50,20 @@ def test_schedule_and_workload_are_written_out(stored, result):
 
 def test_a_written_out_spec_gives_the_same_history(result):
     assert runs.run(result.spec).digest == result.digest
+
+
+def test_the_summaries_are_computed_when_they_are_first_read(result):
+    fresh = pickle.loads(pickle.dumps(runs.run(result.spec)))
+    assert fresh.coverage == coverage(result.events)
+    assert fresh.coverage is fresh.coverage
+    assert fresh.away == OutageStats.of(outages(result.header, result.events)) != OutageStats()
+
+
+def test_checking_a_whole_history_equals_checking_each_event(result):
+    suite = CheckerSet(result.header)
+    for event in result.events:
+        suite.feed(event)
+    assert suite.finish() == result.results
 
 
 def test_another_seed_gives_another_history(result):

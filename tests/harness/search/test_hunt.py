@@ -3,6 +3,7 @@
 import json
 from dataclasses import replace
 
+import pool_tasks
 import pytest
 from command_line import in_process
 
@@ -34,7 +35,8 @@ def test_a_bug_is_found_and_its_failure_shrunk(fencepost, monkeypatch, tmp_path)
     assert data["medians"]["runs"] == found["runs"]
 
 
-def test_a_bug_is_not_found_when_the_time_runs_out(fencepost, tmp_path):
+def test_a_bug_is_not_found_when_the_time_runs_out(fencepost, monkeypatch, tmp_path):
+    monkeypatch.setattr("fencepost.harness.search.campaign.run_seed", pool_tasks.fake_seed)  # its first seed is valid
     code, out, _ = fencepost("bugs", "hunt", "KAFKA-10661", "--budget", "0s", "--jobs", 1, "--store", tmp_path)
     assert code == 2
     assert "not found" in out
