@@ -143,7 +143,8 @@ class Wording:
 
     def steps(self, chosen: Sequence[Sequence[Candidate]]) -> list[Step]:
         """Return the steps. If something is overdue, the last one says for how long nothing followed."""
-        steps = [self._step(candidates) for candidates in chosen]
+        sent = [step[0].message for step in chosen if step[0].is_sent]
+        steps = [self._step(candidates, sent) for candidates in chosen]
         subject = self._subject
         if subject.is_overdue and subject.keys and steps and not any("retried" in step.line for step in steps):
             changes = [one for one in notable(subject, self._past.events)
@@ -154,7 +155,8 @@ class Wording:
                                          f"{subject.keys[0]} for {rounded_duration(subject.time_us - last_us)}")
         return steps
 
-    def _step(self, candidates: Sequence[Candidate]) -> Step:
+    def _step(self, candidates: Sequence[Candidate], sent: Sequence[Message | None]) -> Step:
+        """sent: the messages that other steps describe."""
         best = candidates[0]
         if best.event is not None and best.event.type == FAULT:
             return Step(best.time_us, best.node, "fault", self.sentence(best.event), [], [best.position],
@@ -165,12 +167,13 @@ class Wording:
         words = ", then ".join([first, *(other.removeprefix(who) for other in others)])
         remarks = _strongest_remarks(clauses, candidates)
         is_contrary = any(remark.weight >= CONTRARY - 1 for remark in remarks)
-        lines = [remark.words for remark in remarks]
+        lines = [one.words for one in remarks if not ("(its own: " in words and ", and its own was " in one.words)]
         message = next((one.message for one in clauses if one.event is None), None)
         if message is None and (handled := clauses[-1].message) is not None and self._matters(handled, is_contrary):
             message = handled
-            lines.insert(0, f"it was handling {words_of(handled, self._subject.topics)} from "
-                            f"{self._past.names(handled.source)}")
+            if handled not in sent:
+                lines.insert(0, f"it was handling {words_of(handled, self._subject.topics)} from "
+                                f"{self._past.names(handled.source)}")
         return Step(
             best.time_us, best.node, "contrary" if is_contrary else "event", f"{words} at {seconds(best.time_us)}",
             lines, [one.position for one in clauses if one.event is not None],

@@ -148,7 +148,7 @@ def topic_identity(past: Past, event: Event) -> Iterator[Remark]:
         yield Remark(CONTEXT if event.f == "replica-stopped" else UNUSUAL + 1,
                      f"this replica belonged to the topic that was deleted {at(deletion)}")
     elif event.f == "log-opened" and earlier and (old := past.deletion(earlier.value["topic_id"], event.index)):
-        yield Remark(UNUSUAL, f"it had last had the topic of the same name that was deleted {at(old)}")
+        yield Remark(UNUSUAL, f"its previous log of that name belonged to the topic that was deleted {at(old)}")
 
 
 def replica_stopped(past: Past, event: Event) -> Iterator[Remark]:

@@ -1,5 +1,6 @@
 """The state of the thing that broke, at the steps to a violation: logs, group members, transactions or controllers."""
 
+from bisect import bisect_right
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -15,8 +16,7 @@ _MAX_LOGS = 2
 
 def panels(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
     """Return the panels for a violation, the most important first. steps: as in `results.json`."""
-    moments = [Moment(str(number), step["time_us"], step["position"]) for number, step in enumerate(steps, 1)]
-    moments.append(Moment("!", subject.time_us, subject.end - 1))
+    moments = _moments(past, subject, steps)
     found = [panel(past, key, moments) for key in subject.keys if key not in subject.partitions
              for panel in (group_panel, transaction_panel)]
     # A coordinator's own log matters only if it changed hands.
@@ -27,3 +27,15 @@ def panels(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> 
     if is_deposed or not any(found):
         found.append(controller_panel(past, subject, moments))
     return [panel for panel in found if panel is not None]
+
+
+def _moments(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> list[Moment]:
+    """Return the steps and the violation as moments. That of a fault includes the fault's immediate effects."""
+    moments = []
+    for number, step in enumerate(steps, 1):
+        index = step["position"]
+        if step["kind"] == "fault":
+            index = past.events[bisect_right(past.events, step["time_us"], key=lambda one: one.time_us) - 1].index
+        moments.append(Moment(str(number), step["time_us"], index))
+    shown = [event.index for event in subject.evidence if event.time_us == subject.time_us] or [subject.end - 1]
+    return [*moments, Moment("!", subject.time_us, max([*shown, *(moment.index for moment in moments)]))]
