@@ -139,7 +139,10 @@ class TransactionLogs:
         state = State(partition, entry, event, previous)
         states.append(state)
         self.ids[state.producer_id] = event.key or ""
-        self._unreplicated.setdefault(partition.key, []).append(state)
+        if entry.offset < (log.high_watermark or 0):
+            state.replicated = event  # A leader without followers commits within the append.
+        else:
+            self._unreplicated.setdefault(partition.key, []).append(state)
 
     def _take_high_watermark(self, event: Event) -> None:
         waiting, high_watermark = self._unreplicated[event.key], HighWatermark(event).high_watermark
