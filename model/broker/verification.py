@@ -3,7 +3,8 @@
 In protocol version 1 it only verifies that the producer has added the partition. In version 2 its request adds the
 partition, so it asks even if transaction.partition.verification.enable is false.
 
-Each batch sends its own request. Kafka collects them, and keeps one request in flight to each coordinator.
+A producer's batches for one partition are verified one after the other, as Kafka reads the requests of a connection.
+Each sends its own request; Kafka collects those of different producers for one coordinator.
 
 Source: ReplicaManager.handleProduceAppend, AddPartitionsToTxnManager.
 """
@@ -27,6 +28,7 @@ class _Question(NamedTuple):
     """A batch that waits for the coordinator. retry_until_us: the end of its retries, by the monotonic clock."""
 
     request: AddPartitionsToTxnRequest
+    partition: str
     guard: VerificationGuard
     retry_until_us: int
     callback: Callable[..., None]
@@ -40,6 +42,8 @@ class TransactionVerifier:
         self._node = node
         self._config = config
         self._manager = manager
+        #: (partition, producer id) with an open question -> the arguments of the calls of `verify` that wait for it
+        self._queues: dict[tuple[str, int], list[tuple[Any, ...]]] = {}
 
     def verify(
         self, partition: Partition, transactional_id: str, producer_id: int, producer_epoch: int, sequence: int,
@@ -50,7 +54,12 @@ class TransactionVerifier:
         The append must present the guard. The error is the coordinator's, except that a fenced producer gets
         INVALID_PRODUCER_EPOCH, and a request without a response COORDINATOR_LOAD_IN_PROGRESS.
         """
-        if not self.is_required(transaction_version) or partition.has_open_transaction(producer_id, producer_epoch):
+        queue = self._queues.get((partition.name, producer_id))
+        if queue is not None:
+            queue.append((
+                partition, transactional_id, producer_id, producer_epoch, sequence, transaction_version, callback,
+                *context))
+        elif not self.is_required(transaction_version) or partition.has_open_transaction(producer_id, producer_epoch):
             callback(None, None, *context)
         elif partition.is_fenced(producer_id, producer_epoch):
             callback(errors.INVALID_PRODUCER_EPOCH, None, *context)
@@ -60,7 +69,8 @@ class TransactionVerifier:
                 transaction_version < 2, True, transaction_version)
             guard = partition.guard_for(producer_id, producer_epoch, sequence, transaction_version)
             retry_until_us = self._node.now_us + self._config.add_partitions_to_txn_retry_backoff_max_us
-            self._ask(_Question(request, guard, retry_until_us, callback, context))
+            self._queues[partition.name, producer_id] = []
+            self._ask(_Question(request, partition.name, guard, retry_until_us, callback, context))
 
     def is_required(self, transaction_version: int) -> bool:
         """Return whether the leader asks the coordinator about a transaction's first batch."""
@@ -69,7 +79,7 @@ class TransactionVerifier:
     def _ask(self, question: _Question) -> None:
         coordinator_id = self._coordinator_of(question.request.transactional_id)
         if coordinator_id < 0:
-            question.callback(errors.COORDINATOR_NOT_AVAILABLE, None, *question.context)
+            self._finish(question, errors.COORDINATOR_NOT_AVAILABLE)
         else:
             self._node.request(
                 coordinator_id, "add-partitions", question.request, self._config.request_timeout_us, self._on_response,
@@ -87,11 +97,14 @@ class TransactionVerifier:
         error = errors.COORDINATOR_LOAD_IN_PROGRESS if response is None else response.error
         if error == errors.CONCURRENT_TRANSACTIONS and self._may_retry(question):
             self._node.schedule(self._config.add_partitions_to_txn_retry_backoff_us, self._ask, question)
-        elif error is None:
-            question.callback(None, question.guard, *question.context)
         else:
-            error = errors.INVALID_PRODUCER_EPOCH if error == errors.PRODUCER_FENCED else error
-            question.callback(error, None, *question.context)
+            self._finish(question, errors.INVALID_PRODUCER_EPOCH if error == errors.PRODUCER_FENCED else error)
+
+    def _finish(self, question: _Question, error: str | None) -> None:
+        waiting = self._queues.pop((question.partition, question.request.producer_id))
+        question.callback(error, question.guard if error is None else None, *question.context)
+        for arguments in waiting:
+            self.verify(*arguments)
 
     def _may_retry(self, question: _Question) -> bool:
         """In version 2 the previous transaction is usually still writing its markers, so the leader waits a little."""

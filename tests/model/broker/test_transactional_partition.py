@@ -103,6 +103,14 @@ def test_what_the_producer_gets_for_each_error_of_the_coordinator(live: Transact
     assert live.values(live.leader()) == []
 
 
+def test_a_second_batch_waits_for_the_verification_of_the_first(live: Transactions) -> None:
+    live.holds = True
+    first, second = live.begin(sent("a", 0)), live.begin(sent("b", 1))
+    live.held[0].send(AddPartitionsToTxnResponse(None))
+    live.run(50 * MS)
+    assert (first[0].base_offset, second[0].base_offset, len(live.asked)) == (0, 1, 1)
+
+
 def test_in_version_2_the_leader_retries_while_the_last_transaction_ends(live: Transactions) -> None:
     live.answers = [errors.CONCURRENT_TRANSACTIONS] * 99
     assert live.send("a", 0, version=2) == errors.CONCURRENT_TRANSACTIONS
