@@ -1,0 +1,101 @@
+"""Known bugs of a partition's producer state, markers and read_committed fetches."""
+
+from fencepost.model.broker.consumer_requests import ConsumerRequests
+from fencepost.model.broker.partition import Partition
+from fencepost.model.broker.partition_core import NEVER_US, VerificationGuard
+from fencepost.model.broker.storage.producer_state import ProducerEntry
+from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.protocol.data import FetchRequest, FetchResponse
+from fencepost.model.protocol.records import RecordBatch
+
+
+class DelayedFetchWithoutAborted(ConsumerRequests):
+    """Only a fetch that is answered at once lists the aborted transactions."""
+
+    def read_after_wait(self, partition: Partition, request: FetchRequest) -> FetchResponse:
+        response = super().read_after_wait(partition, request)
+        response.aborted = ()
+        return response
+
+
+class MarkerWithoutTimestamp(Partition):
+    """A producer's timestamp is that of its last batch. After a marker of a new epoch it has none."""
+
+    def last_active_us(self, entry: ProducerEntry) -> int:
+        return entry.batches[-1].max_timestamp_us if entry.batches else NEVER_US
+
+
+class GuardWithoutSequence(Partition):
+    """The verification guard does not remember the lowest sequence number that waits for it."""
+
+    def overtakes_waiting_batch(self, batch: RecordBatch) -> bool:
+        return False
+
+
+class AnyMarkerClearsGuard(Partition):
+    """The marker of the previous transaction removes the guard of the next one."""
+
+    def is_marker_of_previous_transaction(self, batch: RecordBatch, guard: VerificationGuard) -> bool:
+        return False
+
+
+class MarkerWithEqualEpoch(Partition):
+    """A marker with the producer's current epoch is accepted in protocol version 2 too."""
+
+    def marker_needs_higher_epoch(self, batch: RecordBatch, transaction_version: int) -> bool:
+        return False
+
+
+class RepeatedMarkerRefused(Partition):
+    """A marker of protocol version 2 needs a higher epoch even if it finds nothing to end."""
+
+    def is_repeated_marker(self, batch: RecordBatch) -> bool:
+        return False
+
+
+BUGS: tuple[KnownBug, ...] = (
+    KnownBug(
+        "KAFKA-5376", "any",
+        "A delayed fetch lists no aborted transactions. A read_committed consumer that waited at the last stable "
+        "offset returns aborted records.",
+        "commit 2bb48a4fa45",
+        ("NoAbortedRead",), (DelayedFetchWithoutAborted,), ("LsoIsRight",), workload="transactions",
+    ),
+    KnownBug(
+        "KAFKA-9144", "any",
+        "A producer expires right after its marker. The partition forgets the producer's epoch and the coordinator's, "
+        "and accepts a late marker or batch of an older one.",
+        "commit dbc9cd638f3",
+        ("ProducerFencing", "NoHangingTransaction"), (MarkerWithoutTimestamp,),
+        kafka_config=(("producer.id.expiration.check.interval.ms", "50"),), workload="transactions",
+    ),
+    KnownBug(
+        "KAFKA-14920", "any",
+        "A batch overtakes one whose verification failed. The producer is new to the partition, so the leader accepts "
+        "any sequence number, and then refuses the first batch until that expires.",
+        "commits 38781f9aea2, ef09a2e3fc1",
+        ("ProducerOrder",), (GuardWithoutSequence,), ("NoSpuriousFatalError",),
+        kafka_config=(("transaction.version", "1"),), workload="transactions",
+    ),
+    KnownBug(
+        "KAFKA-18575", "kraft",
+        "A marker cancels the next transaction's verification. Its first batch gets INVALID_TXN_STATE, and the "
+        "transaction must be aborted although nothing has failed.",
+        "pull requests 18604 and 18720 of apache/kafka",
+        ("NoSpuriousFatalError",), (AnyMarkerClearsGuard,), workload="transactions",
+    ),
+    KnownBug(
+        "KAFKA-19446", "kraft",
+        "A late marker ends the next transaction. In protocol version 2, the records of that one have the marker's "
+        "epoch, and the leader accepts an equal epoch.",
+        "KIP-1228; ProducerAppendInfo of 4.1.0",
+        ("MarkerEndsItsOwnTxn", "TxnAtomicity", "NoAbortedRead"), (MarkerWithEqualEpoch,), workload="transactions",
+    ),
+    KnownBug(
+        "KAFKA-19999", "kraft",
+        "A repeated marker is refused. The coordinator gives up, and the transactional id stays in a Prepare state "
+        "until another coordinator loads it.",
+        "pull request 21176 of apache/kafka",
+        ("TxnEventuallyEnds",), (RepeatedMarkerRefused,), workload="transactions",
+    ),
+)
