@@ -13,8 +13,10 @@ from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.recovered import has_recovered
 from fencepost.harness.simulation.spec import asked_in_header, check_spec, config_of, with_required_quorum
 from fencepost.harness.simulation.timing import phases
+from fencepost.harness.wire.broker.changes import Changes
 from fencepost.harness.wire.broker.frames import MalformedFrame
 from fencepost.harness.wire.broker.listener import WireListener
+from fencepost.harness.wire.broker.processes import Processes
 from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec.batches import ClientRecord, read_records
 from fencepost.harness.wire.codec.schemas import require_kio
@@ -78,7 +80,9 @@ class WireExecution(Execution):
     def _load_clients(self) -> None:
         """Replace the simulated clients with the hosts of the applications, and give the brokers their listeners."""
         cluster = self.cluster
-        self.operations = Operations(cluster.simulation, self.context, len(cluster.clients))
+        processes = Processes(cluster.simulation, len(cluster.clients))
+        self.operations = Operations(processes, self.context)
+        self._changes = Changes(processes)
         self.gateway = Gateway(self.context, self._apis, self.operations)
         self.hosts = [
             ApplicationHost(
@@ -92,7 +96,7 @@ class WireExecution(Execution):
 
     def _listen(self, node: Node, broker: KafkaApis) -> dict[type, Callable[[Any, Reply], None]]:
         handlers = {api.name: api.handle for api in self._apis.values()}
-        return WireListener(node, broker, self.context, handlers).node_handlers()
+        return WireListener(node, broker, self.context, self._changes, handlers).node_handlers()
 
     # --- inputs -------------------------------------------------------------------------------------------------------
 
@@ -232,6 +236,7 @@ class WireExecution(Execution):
                 return
             self.recorder.fault(now_us, "recovered", None, None)
         self.finished = True
+        self._changes.abandon_all()
         cluster.observe_derived_state()
         self.recorder.fault(now_us, "quiet-end", None, cluster.describe())
 

@@ -6,20 +6,19 @@ both events at the time of the response. A produce with acks=0 is `ok` at once, 
 
 `producer` is [id, epoch], and in `app-produce` [id, epoch, base sequence]; it is None without idempotence. A batch has
 a new name in each attempt, and the log keeps the name of the attempt that was appended. A marker's name is `commit` or
-`abort`. A process has one open operation at a time, so an instance has many: all those with its number modulo the
-number of instances.
+`abort`.
 """
 
-from typing import Any, NamedTuple
+from typing import Any
 
 from fencepost.harness.wire.broker.frames import RequestFrame, ResponseFrame
+from fencepost.harness.wire.broker.processes import OpenOperation, Processes
 from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec.batches import HEADER_BYTES, read_header
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
-from fencepost.histories.event import FAIL, INFO, INVOKE, OK
+from fencepost.histories.event import FAIL, INFO, OK
 from fencepost.model.client.classification import COMMIT, PRODUCE, is_definite
-from fencepost.model.kernel.simulation import Simulation
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import partition_name
 from fencepost.model.protocol.records import RecordBatch
@@ -30,25 +29,15 @@ _FENCED = (
     errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
 
 
-class _Open(NamedTuple):
-    f: str
-    key: str | None
-    value: dict[str, Any]
-    process: int
-
-
 class Operations:
     """The open operations of all connections. batches: the bytes of each batch that was sent, by its name."""
 
-    def __init__(self, simulation: Simulation, context: SharedContext, instances: int) -> None:
+    def __init__(self, processes: Processes, context: SharedContext) -> None:
         self.batches: dict[str, bytes] = {}
-        self._simulation = simulation
+        self._processes = processes
         self._context = context
-        self._instances = instances
         #: connection -> request -> its operations
-        self._open: dict[int, dict[RequestFrame, list[_Open]]] = {}
-        self._idle_processes: list[list[int]] = [[] for _ in range(instances)]
-        self._last_processes = list(range(instances))
+        self._open: dict[int, dict[RequestFrame, list[OpenOperation]]] = {}
 
     def invoke(self, connection: int, instance: int, broker_id: int, frame: RequestFrame) -> None:
         """Record a request that leaves its host. The batches of a produce get their names, in the field `batch`."""
@@ -63,10 +52,10 @@ class Operations:
             value = {"producer": [request.producer_id, request.producer_epoch], "commit": request.committed}
             operations = [("app-end-transaction", request.transactional_id, value)]
         sender = _sender(connection, instance, broker_id, frame)
-        opened = [self._invoke(f, key, {**sender, **value}) for f, key, value in operations]
+        opened = [self._processes.invoke(instance, f, key, {**sender, **value}) for f, key, value in operations]
         if frame.api == "produce" and request.acks == 0:
             for operation in opened:
-                self._complete(operation, OK, base_offset=None)
+                self._processes.complete(operation, OK, base_offset=None)
         elif opened:
             self._open.setdefault(connection, {})[frame] = opened
 
@@ -74,7 +63,8 @@ class Operations:
         """Record a response that has reached its host."""
         frame, values = response.request, response.values
         for f, key, value in _reads(frame, values):
-            self._complete(self._invoke(f, key, {**_sender(connection, instance, broker_id, frame), **value}), OK)
+            sender = _sender(connection, instance, broker_id, frame)
+            self._processes.complete(self._processes.invoke(instance, f, key, {**sender, **value}), OK)
         opened = self._open.get(connection, {}).pop(frame, ())
         if frame.api == "produce":
             results = {
@@ -85,17 +75,17 @@ class Operations:
         elif opened and opened[0].f == "app-commit":
             self._complete_commit(opened[0], values)
         elif opened and (error := values["error_code"]) is not None:
-            self._complete(opened[0], FAIL if error in _FENCED else INFO, error)
+            self._processes.complete(opened[0], FAIL if error in _FENCED else INFO, error)
         elif opened and frame.api == "init_producer_id":
-            self._complete(opened[0], OK, producer=[values["producer_id"], values["producer_epoch"]])
+            self._processes.complete(opened[0], OK, producer=[values["producer_id"], values["producer_epoch"]])
         elif opened:
-            self._complete(opened[0], OK)
+            self._processes.complete(opened[0], OK)
 
     def abandon(self, connection: int) -> None:
         """Record that a connection has ended, so that its open operations are indeterminate."""
         for opened in self._open.pop(connection, {}).values():
             for operation in opened:
-                self._complete(operation, INFO, errors.DISCONNECTED)
+                self._processes.complete(operation, INFO, errors.DISCONNECTED)
 
     def _batches_of(self, request: Message) -> list[tuple[str, str, dict[str, Any]]]:
         operations = []
@@ -123,41 +113,25 @@ class Operations:
             "producer": [request.producer_id, request.producer_epoch] if is_transactional else None,
             "transactional_id": request.get("transactional_id")}
 
-    def _complete_produce(self, operation: _Open, result: Values | None) -> None:
+    def _complete_produce(self, operation: OpenOperation, result: Values | None) -> None:
         if result is None:  # the request names the partition twice, and Kafka takes only the last batch
-            self._complete(operation, FAIL, errors.INVALID_REQUEST)
+            self._processes.complete(operation, FAIL, errors.INVALID_REQUEST)
         elif (error := result["error_code"]) is None:
-            self._complete(operation, OK, base_offset=result["base_offset"])
+            self._processes.complete(operation, OK, base_offset=result["base_offset"])
         else:
             is_failed = result["is_refused"] or error in _FENCED or is_definite(PRODUCE, error)
-            self._complete(operation, FAIL if is_failed else INFO, error)
+            self._processes.complete(operation, FAIL if is_failed else INFO, error)
 
-    def _complete_commit(self, operation: _Open, values: Values) -> None:
+    def _complete_commit(self, operation: OpenOperation, values: Values) -> None:
         refused = {
             f"{topic['name']}-{partition['partition_index']}": partition["error_code"]
             for topic in values["topics"] for partition in topic["partitions"] if partition["error_code"]}
         if len(refused) < len(operation.value["offsets"]) or not refused:
             offsets = {name: offset for name, offset in operation.value["offsets"].items() if name not in refused}
-            self._complete(operation, OK, offsets=offsets, refused=refused)
+            self._processes.complete(operation, OK, offsets=offsets, refused=refused)
         else:
             is_failed = all(error in _FENCED or is_definite(COMMIT, error) for error in refused.values())
-            self._complete(operation, FAIL if is_failed else INFO, next(iter(refused.values())))
-
-    def _invoke(self, f: str, key: str | None, value: dict[str, Any]) -> _Open:
-        instance = value["instance"]
-        if not self._idle_processes[instance]:
-            self._last_processes[instance] += self._instances
-            self._idle_processes[instance].append(self._last_processes[instance])
-        process = self._idle_processes[instance].pop()
-        self._simulation.recorder.client(self._simulation.scheduler.now_us, INVOKE, f, process, key, value)
-        return _Open(f, key, value, process)
-
-    def _complete(self, operation: _Open, type_: str, error: str | None = None, **results: Any) -> None:
-        f, key, value, process = operation
-        value = {**value, **results} if results else value
-        self._simulation.recorder.client(self._simulation.scheduler.now_us, type_, f, process, key, value, error)
-        if type_ != INFO:
-            self._idle_processes[value["instance"]].append(process)
+            self._processes.complete(operation, FAIL if is_failed else INFO, next(iter(refused.values())))
 
 
 def _sender(connection: int, instance: int, broker_id: int, frame: RequestFrame) -> dict[str, Any]:

@@ -26,6 +26,8 @@ LIVE_PROPERTIES = {
     "broker.heartbeat.interval.ms": "500", "broker.session.timeout.ms": "2000", "replica.lag.time.max.ms": "4000",
     "replica.fetch.backoff.ms": "100", "replica.socket.timeout.ms": "3000", "controller.socket.timeout.ms": "3000",
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
+    # The model follows Kafka 4.0, where brokers learn of a commit only after this wait. Since 4.1 they do at once.
+    "fencepost.raft.max.fetch.wait.ms": "20",
 }
 _LIVE_ON_ZOOKEEPER = {"zookeeper.session.timeout.ms": "6000"}
 

@@ -83,12 +83,12 @@ class ReplicaFetcher:
         if (
             sent is not None and sent.fetch_offset == log.end_offset and sent.last_fetched_epoch == last_epoch
             and sent.current_leader_epoch == partition.leader_epoch and sent.replica_epoch == broker_epoch
-            and sent.log_start_offset == log.start_offset and sent.topic_id == partition.topic_id
+            and sent.log_start_offset == log.deleted_offset and sent.topic_id == partition.topic_id
         ):
             return sent
         request = self._sent[partition.name] = FetchRequest(
             partition.topic, partition.index, partition.topic_id, self._node.node_id, broker_epoch,
-            partition.leader_epoch, log.end_offset, last_epoch, log.start_offset, 0, self._max_bytes)
+            partition.leader_epoch, log.end_offset, last_epoch, log.deleted_offset, 0, self._max_bytes)
         return request
 
     def last_fetched_epoch(self, partition: Partition) -> int:
@@ -129,6 +129,8 @@ class ReplicaFetcher:
             partition.append_as_follower(answer.batches)
             known = partition.high_watermark
             partition.set_follower_high_watermark(answer.high_watermark)
+            if answer.log_start_offset:
+                partition.log.delete_records(min(answer.log_start_offset, partition.high_watermark))
             if partition.high_watermark != known:
                 self._manager.notify_high_watermark(partition)
 

@@ -13,6 +13,7 @@ from fencepost.model.broker.controller_channel import RequestChannel
 from fencepost.model.broker.groups.coordinator import GroupCoordinator
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.broker.producer_ids import ProducerIdManager
+from fencepost.model.broker.record_deletion import delete_records
 from fencepost.model.broker.replica_manager import ReplicaManager
 from fencepost.model.broker.transactions.apis import TransactionApis
 from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
@@ -126,6 +127,7 @@ class KafkaApis:
             data.FetchRequest: self._handle_fetch,
             data.ListOffsetsRequest: self._handle_list_offsets,
             data.OffsetsForLeaderEpochRequest: self.replica_manager.consumer_requests.handle_offsets_for_leader_epoch,
+            data.DeleteRecordsRequest: self._handle_delete_records,
             data.FollowerFetchRequest: self.replica_manager.follower_fetches.handle,
             WriteTxnMarkersRequest: self.replica_manager.marker_requests.handle,
             data.InitProducerIdRequest: self._handle_init_producer_id,
@@ -179,6 +181,12 @@ class KafkaApis:
             self.replica_manager.consumer_requests.handle_list_offsets(request, reply)
         else:
             reply.send(data.ListOffsetsResponse(errors.TOPIC_AUTHORIZATION_FAILED))
+
+    def _handle_delete_records(self, request: data.DeleteRecordsRequest, reply: Reply) -> None:
+        if self.authorizer.authorise(request.principal, "DELETE", "topic", request.topic):
+            delete_records(self._node, self.replica_manager, request, reply)
+        else:
+            reply.send(data.DeleteRecordsResponse(errors.TOPIC_AUTHORIZATION_FAILED))
 
     def _handle_init_producer_id(self, request: data.InitProducerIdRequest, reply: Reply) -> None:
         """Without a transactional id, the principal needs IDEMPOTENT_WRITE, or WRITE on any topic (KIP-679)."""

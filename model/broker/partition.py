@@ -168,6 +168,7 @@ class Partition(PartitionLog):
         diverging = self.divergence(request)
         if (
             request.fetch_offset < self.log.start_offset or diverging == UNDEFINED
+            or (request.replica_id < 0 and request.fetch_offset < self.log.deleted_offset)
             or (diverging is None and request.fetch_offset > self.log.end_offset)
         ):
             return FetchResponse(
@@ -193,7 +194,7 @@ class Partition(PartitionLog):
             return FetchResponse(errors.CORRUPT_MESSAGE, high_watermark, log.start_offset)
         batches = log.read(request.fetch_offset, request.max_bytes, intact_end)
         response = FetchResponse(
-            None, high_watermark, log.start_offset, batches, None, -1, self.leader_epoch, stable_offset)
+            None, high_watermark, log.deleted_offset, batches, None, -1, self.leader_epoch, stable_offset)
         if batches and request.read_committed:
             response.aborted = log.transactions.aborted_between(request.fetch_offset, batches[-1].end_offset)
         return response
@@ -247,6 +248,7 @@ class Partition(PartitionLog):
             follower.last_caught_up_us = max(follower.last_caught_up_us, follower.last_fetch_us)
         has_progressed = request.fetch_offset != follower.end_offset
         follower.end_offset = request.fetch_offset
+        follower.deleted_offset = request.log_start_offset
         follower.broker_epoch = request.replica_epoch
         follower.last_fetch_us = now_us
         follower.last_fetch_leader_end_offset = end_offset

@@ -23,11 +23,12 @@ class FollowerState:
     """The leader's view of a follower. `end_offset` is -1 until it fetches in this epoch. Times are wall clock."""
 
     __slots__ = (
-        "broker_epoch", "end_offset", "last_caught_up_us", "last_fetch_leader_end_offset", "last_fetch_us", "last_sent",
+        "broker_epoch", "deleted_offset", "end_offset", "last_caught_up_us", "last_fetch_leader_end_offset",
+        "last_fetch_us", "last_sent",
     )
 
     def __init__(self, caught_up_us: int) -> None:
-        self.end_offset = -1
+        self.end_offset = self.deleted_offset = -1
         self.last_fetch_us = NEVER_US
         self.last_fetch_leader_end_offset = 0
         self.last_caught_up_us = caught_up_us

@@ -167,6 +167,25 @@ class ListOffsetsResponse:
 
 
 @dataclass(slots=True)
+class DeleteRecordsRequest:
+    """DeleteRecords (21) for one partition: hide the records below `offset`, or with LATEST all committed ones."""
+
+    topic: str
+    partition: int
+    offset: int
+    timeout_us: int
+    principal: str = "User:admin"
+
+
+@dataclass(slots=True)
+class DeleteRecordsResponse:
+    """low_watermark: the lowest log start offset of the replicas on live brokers."""
+
+    error: str | None
+    low_watermark: int = -1
+
+
+@dataclass(slots=True)
 class InitProducerIdRequest:
     """InitProducerId (22). With a transactional id it goes to that id's coordinator, else to any broker.
 

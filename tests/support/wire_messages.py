@@ -17,9 +17,14 @@ from fencepost.harness.wire.codec.schemas import require_kio
 require_kio()
 
 from kio.index import load_request_schema, load_response_schema  # noqa: E402
+from kio.schema.describe_transactions.v0.response import TransactionState  # noqa: E402
 from kio.schema.errors import ErrorCode  # noqa: E402
 from kio.schema.index import api_key_map  # noqa: E402
 from kio.serial import entity_reader, entity_writer  # noqa: E402
+
+# kio cannot read the start time -1 of a transactional id without a transaction.
+_START_TIME = next(field for field in dataclasses.fields(TransactionState) if field.name == "transaction_start_time")
+_START_TIME.metadata = types.MappingProxyType({"kafka_type": "int64"})
 
 KEYS = {name: key for key, name in api_key_map.items()}
 _ZEROS = {"string": "", "bytes": b"", "bool": False, "timedelta_i32": timedelta(seconds=5)}

@@ -96,7 +96,9 @@ class Call:
         for key, request in requests.items():
             if not isinstance(request, Refusal):
                 gathering.missing += 1
-                self.listener.handler_of(request)(request, _InnerReply(self.reply, gathering, key))
+                reply = _InnerReply(self.reply, gathering, key)
+                reply.operation = self.listener.changes.invoke(self.reply.peer, request)
+                self.listener.handler_of(request)(request, reply)
         gathering.is_waiting = gathering.missing > 0
         if not gathering.is_waiting:
             then(self, gathering.responses, *args)
@@ -136,15 +138,18 @@ class _Gathering:
 class _InnerReply(Reply):
     """Takes the model's response to one part of a request, which does not go over the network."""
 
-    __slots__ = ("_gathering", "_key")
+    __slots__ = ("_gathering", "_key", "operation")
 
     def __init__(self, reply: Reply, gathering: _Gathering, key: Any) -> None:
         super().__init__(reply.connection, reply.correlation)
         self._gathering = gathering
         self._key = key
+        self.operation: int | None = None
 
     def send(self, response: Any) -> None:
         gathering = self._gathering
+        if self.operation is not None:
+            gathering.call.listener.changes.complete(self.operation, response)
         gathering.responses[self._key] = response
         gathering.missing -= 1
         if gathering.is_waiting and not gathering.missing:

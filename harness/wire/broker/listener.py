@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from fencepost.harness.wire.broker.call import Call
+from fencepost.harness.wire.broker.changes import Changes
 from fencepost.harness.wire.broker.frames import MalformedFrame, RequestFrame, request_class
 from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.model.broker.kafka_apis import KafkaApis
@@ -27,7 +28,10 @@ class WireListener:
     creating: the topics that this broker is creating on first use.
     """
 
-    def __init__(self, node: Node, broker: KafkaApis, context: SharedContext, handlers: Mapping[str, Handler]) -> None:
+    def __init__(
+        self, node: Node, broker: KafkaApis, context: SharedContext, changes: Changes, handlers: Mapping[str, Handler]
+    ) -> None:
+        self.changes = changes
         self.node = node
         self.broker = broker
         self.context = context

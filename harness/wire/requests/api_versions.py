@@ -13,6 +13,7 @@ from fencepost.harness.wire.requests import (
     classic_groups,
     configs,
     consumer_groups,
+    delete_records,
     fetch,
     find_coordinator,
     group_administration,
@@ -22,6 +23,7 @@ from fencepost.harness.wire.requests import (
     produce,
     replicas,
     topics,
+    transaction_administration,
     transactions,
 )
 from fencepost.model.protocol import errors
@@ -94,6 +96,7 @@ APIS = (
     Api(API_VERSIONS, "api_versions", 0, 4, handle),
     Api(19, "create_topics", 2, 7, topics.handle_create),
     Api(20, "delete_topics", 1, 6, topics.handle_delete),
+    Api(21, "delete_records", 0, 2, delete_records.handle),
     Api(22, "init_producer_id", 0, 5, transactions.handle_init_producer_id),
     Api(23, "offset_for_leader_epoch", 2, 4, list_offsets.handle_leader_epoch),
     Api(24, "add_partitions_to_txn", 0, 3, transactions.handle_add_partitions),
@@ -114,6 +117,9 @@ APIS = (
     Api(46, "list_partition_reassignments", 0, 0, replicas.handle_list_reassignments),
     Api(47, "offset_delete", 0, 0, offsets.handle_delete),
     Api(60, "describe_cluster", 0, 2, metadata.handle_describe_cluster),
+    Api(61, "describe_producers", 0, 0, transaction_administration.handle_describe_producers),
+    Api(65, "describe_transactions", 0, 0, transaction_administration.handle_describe),
+    Api(66, "list_transactions", 0, 1, transaction_administration.handle_list),
     Api(68, "consumer_group_heartbeat", 0, 1, consumer_groups.handle_heartbeat, needs_kraft=True),
     Api(69, "consumer_group_describe", 0, 1, consumer_groups.handle_describe, needs_kraft=True),
     Api(75, "describe_topic_partitions", 0, 0, metadata.handle_describe_topic_partitions, needs_kraft=True),

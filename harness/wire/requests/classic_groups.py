@@ -1,5 +1,8 @@
 """JoinGroup (11), Heartbeat (12), LeaveGroup (13) and SyncGroup (14): the classic group protocol."""
 
+from collections.abc import Callable
+from typing import Any
+
 from fencepost.harness.wire.broker.call import PRINCIPAL, Call
 from fencepost.harness.wire.codec.consumer_protocol import (
     Subscription,
@@ -24,12 +27,19 @@ from fencepost.model.protocol.group import (
 _MEMBER_ID_VERSION, _SKIP_ASSIGNMENT_VERSION = 4, 9
 
 
+def _ask(call: Call, request: Any, then: Callable[..., None]) -> None:
+    if call.request.group_id:
+        call.ask(request, then)
+    else:
+        call.respond(error_code=errors.INVALID_GROUP_ID)
+
+
 def handle_join(call: Call) -> None:
     """Join a group. Version 0 has no rebalance timeout, and uses the session timeout for it."""
     request = call.request
     is_consumer = request.protocol_type == CONSUMER_PROTOCOL_TYPE and request.protocols
     subscription = read_subscription(request.protocols[0].metadata) if is_consumer else Subscription()
-    call.ask(JoinGroupRequest(
+    _ask(call, JoinGroupRequest(
         request.group_id, request.member_id, request.get("group_instance_id"), request.session_timeout * 1000,
         max(0, request.get("rebalance_timeout", request.session_timeout)) * 1000, subscription.topics, PRINCIPAL,
         protocol_type=request.protocol_type, protocols=tuple((one.name, one.metadata) for one in request.protocols),
@@ -56,7 +66,7 @@ def handle_sync(call: Call) -> None:
     if "protocol_type" in vars(request) and None in (request.protocol_type, request.protocol_name):
         call.respond(error_code=errors.INCONSISTENT_GROUP_PROTOCOL)
         return
-    call.ask(SyncGroupRequest(
+    _ask(call, SyncGroupRequest(
         request.group_id, request.member_id, request.get("group_instance_id"), request.generation_id,
         tuple((member_id, one.partitions) for member_id, one in assignments.items()), PRINCIPAL,
         opaque_assignments=tuple((one.member_id, one.assignment) for one in request.assignments),
@@ -76,7 +86,7 @@ def _respond_sync(call: Call, response: SyncGroupResponse) -> None:
 def handle_heartbeat(call: Call) -> None:
     """Renew a member's session."""
     request = call.request
-    call.ask(GroupHeartbeatRequest(
+    _ask(call, GroupHeartbeatRequest(
         request.group_id, request.member_id, request.get("group_instance_id"), request.generation_id, PRINCIPAL,
     ), _respond_heartbeat)
 
@@ -88,6 +98,9 @@ def _respond_heartbeat(call: Call, response: GroupResponse) -> None:
 def handle_leave(call: Call) -> None:
     """Remove members from a group. Before version 3 there is one, and its error is that of the request."""
     request = call.request
+    if not request.group_id:
+        call.respond(error_code=errors.INVALID_GROUP_ID)
+        return
     call.ask_all({
         (position, member.member_id, member.get("group_instance_id")): LeaveGroupRequest(
             request.group_id, member.member_id, member.get("group_instance_id"), PRINCIPAL)

@@ -11,7 +11,7 @@ from typing import Any
 from fencepost.harness.wire.broker.call import PRINCIPAL, Call, Refusal
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
-from fencepost.model.configuration.known import TOPIC_PROPERTIES, Definition, definitions, is_public
+from fencepost.model.configuration.known import RELEASES, TOPIC_PROPERTIES, Definition, definitions, is_public
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.values import check_defined
 from fencepost.model.controller.configuration_control import is_legal_topic_name
@@ -19,7 +19,7 @@ from fencepost.model.metadata.records import CLUSTER_NAME
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest
 
-_RELEASE = "4.1"
+_RELEASE = RELEASES[-1]
 _RESOURCE_TYPES = {2: "topic", 4: "broker"}
 #: The sources of a value, from the one that takes precedence.
 _OF_TOPIC, _OF_BROKER, _OF_CLUSTER, _STATIC, _DEFAULT = range(1, 6)

@@ -1,6 +1,6 @@
 """ConsumerGroupHeartbeat (68) and ConsumerGroupDescribe (69): the consumer group protocol (KIP-848)."""
 
-from fencepost.harness.wire.broker.call import PRINCIPAL, Call
+from fencepost.harness.wire.broker.call import PRINCIPAL, Call, Refusal
 from fencepost.harness.wire.codec.consumer_protocol import indexes_by_topic
 from fencepost.harness.wire.codec.writer import Values
 from fencepost.harness.wire.requests.acls import authorized_operations
@@ -49,8 +49,9 @@ def _assignment(call: Call, partitions: tuple[TopicIdPartition, ...]) -> Values:
 
 def handle_describe(call: Call) -> None:
     """Respond with the members of each group, and their current and target assignments."""
-    requests = {group: DescribeGroupRequest(group, CONSUMER, PRINCIPAL) for group in call.request.group_ids}
-    call.ask_all(requests, _respond_describe)
+    call.ask_all({
+        group: DescribeGroupRequest(group, CONSUMER, PRINCIPAL) if group else Refusal(errors.INVALID_GROUP_ID)
+        for group in call.request.group_ids}, _respond_describe)
 
 
 def _respond_describe(call: Call, responses: dict[str, DescribeGroupResponse]) -> None:

@@ -74,7 +74,9 @@ class _Fetch:
         response: FetchResponse = call.ask_now(FetchRequest(
             *partition.key, call.context.topic_id_of(partition.uuid) or None, -1, -1,
             max(-1, wanted.get("current_leader_epoch", -1)), wanted.fetch_offset, wanted.get("last_fetched_epoch", -1),
-            0, 0, max(0, max_bytes), PRINCIPAL, bool(request.isolation_level)))
+            0, 0, max(1, max_bytes), PRINCIPAL, bool(request.isolation_level)))
+        if response.diverging and response.error is None:
+            response.last_stable_offset = call.broker.replica_manager.partitions[partition.name].last_stable_offset
         if not is_first and response.batches and response.batches[0].size_bytes > max_bytes:
             return replace(response, batches=(), aborted=())
         if call.version < _ZSTD_VERSION and any(map(_is_zstd, response.batches)):
@@ -125,9 +127,9 @@ def encoded_batch(call: Call, batch: RecordBatch) -> bytes:
     if batch.payload is not None:
         data = batch.payload.data
         if batch.is_thinned:
-            kept = {record.offset - batch.base_offset for record in batch.records}
+            kept = [record.offset - batch.base_offset for record in batch.records]
             records = batches.read_records(data, call.context.limits.decompressed_bytes)
-            data = batches.encoded(batches.read_header(data), [one for one in records if one.offset_delta in kept])
+            data = batches.encoded(batches.read_header(data), [records[position] for position in kept])
         return batches.placed(data, batch.base_offset, batch.leader_epoch)
     time_ms = call.context.timestamp_ms(batch.max_timestamp_us)
     attributes = batches.TRANSACTIONAL * batch.is_transactional

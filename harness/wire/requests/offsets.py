@@ -18,6 +18,8 @@ from fencepost.model.protocol.group import (
 
 #: The first version of OffsetCommit for members of the consumer protocol.
 _MEMBER_EPOCH_VERSION = 9
+#: The first version of TxnOffsetCommit with TRANSACTION_ABORTABLE.
+_ABORTABLE_VERSION = 4
 #: The first version of OffsetFetch with an error for the whole group.
 _GROUP_ERROR_VERSION = 2
 
@@ -54,8 +56,10 @@ class Commit:
             call.respond(topics=by_topic(self.results, "partitions"))
 
     def _respond(self, call: Call, response: Any) -> None:
-        call.respond(topics=by_topic(
-            {partition: error or response.error for partition, error in self.results.items()}, "partitions"))
+        is_unknown = response.error == errors.TRANSACTION_ABORTABLE and call.version < _ABORTABLE_VERSION
+        error = errors.INVALID_TXN_STATE if is_unknown else response.error
+        results = {partition: own or error for partition, own in self.results.items()}
+        call.respond(topics=by_topic(results, "partitions"))
 
 
 def handle_commit(call: Call) -> None:
@@ -112,6 +116,9 @@ def _fetched(call: Call, response: OffsetFetchResponse, asked: list[Named] | Non
 
 def handle_delete(call: Call) -> None:
     """Delete offsets. Each topic is a request of its own, because only those that the group reads are refused."""
+    if not call.request.group_id:
+        call.respond(error_code=errors.INVALID_GROUP_ID)
+        return
     results: dict[Named, str | None] = {}
     requests: dict[str, OffsetDeleteRequest] = {}
     for topic in call.request.topics:

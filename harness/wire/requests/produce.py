@@ -28,8 +28,9 @@ from fencepost.model.protocol.records import Payload
 INVALID_RECORD = "INVALID_RECORD"
 _TOO_LARGE = "MESSAGE_TOO_LARGE"
 _NO_TIMESTAMP = -1
-#: The first versions with zstd, with the leader in an error (KIP-951), and with transaction protocol 2.
-_ZSTD_VERSION, _LEADER_VERSION, _TRANSACTION_2_VERSION = 7, 10, 12
+#: The first versions with zstd, with the leader in an error (KIP-951), with TRANSACTION_ABORTABLE, and with
+#: transaction protocol 2.
+_ZSTD_VERSION, _LEADER_VERSION, _ABORTABLE_VERSION, _TRANSACTION_2_VERSION = 7, 10, 11, 12
 
 
 class _RefusedError(Exception):
@@ -49,11 +50,16 @@ def handle(call: Call) -> None:
             requests[partition] = lookup_error(call, partition, "WRITE") or _request(call, partition, data)
         except _RefusedError as error:
             requests[partition] = error.refusal
-    if any(isinstance(one, ProduceRequest) and one.transactional_id == "" for one in requests.values()):
+    if call.request.transactional_id is None and any(map(_is_transactional, sent.values())):
         requests = dict.fromkeys(requests, Refusal(errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED))
     report(call.node, call.reply, "producing", [
         partition.topic for partition, one in requests.items() if isinstance(one, ProduceRequest)])
     call.ask_all(requests, _respond, sent, requests)
+
+
+def _is_transactional(data: Message) -> bool:
+    batch = data.records or b""
+    return len(batch) >= batches.HEADER_BYTES and bool(batches.read_header(batch).attributes & batches.TRANSACTIONAL)
 
 
 def _request(call: Call, partition: Named, data: Message) -> ProduceRequest:
@@ -66,10 +72,8 @@ def _request(call: Call, partition: Named, data: Message) -> ProduceRequest:
     append = ProduceRequest(
         *partition.key, (), request.acks or 1, max(0, request.timeout) * 1000, PRINCIPAL, max(-1, header.producer_id),
         header.producer_epoch, header.base_sequence,
-        transactional_id=request.transactional_id or "" if header.attributes & batches.TRANSACTIONAL else None,
+        transactional_id=request.transactional_id if _is_transactional(data) else None,
         transaction_version=2 if call.version >= _TRANSACTION_2_VERSION else 1)
-    if append.transactional_id == "":
-        return append
     if request.acks not in (-1, 0, 1):
         raise _RefusedError("INVALID_REQUIRED_ACKS")
     if partition.topic in INTERNAL_TOPICS:
@@ -78,7 +82,7 @@ def _request(call: Call, partition: Named, data: Message) -> ProduceRequest:
         raise _RefusedError(call.broker.replica_manager.missing_error(*partition.key))
     _check_header(call, partition.topic, batch, header)
     records = _records(call, batch, header)
-    if "compact" in topic_config(call, partition.topic, "cleanup.policy"):
+    if call.broker.replica_manager.cleaner.is_compacted(partition.topic):
         _check_records(INVALID_RECORD, "has no key, and the topic is compacted", [one.key is None for one in records])
         append.keys = tuple(record.key for record in records)
         append.values = tuple(None if record.value is None else "" for record in records)
@@ -102,7 +106,7 @@ def _only_batch(data: bytes) -> bytes:
     if len(found) != 1 or found[0][batches.MAGIC_POSITION] != batches.MAGIC:
         raise _RefusedError(INVALID_RECORD, "a partition's data must be exactly one batch of message format 2")
     if len(found[0]) < batches.HEADER_BYTES:
-        raise _RefusedError(errors.CORRUPT_MESSAGE)
+        raise _RefusedError(errors.UNKNOWN_SERVER_ERROR, "the batch is shorter than its header")
     return found[0]
 
 
@@ -135,8 +139,9 @@ def _records(call: Call, batch: bytes, header: BatchHeader) -> list[ClientRecord
         raise _RefusedError(errors.UNKNOWN_SERVER_ERROR, f"the batch cannot be decompressed: {error}") from None
     except InvalidRecordsError as error:
         raise _RefusedError(INVALID_RECORD, str(error)) from None
-    _check_records(INVALID_RECORD, "has the wrong offset", [
-        record.offset_delta != position for position, record in enumerate(records)])
+    is_compressed = header.attributes & batches.CODEC_BITS
+    if is_compressed and any(record.offset_delta != position for position, record in enumerate(records)):
+        raise _RefusedError(errors.UNKNOWN_SERVER_ERROR, "the offsets in a compressed batch must count from 0")
     return records
 
 
@@ -150,17 +155,17 @@ def _with_timestamps(call: Call, topic: str, batch: bytes, records: list[ClientR
     """Check the records' times. Return the batch with the topic's timestamp type and its maximum timestamp."""
     header, now_ms = batches.read_header(batch), call.context.real_ms(call.node.wall_us)
     if topic_config(call, topic, "message.timestamp.type") == "LogAppendTime":
+        _check_records("INVALID_TIMESTAMP", "has the timestamp type LogAppendTime, which only a broker may set", [
+            bool(header.attributes & batches.LOG_APPEND_TIME)] * len(records))
         wanted = header._replace(attributes=header.attributes | batches.LOG_APPEND_TIME, max_timestamp_ms=now_ms)
     else:
-        if header.attributes & batches.LOG_APPEND_TIME:
-            raise _RefusedError("INVALID_TIMESTAMP", "only a broker may set the timestamp type LogAppendTime",
-                                tuple(range(len(records))))
         first_ms = max(-(1 << 63), now_ms - int(topic_config(call, topic, "message.timestamp.before.max.ms")))
         last_ms = min((1 << 63) - 1, now_ms + int(topic_config(call, topic, "message.timestamp.after.max.ms")))
         times_ms = [record.timestamp_ms for record in records]
         _check_records("INVALID_TIMESTAMP", "has a timestamp outside the topic's range", [
             not first_ms <= time_ms <= last_ms and time_ms != _NO_TIMESTAMP for time_ms in times_ms])
-        wanted = header._replace(max_timestamp_ms=max(_NO_TIMESTAMP, *times_ms))
+        wanted = header._replace(
+            attributes=header.attributes & ~batches.LOG_APPEND_TIME, max_timestamp_ms=max(_NO_TIMESTAMP, *times_ms))
     if wanted != header:
         batch = batches.assembled(wanted, batch[batches.HEADER_BYTES:])
     return batch, wanted.max_timestamp_ms
@@ -171,26 +176,35 @@ def _respond(call: Call, responses: dict[Named, Any], sent: dict[Named, Message]
         call.hang_up() if any(response.error for response in responses.values()) else call.end()
         return
     endpoints: dict[int, Values] = {}
-
-    def values_of(partition: Named, response: Any) -> Values:
-        is_refused = isinstance(response, Refusal)
-        replica = call.broker.replica_manager.partitions.get(partition.name)
-        values = {"batch": sent[partition].batch, "is_refused": is_refused, "error_code": response.error,
-                  "base_offset": -1}
-        if response.error is None:
-            header = batches.read_header(requests[partition].payload.data)
-            values.update(
-                base_offset=response.base_offset, log_start_offset=-1 if replica is None else replica.log.start_offset,
-                log_append_time=header.max_timestamp_ms if header.attributes & batches.LOG_APPEND_TIME else -1)
-        elif response.error == errors.NOT_LEADER_OR_FOLLOWER and call.version >= _LEADER_VERSION:
-            values.update(current_leader(call, partition, endpoints))
-        elif response.error in (errors.OUT_OF_ORDER_SEQUENCE_NUMBER, errors.UNKNOWN_PRODUCER_ID) and replica:
-            values["log_start_offset"] = replica.log.start_offset
-        elif is_refused:
-            values.update(error_message=response.message, record_errors=[
-                {"batch_index": position, "batch_index_error_message": response.message}
-                for position in response.records])
-        return values
-
-    topics = by_topic(responses, "partition_responses", values_of)
+    topics = by_topic(responses, "partition_responses", lambda partition, response: {
+        "batch": sent[partition].batch, "is_refused": isinstance(response, Refusal),
+        **(_error(call, partition, response, endpoints) if response.error else
+           _success(call, partition, requests[partition], response.base_offset))})
     call.respond(responses=topics, node_endpoints=tuple(endpoints.values()))
+
+
+def _success(call: Call, partition: Named, request: ProduceRequest, base_offset: int) -> Values:
+    """Like Kafka, give a duplicate the timestamp of its first copy, whatever the topic's timestamp type is."""
+    replica = call.broker.replica_manager.partitions.get(partition.name)
+    producer = None if replica is None else replica.log.producers.entries.get(request.producer_id)
+    copies = [] if producer is None else [one.payload for one in producer.batches if one.base_offset == base_offset]
+    stored = copies[0] if copies else request.payload
+    assert stored is not None
+    header = batches.read_header(stored.data)
+    has_time = stored is not request.payload or header.attributes & batches.LOG_APPEND_TIME
+    return {"error_code": None, "base_offset": base_offset,
+            "log_append_time": header.max_timestamp_ms if has_time else -1,
+            "log_start_offset": -1 if replica is None else replica.log.deleted_offset}
+
+
+def _error(call: Call, partition: Named, response: Any, endpoints: dict[int, Values]) -> Values:
+    error, replica = response.error, call.broker.replica_manager.partitions.get(partition.name)
+    if error == errors.TRANSACTION_ABORTABLE and call.version < _ABORTABLE_VERSION:
+        error = errors.INVALID_TXN_STATE
+    values = {"error_code": error, "base_offset": -1}
+    if error == errors.NOT_LEADER_OR_FOLLOWER and call.version >= _LEADER_VERSION:
+        return {**values, **current_leader(call, partition, endpoints)}
+    if isinstance(response, Refusal):
+        return {**values, "error_message": response.message, "record_errors": [
+            {"batch_index": position, "batch_index_error_message": response.message} for position in response.records]}
+    return {**values, "log_start_offset": -1 if replica is None else replica.log.deleted_offset}

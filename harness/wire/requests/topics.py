@@ -9,6 +9,7 @@ from fencepost.harness.wire.broker.listener import WireListener
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
 from fencepost.harness.wire.requests.configs import described_topic_configs, topic_config_error
+from fencepost.harness.wire.requests.partitions import INTERNAL_TOPICS
 from fencepost.model.controller.configuration_control import is_legal_topic_name
 from fencepost.model.metadata.records import CLUSTER_NAME
 from fencepost.model.protocol import errors
@@ -28,12 +29,15 @@ def create_on_first_use(call: Call, name: str) -> str:
     partitions = call.context.config.num_partitions * (len(creating) + 1)
     if name not in creating and name != _METADATA_TOPIC and _limit_error(call, partitions) is None:
         creating.add(name)
-        call.broker.administer(AdminRequest("create-topic", {"name": name}), _on_created, call.listener, name)
+        request = AdminRequest("create-topic", {"name": name})
+        process = call.listener.changes.invoke(call.reply.peer, request)
+        call.broker.administer(request, _on_created, call.listener, name, process)
     return errors.UNKNOWN_TOPIC_OR_PARTITION
 
 
-def _on_created(response: AdminResponse | None, listener: WireListener, name: str) -> None:
+def _on_created(response: AdminResponse | None, listener: WireListener, name: str, process: int) -> None:
     listener.creating.discard(name)
+    listener.changes.complete(process, response or AdminResponse(errors.REQUEST_TIMED_OUT))
 
 
 def _limit_error(call: Call, added: int) -> Refusal | None:
@@ -42,7 +46,7 @@ def _limit_error(call: Call, added: int) -> Refusal | None:
         return None
     message = f"the simulated cluster holds at most {limit:,} partitions"
     call.context.note_gap(message)
-    return Refusal("POLICY_VIOLATION", message)
+    return Refusal(errors.POLICY_VIOLATION, message)
 
 
 def _by_name(topics: Sequence[Message]) -> dict[str, Message | None]:
@@ -133,6 +137,8 @@ def handle_delete(call: Call) -> None:
             requests[name, uuid] = Refusal(errors.INVALID_REQUEST, "give each topic once, by either its name or its id")
         elif found is None:
             requests[name, uuid] = Refusal(errors.UNKNOWN_TOPIC_ID)
+        elif found in INTERNAL_TOPICS:
+            requests[name, uuid] = Refusal(errors.INVALID_REQUEST, "the simulated cluster keeps its internal topics")
         else:
             requests[found, uuid] = AdminRequest("delete-topic", {"name": found}, PRINCIPAL)
     call.ask_all(requests, _respond_delete)

@@ -14,9 +14,13 @@ _END_OFFSET = attrgetter("end_offset")
 
 
 class BatchFile(LogFile[RecordBatch]):
-    """A log of whole batches, in the order of their offsets."""
+    """A log of whole batches, in the order of their offsets. deleted_offset: its log start offset checkpoint."""
 
-    __slots__ = ()
+    __slots__ = ("deleted_offset",)
+
+    def __init__(self, dirty_expire_us: int) -> None:
+        super().__init__(dirty_expire_us)
+        self.deleted_offset = 0
 
     @property
     def end_offset(self) -> int:

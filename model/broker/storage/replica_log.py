@@ -25,8 +25,8 @@ class ReplicaLog:
     """
 
     __slots__ = (
-        "_checkpoint", "_checkpoint_name", "_file", "_node", "compacted_end", "end_offset", "epochs", "flushed_us",
-        "latest_epoch", "name", "producers", "start_offset", "transactions",
+        "_checkpoint", "_checkpoint_name", "_file", "_node", "compacted_end", "deleted_offset", "end_offset", "epochs",
+        "flushed_us", "latest_epoch", "name", "producers", "start_offset", "transactions",
     )
 
     def __init__(self, node: Node, name: str) -> None:
@@ -87,6 +87,7 @@ class ReplicaLog:
         """Derive the producers and transactions from the file. A transaction whose marker is gone is open again."""
         self.start_offset, self.end_offset = self._file.start_offset, self._file.end_offset
         self.compacted_end = 0
+        self.deleted_offset = self._file.deleted_offset = min(self._file.deleted_offset, self.end_offset)
         self.producers = ProducerState()
         self.transactions = TransactionIndex()
         for batch in self._file.entries:
@@ -135,6 +136,13 @@ class ReplicaLog:
         self._file.replace_start(end_offset, batches)
         self._replay()
         self.producers, self.compacted_end = producers, end_offset
+
+    def delete_records(self, offset: int) -> None:
+        """Raise `deleted_offset`, below which consumers read nothing (DeleteRecords, KIP-107).
+
+        That is Kafka's log start offset. Here the batches stay, and followers still copy them.
+        """
+        self.deleted_offset = self._file.deleted_offset = max(self.deleted_offset, offset)
 
     def reset(self, start_offset: int) -> None:
         """Empty the log and restart it at `start_offset`."""

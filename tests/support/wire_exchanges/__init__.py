@@ -1,0 +1,28 @@
+"""Exchanges of requests and responses that a real broker and the simulated one must have in common.
+
+Each exchange is a function of a `Peer`, which is one broker with the id 1. Both sides get the same bytes, except for
+the ids that they have made themselves. `kafka-4.4.0.txt` has the responses of the real one.
+"""
+
+from collections.abc import Callable
+from pathlib import Path
+
+from wire_exchanges import administration, groups, records, transactions
+from wire_exchanges.peer import Peer
+
+VERSION = "4.4.0"
+#: The settings of both brokers.
+PROPERTIES = {
+    "default.replication.factor": "1", "min.insync.replicas": "1", "group.initial.rebalance.delay.ms": "0",
+    "offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "1",
+    "transaction.state.log.num.partitions": "1", "transaction.state.log.replication.factor": "1",
+    "transaction.state.log.min.isr": "1"}
+EXCHANGES: dict[str, Callable[[Peer], None]] = {
+    exchange.__name__: exchange
+    for module in (records, groups, transactions, administration) for exchange in module.EXCHANGES}
+STORED = Path(__file__).with_name(f"kafka-{VERSION}.txt")
+
+
+def stored_lines(name: str) -> list[str]:
+    """Return what the real broker answered in an exchange."""
+    return STORED.read_text().split(f"# {name}\n")[1].partition("\n\n")[0].splitlines()
