@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass, replace
 
+from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
+
 #: The shortest timeout that generators use: about the time of a few messages and fsyncs.
 _SHORTEST_US = 20_000
 
@@ -32,6 +34,11 @@ class FaultTiming:
     def side(self) -> str:
         """The mode whose nodes the faults target: `kraft` or `zk`."""
         return "zk" if self.quorum == "zookeepers" else "kraft"
+
+    @property
+    def has_transactions(self) -> bool:
+        """Whether the workload has transactions."""
+        return any(partition.startswith(TRANSACTIONS_TOPIC) for partition in self.partitions)
 
     def normalized(self) -> "FaultTiming":
         """Return a copy whose timeouts are ordered as in Kafka's defaults, so that they form valid ranges.

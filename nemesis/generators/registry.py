@@ -31,6 +31,7 @@ from fencepost.nemesis.generators.steps import (
     lag,
     miss,
     move_back,
+    overtake_request,
     react,
     remove_follower,
     request,
@@ -102,6 +103,8 @@ GENERAL = (
     _general("impaired-handover", 1, 4, during(impair_leader, chain(sometimes(_BEGINNING, 1, 2), hand_over))),
     _general("missed-changes", 1, 3, chain(request, miss, repeat(change_again, 1, 3))),
 )
+#: The additional episodes of a run with transactions, whose requests take effect in the order of their arrival.
+WITH_TRANSACTIONS = (_general("overtaken-requests", 1, 12, repeat(overtake_request, 2, 5)),)
 #: The episode that hits the quorum while the cluster starts, and one in how many general seeds has it.
 FIRST_START = Entry(
     "first-start", 1, mix((repeat(depose, 3, 6), 4), (repeat(mix((react, 1), (crash_at_write, 1)), 1, 3), 1)))

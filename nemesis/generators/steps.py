@@ -276,6 +276,15 @@ def hold_message(context: Context) -> list[Fault]:
                   name=context.next_name, until=until if rng.chance(1, 2) else None)]
 
 
+def overtake_request(context: Context) -> list[Fault]:
+    """Hold a request while its sender retries and goes on. Release it just before a later one of its type arrives."""
+    rng, name = context.rng, context.next_name
+    point = SENT + rng.choice([message for message in context.group.messages if not message.endswith("Response")])
+    duration_us = 2 * max(context.timing.request_timeout_us, *context.group.timeouts_us)
+    return [Fault(HoldMessage.name, duration_us, None, _at(context, point, _count(rng)), dict(HERE), name=name,
+                  until=Trigger(point, rng.weighted(((2, 4), (3, 2), (4, 1))), by=name))]
+
+
 def depose(context: Context) -> list[Fault]:
     """Take the leader out. After an earlier fault, and while the cluster starts, hit a leader as it takes over.
 

@@ -4,7 +4,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
-from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.targets import RandomSource
@@ -55,7 +54,7 @@ class Swarm:
     def of_all(cls, rng: RandomSource, timing: FaultTiming, entries: Sequence[Entry], kinds: Sequence[str]) -> "Swarm":
         """Return the swarm that leaves nothing out."""
         chosen = MIGRATION_GROUPS if timing.is_migration else GROUPS
-        if any(partition.startswith(TRANSACTIONS_TOPIC) for partition in timing.partitions):
+        if timing.has_transactions:
             chosen += TRANSACTION_GROUPS
         return cls(
             rng, timing.normalized(), [(entry, entry.weight or 1) for entry in entries if timing.side in entry.modes],
