@@ -62,8 +62,8 @@ class TransactionEndings(MarkerChannel):
         """Return whether an earlier, failed attempt to fence has already raised the epoch in memory (KAFKA-9666)."""
         return transaction.has_failed_fence
 
-    def can_fence(self, value: TxnValue) -> bool:
-        """Return whether the coordinator can abort the transaction: always, even in the highest epoch."""
+    def can_end_in_next_epoch(self, value: TxnValue) -> bool:
+        """Return whether a decision that raises the epoch is possible: always, even in the highest epoch."""
         return True
 
     def rotates_producer_id(self, why: str) -> bool:
@@ -144,6 +144,9 @@ class TransactionEndings(MarkerChannel):
     ) -> None:
         """Write Prepare* and start the markers. Call `then(error, the state after the transaction, *args)`."""
         value, next_id = transaction.value, -1
+        if version >= 2 and not self.can_end_in_next_epoch(value):
+            then(errors.UNKNOWN_SERVER_ERROR, value, *args)
+            return
         if version >= 2 and self.is_exhausted(value.producer_epoch) and self.rotates_producer_id(why):
             next_id = self._producer_ids.take()
             if next_id < 0:
@@ -170,7 +173,7 @@ class TransactionEndings(MarkerChannel):
         In protocol version 1 the epoch is raised in memory before the append, and stays raised if that fails.
         """
         value = transaction.value
-        if not self.can_fence(value):
+        if not self.can_end_in_next_epoch(value):
             then(errors.UNKNOWN_SERVER_ERROR, value, *args)
             return
         if self._version < 2 and self.raises_epoch_to_fence(why) and not self.has_raised_epoch(transaction):

@@ -66,10 +66,11 @@ class Sender:
         self.gaps.clear()
 
     def add(self, batch: Batch) -> None:
-        """Queue a batch."""
+        """Queue a batch. It leaves in a later event, so an abort that follows at once still finds it unsent."""
         self.batches.append(batch)
         batch.timer = self._client.schedule(self._client.producer_config.max_block_us, self._expire, batch)
-        self.send_ready()
+        self._accept(batch)
+        self._client.schedule(0, self.send_ready)
 
     def give_up(self, error: str, sent_too: bool) -> None:
         """End the batches that were never sent, or all, without a new failure of the transaction."""
