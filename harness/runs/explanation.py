@@ -29,7 +29,7 @@ def explain(result: RunResult, rule: str | None = None, watch: ProgressListener 
         budget = Budget(WORK)
         causes = Causes(result.header, result.events, _trace(result, violation["time_us"], budget))
         experiments, untried = _experiments(result, causes, violation, budget)
-        result.explained = {violations.index(violation): explanation(causes, violation, experiments, untried)}
+        result.explained[violations.index(violation)] = explanation(causes, violation, experiments, untried)
 
 
 def explanation(

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 _SEARCH_BATCH_EVENTS = 512
 #: The interval, in virtual time, at which `injects_no_fault` inspects the history.
 _STEP_US = 500_000
-#: Later violations of a rule mostly repeat the first ones, so they get no steps.
+#: Later violations of a rule mostly repeat the first. So only the first of each key gets steps, for this many keys.
 _EXPLAINED_PER_RULE = 3
 
 T = TypeVar("T")
@@ -101,7 +101,7 @@ class RunResult:
     stopped_at: the number of events after which `until_failure` stopped the run, or None if it ran to its end.
     away: the downtime of the services that clients need.
     evidence: what was checked and what was left out; its `reasons` say why the verdict cannot be `valid`.
-    explained: what a replay and experiments showed, by the position of the violation in `report`.
+    explained: the fields that explain each violation, by its position in `report`, once they are known.
     """
 
     spec: "RunSpec"
@@ -285,11 +285,20 @@ def verdict_report(
     conclusion: Conclusion, digest_: str, header: dict[str, Any], events: "Sequence[Event]",
     results: "Sequence[Result]", explained: dict[int, dict[str, Any]] | None = None,
 ) -> dict[str, Any]:
-    """Return the part of a report that any history has: verdict, violations, expected losses and checkers' notes."""
+    """Return the part of a report that any history has: verdict, violations, expected losses and checkers' notes.
+
+    explained: as in `RunResult`; the violations that it lacks are added.
+    """
     causes, violations = Causes(header, events), violations_of(results)
+    explained = {} if explained is None else explained
+    keys: dict[str, list[str | None]] = {}
     for place, violation in enumerate(violations):
-        is_early = [one["rule"] for one in violations[:place]].count(violation["rule"]) < _EXPLAINED_PER_RULE
-        violation.update((explained or {}).get(place) or step_fields(causes.steps(violation) if is_early else []))
+        earlier = keys.setdefault(violation["rule"], [])
+        is_new = violation["key"] not in earlier and len(earlier) < _EXPLAINED_PER_RULE
+        earlier += [violation["key"]] * is_new
+        if place not in explained:
+            explained[place] = step_fields(causes.steps(violation) if is_new else [])
+        violation.update(explained[place])
     excused = [
         {"rule": excuse.rule, "checker": result.checker, "reason": excuse.reason, "message": excuse.message,
          "events": list(excuse.events)}

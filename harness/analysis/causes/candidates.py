@@ -7,6 +7,7 @@ among the last things that happened to the subject. The scores only rank the can
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import islice
 
 from fencepost.harness.analysis.causes.contrast import PassingRun, repetitions, unmatched
 from fencepost.harness.analysis.causes.exchanges import (
@@ -43,10 +44,12 @@ _WEIGHTS = {
     **dict.fromkeys((
         "controller-claimed", "migration-claimed", "disk-lost", "log-truncate", "leader-start", "leader-seen"), 3.0),
 }
+#: Routine events that only repeat what others say.
+_UNREMARKABLE = frozenset(("raft-append", "raft-fetch", "metadata-applied", "authorised", "zk-append", "zk-apply"))
 #: The operations of administrators begin with these words.
 _ADMINISTRATION = ("delete-", "alter-", "reassign", "elect-", "add-", "remove-", "unregister-", "create-acl")
 #: The number of routine events and of others that are examined, counted back from the violation.
-_EXAMINED = 500
+_EXAMINED = 300
 #: A request that fails this often is being retried.
 _RETRIES = 4
 #: The maximum number of messages that are followed backwards.
@@ -149,29 +152,27 @@ class Candidates:
         return self._found[event.index]
 
     def _add_events(self) -> None:
-        left = {True: _EXAMINED, False: _EXAMINED}
-        reported: set[tuple[str | None, str]] = set()
-        for event in self._events:
-            if event.f == "leader-seen":  # every real broker reports each leadership; only the first is a change
-                if (event.key, str(event.epochs)) not in reported:
-                    self._of_event(event)
-                reported.add((event.key, str(event.epochs)))
-        repeated = set(repetitions(event for event in self._events if weight_of(event)))
-        for event in reversed(self._events):
-            is_routine = not weight_of(event)
-            if event.type == FAULT or event.f == "leader-seen" or not left[is_routine] or (
-                    is_routine and event.type != OBSERVE):
-                continue
-            if self._subject.closeness(event) >= 0.3:
-                left[is_routine] -= 1
-                candidate = self._of_event(event)
-                if event.index in repeated:
-                    candidate.score *= 0.5
-                elif not is_routine and any(abs(event.time_us - one) <= 500 for one in self._subject.times_us):
-                    candidate.score += 1.5
-                if event.f == "metadata-write" and not self._subject.keys and any(
-                        event.value["base_offset"] <= one < event.value["end_offset"] for one in self._subject.offsets):
-                    candidate.score += 3
+        subject = self._subject
+        observed = [event for event in self._events if event.type != FAULT]
+        changes = [event for event in observed if weight_of(event) and subject.closeness(event) >= 0.3]
+        # Every real broker reports each leadership. Only the first report is a change.
+        firsts = {(one.key, str(one.epochs)): one for one in reversed(changes) if one.f == "leader-seen"}
+        changes = [one for one in changes if one.f != "leader-seen" or firsts[one.key, str(one.epochs)] is one]
+        repeated = set(repetitions(changes[-_EXAMINED:]))
+        for event in changes[-_EXAMINED:]:
+            candidate = self._of_event(event)
+            if event.index in repeated:
+                candidate.score *= 0.5
+            elif any(abs(event.time_us - one) <= 500 for one in subject.times_us):
+                candidate.score += 1.5
+            if event.f == "metadata-write" and not subject.keys and any(
+                    event.value["base_offset"] <= one < event.value["end_offset"] for one in subject.offsets):
+                candidate.score += 3
+        # A routine event is a candidate only because of a remark.
+        routine = (event for event in reversed(observed) if event.type == OBSERVE and not weight_of(event)
+                   and event.f not in _UNREMARKABLE and subject.closeness(event) >= 0.5)
+        for event in islice(routine, _EXAMINED):
+            self._of_event(event)
 
     def _add_faults(self) -> None:
         faults = [fault for fault in self._past.describer.faults if fault.time_us <= self._subject.last_us]
