@@ -17,7 +17,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.search.campaign import CampaignConfig, run_seed
+from fencepost.harness.search.campaign import run_seed
+from fencepost.harness.search.results import CampaignConfig
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.bugs.registry import KnownBug

@@ -16,6 +16,7 @@ from fencepost.harness.advice.scenarios import scenarios
 from fencepost.harness.advice.simulator import Case, Simulator, work
 from fencepost.harness.advice.subjects import Subject
 from fencepost.harness.advice.table import RowResult, Table, merged, verdict_of
+from fencepost.harness.runtime.pool import MakePool, Pool
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.search.shrinking import shrink_spec
@@ -45,6 +46,7 @@ class Plan:
     must_stay_writable: tuple[str, ...] = ()
     explains_threats: bool = False
     shrink_runs: int | None = None
+    make_pool: MakePool = Pool
 
     @property
     def gated(self) -> tuple[str, ...]:
@@ -81,6 +83,8 @@ class Advice:
     groups: list[Assessment]
     shrunk: Shrunk | None = None
     interrupted: bool = False
+    #: Why the workers were lost, if that interrupted it.
+    lost: str | None = None
 
     @property
     def table(self) -> dict[str, RowResult]:
@@ -127,7 +131,7 @@ def advise(
     """Assess each group of topics. Every loss counts, even an expected one. Ctrl-C returns a partial result."""
     subjects = [replace(subject, spec=replace(subject.spec, excuses=False, faults=None)) for subject in subjects]
     cases = [_cases(subject, plan, is_weakest=place == 0) for place, subject in enumerate(subjects)]
-    with Workers(work, plan.jobs) as workers:
+    with Workers(work, plan.jobs, plan.make_pool) as workers:
         simulator = Simulator(workers, watch)
         groups = [Assessment(subject, simulator.table(subject, listed, "simulating failures"))
                   for subject, listed in zip(subjects, cases, strict=True)]
@@ -138,7 +142,7 @@ def advise(
             group.settings_for = {name: search.settings_for(name) for name in unexplained
                                   if name in group.table and group.table[name].loss}
             unexplained = [name for name in unexplained if name not in group.settings_for]
-    advice = Advice(plan, release, groups, interrupted=simulator.interrupted)
+    advice = Advice(plan, release, groups, interrupted=simulator.interrupted, lost=simulator.lost)
     if plan.shrink_seconds and not advice.interrupted:
         try:
             advice.shrunk = _shrink(advice, shrinking)

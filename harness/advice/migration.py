@@ -15,7 +15,7 @@ from fencepost.harness.compare import assumptions
 from fencepost.harness.compare.forking import CAN_FORK, run_in_fork
 from fencepost.harness.compare.migration import STEPS, BenchmarkCluster, Migration, time_migration
 from fencepost.harness.compare.published import MAX_EXTRAPOLATION
-from fencepost.harness.runtime.pool import Pool
+from fencepost.harness.runtime.pool import MakePool, Pool
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.errors import FencepostError
@@ -83,14 +83,16 @@ def benchmark_cluster(cluster: RunSpec, partitions: int, topics: int) -> Benchma
         partitions, topics, cluster.seed)
 
 
-def advise_migration(benchmark: BenchmarkCluster, jobs: int, watch: ProgressListener = NO_PROGRESS) -> MigrationAdvice:
+def advise_migration(
+    benchmark: BenchmarkCluster, jobs: int, watch: ProgressListener = NO_PROGRESS, make_pool: MakePool = Pool
+) -> MigrationAdvice:
     """Time a migration, and crash nodes during it. Raises FencepostError if a migration does not finish."""
     sizes = sizes_for(benchmark.partitions)
     crashing = _Item(_of_size(benchmark, min(_CRASH_PARTITIONS, benchmark.partitions)), True)
     items = [crashing, *(_Item(_of_size(benchmark, size), False) for size in reversed(sizes))]
     found: dict[_Item, Any] = {}
     watch.begin("migrating", "migrations", len(items))
-    for outcome in Pool(jobs, _work).run(iter(items)):
+    for outcome in make_pool(jobs, _work).run(iter(items)):
         if outcome.error is not None:
             raise outcome.error
         if outcome.death is not None:

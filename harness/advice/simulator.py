@@ -11,9 +11,11 @@ from fencepost.harness.advice.scenario_run import Task, simulate
 from fencepost.harness.advice.scenarios import Scenario
 from fencepost.harness.advice.subjects import Subject
 from fencepost.harness.advice.table import RowResult
+from fencepost.harness.runtime.pool import WorkersLostError
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.text.words import workers_words
 
 #: A scenario, or the seed of a run with random faults.
 Case = Scenario | int
@@ -26,13 +28,14 @@ def work(task: Task | RunSpec) -> FailureOutcome:
 
 
 class Simulator:
-    """After Ctrl-C, `interrupted` is set and every run that is not done has a gap in its evidence."""
+    """After Ctrl-C or the loss of the workers, `interrupted` is set and each run that is not done has a gap."""
 
     def __init__(self, workers: "Workers[Task | RunSpec, FailureOutcome]", watch: ProgressListener) -> None:
         self._workers = workers
         self._watch = watch
         self._done: dict[tuple[object, Case], FailureOutcome] = {}
         self.interrupted = False
+        self.lost: str | None = None
 
     def table(self, subject: Subject, cases: Cases, doing: str) -> dict[str, RowResult]:
         """Return the rows with the outcomes of their cases, in the same order. doing: the text of the progress line."""
@@ -46,9 +49,11 @@ class Simulator:
                 self._watch.begin(doing, "runs", len(new))
                 for number, (case, outcome) in enumerate(zip(new, self._workers.run(tasks), strict=True), 1):
                     self._done[cluster, case] = outcome or unknown("a worker process died")
-                    self._watch.at(number)
+                    self._watch.at(number, workers_words(self._workers.remote))
             except KeyboardInterrupt:
                 self.interrupted = True
+            except WorkersLostError as error:
+                self.interrupted, self.lost = True, str(error)
         missing = unknown("interrupted before this failure was simulated")
         return {name: RowResult(tuple(self._done.get((cluster, case), missing) for case in listed))
                 for name, listed in cases.items()}

@@ -1,6 +1,7 @@
 """Repeat the user's options in the commands that the output suggests."""
 
 import shlex
+import sys
 from collections.abc import Collection
 
 import click
@@ -24,3 +25,8 @@ def typed_options(names: Collection[str]) -> str:
             for one in value if isinstance(value, tuple) else [value]:
                 words += [option.opts[0], duration(one).replace(" ", "") if option.name == "duration" else str(one)]
     return "".join(f" {shlex.quote(word)}" for word in words)
+
+
+def typed_command() -> str:
+    """Return the current command as the user gave it."""
+    return shlex.join(["fencepost", *sys.argv[1:]])

@@ -22,10 +22,17 @@ def written_by() -> dict[str, str]:
     return {"fencepost": fencepost.__version__, "model": fingerprint(Path(fencepost.__file__).parent)}
 
 
-def fingerprint(package: Path) -> str:
-    """Hash `SOURCES` in the folder of a package."""
+@cache
+def code_version() -> str:
+    """Name all code that decides a run's result. Unlike the model's fingerprint, it includes the checkers."""
+    sources = ("checkers", "harness", "histories", "model", "nemesis")
+    return f"Fencepost {fencepost.__version__} ({fingerprint(Path(fencepost.__file__).parent, sources)})"
+
+
+def fingerprint(package: Path, sources: tuple[str, ...] = SOURCES) -> str:
+    """Hash the sources in the folder of a package."""
     hasher = hashlib.sha256()
-    for source in SOURCES:
+    for source in sources:
         path = package / source
         files = path.rglob("*.py") if path.is_dir() else [path]
         for name in sorted(file.relative_to(package).as_posix() for file in files):

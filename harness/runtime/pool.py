@@ -9,11 +9,12 @@ import contextlib
 import multiprocessing
 import signal
 import threading
+import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from multiprocessing.connection import Connection, wait
 from multiprocessing.process import BaseProcess
-from typing import Any
+from typing import Any, Protocol
 
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.histories.errors import FencepostError
@@ -44,6 +45,38 @@ class NotYet:
     """A placeholder that the item iterator yields while the next item depends on pending results."""
 
 
+class WorkersLostError(FencepostError):
+    """No further item can be run. The results so far are still good."""
+
+
+class TaskPool(Protocol):
+    """What `Pool` and the pool of a Dask cluster have in common.
+
+    is_remote: the workers may be on other machines. deaths: how many items have lost their worker.
+    """
+
+    is_remote: bool
+    deaths: int
+
+    @property
+    def workers(self) -> int:
+        """The number of workers."""
+
+    @property
+    def capacity(self) -> int:
+        """The number of items that keep all workers busy."""
+
+    def run(self, items: Iterator[Any], deadline: float | None = None) -> Iterator[TaskResult]:
+        """Yield results in the order of completion, until the monotonic `deadline`. Raises WorkersLostError."""
+
+    def end(self) -> None:
+        """Give up the items that are not done."""
+
+
+#: Returns a pool for a number of local processes and a task.
+MakePool = Callable[[int, Callable[[Any], Any]], TaskPool]
+
+
 @dataclass(slots=True)
 class _Worker:
     process: BaseProcess
@@ -55,27 +88,25 @@ class _Worker:
 class Pool:
     """Runs `task(item)` in `jobs` processes. The task is a module-level function; items and values must pickle."""
 
+    is_remote = False
+
     def __init__(self, jobs: int, task: Callable[[Any], Any]) -> None:
-        self._jobs = jobs
+        self.workers = self.capacity = jobs
         self._task = task
         self._context = multiprocessing.get_context("spawn")
         self._workers: list[_Worker] = []
         self._deaths_in_a_row = 0
         self.deaths = 0
 
-    def run(self, items: Iterator[Any]) -> Iterator[TaskResult]:
-        """Yield results in the order of completion. Close the generator to stop early."""
+    def run(self, items: Iterator[Any], deadline: float | None = None) -> Iterator[TaskResult]:
+        """Yield results in the order of completion, until the monotonic `deadline`. Raises WorkersLostError."""
         try:
             self._fill(items)
-            while self._workers:
-                yield from self._collect()
+            while self._workers and (deadline is None or time.monotonic() < deadline):
+                yield from self._collect(None if deadline is None else min(3600, deadline - time.monotonic()))
                 self._fill(items)
         finally:
             self.end()
-
-    def busy(self) -> list[Any]:
-        """Return the items that workers are processing."""
-        return [worker.item for worker in self._workers if worker.busy]
 
     def _fill(self, items: Iterator[Any]) -> None:
         """Give every idle worker an item. Start workers as needed, and stop idle ones when no items are left.
@@ -83,7 +114,7 @@ class Pool:
         `NotYet` means that a busy worker has the result that the next item needs. Idle workers wait for that result.
         """
         idle = [worker for worker in self._workers if not worker.busy]
-        while idle or len(self._workers) < self._jobs:
+        while idle or len(self._workers) < self.workers:
             try:
                 item = next(items)
             except StopIteration:
@@ -98,9 +129,9 @@ class Pool:
             with contextlib.suppress(OSError):
                 worker.connection.send(item)
 
-    def _collect(self) -> Iterator[TaskResult]:
+    def _collect(self, timeout_s: float | None) -> Iterator[TaskResult]:
         by_connection = {worker.connection: worker for worker in self._workers}
-        for ready in wait(list(by_connection)):
+        for ready in wait(list(by_connection), timeout_s):
             worker = by_connection[ready]  # type: ignore[index]
             try:
                 value, error, is_part = worker.connection.recv()
@@ -118,13 +149,13 @@ class Pool:
         self.deaths += 1
         self._deaths_in_a_row += 1
         if self._deaths_in_a_row >= MAX_DEATHS:
-            raise FencepostError(f"{MAX_DEATHS} worker processes died in a row ({_cause_of_death(worker.process)})")
+            raise WorkersLostError(f"{MAX_DEATHS} worker processes died in a row ({_cause_of_death(worker.process)})")
         return TaskResult(worker.item, death=_cause_of_death(worker.process))
 
     def _start_worker(self) -> _Worker:
         ours, theirs = self._context.Pipe()
         process = self._context.Process(target=_work, args=(theirs, self._task), daemon=True)
-        with _interrupts_ignored():
+        with interrupts_ignored():
             process.start()
         theirs.close()
         worker = _Worker(process, ours)
@@ -143,6 +174,7 @@ class Pool:
         for worker in self._workers:
             worker.process.join(5)
             worker.connection.close()
+        self._workers.clear()
 
 
 def _work(connection: Connection, task: Callable[[Any], Any]) -> None:
@@ -166,7 +198,7 @@ def report(part: Any) -> None:
 
 
 @contextlib.contextmanager
-def _interrupts_ignored() -> Iterator[None]:
+def interrupts_ignored() -> Iterator[None]:
     """Ignore Ctrl-C inside the block. A process that is started there inherits this from its first moment."""
     if threading.current_thread() is not threading.main_thread():
         yield

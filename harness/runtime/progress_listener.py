@@ -16,8 +16,11 @@ class ProgressListener:
         limit_s: the time limit of the phase in wall-clock seconds, or None.
         """
 
-    def at(self, done: float, also: str = "") -> None:
-        """Report the amount done, in the phase's unit. also: extra text to show. Called often."""
+    def at(self, done: float, also: str = "", before: float = 0) -> None:
+        """Report the amount done, in the phase's unit. Called often.
+
+        also: extra text to show. before: the part that was done before the phase began.
+        """
 
     def each(self, items: Iterable[T]) -> Iterator[T]:
         """Yield the items, and report progress for each."""

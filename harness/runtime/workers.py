@@ -11,23 +11,27 @@ from itertools import count
 from types import TracebackType
 from typing import Any, Generic, Self, TypeVar
 
-from fencepost.harness.runtime.pool import NotYet, Pool, TaskResult
+from fencepost.harness.runtime.pool import MakePool, NotYet, Pool, TaskResult
 
 Item = TypeVar("Item")
 Result = TypeVar("Result")
 
 
 class Workers(Generic[Item, Result]):
-    """A context manager that runs `task`, a module-level function, in `jobs` processes; for one job, in this process.
-    """
+    """A context manager that runs `task`, a module-level function, in a pool; for one local job, in this process."""
 
-    def __init__(self, task: Callable[[Item], Result], jobs: int = 1) -> None:
+    def __init__(self, task: Callable[[Item], Result], jobs: int = 1, make_pool: MakePool = Pool) -> None:
         self._task = task
-        self._pool = Pool(jobs, partial(_numbered, task)) if jobs > 1 else None
+        pool = make_pool(jobs, partial(_numbered, task))
+        self._pool = pool if jobs > 1 or pool.is_remote else None
         self._waiting: deque[tuple[int, Item]] = deque()
         self._outcomes: Iterator[TaskResult] | None = None
         self._numbers = count()
-        self._jobs = jobs
+
+    @property
+    def remote(self) -> int | None:
+        """The number of workers if they are those of a Dask cluster."""
+        return self._pool.workers if self._pool is not None and self._pool.is_remote else None
 
     def __enter__(self) -> Self:
         return self
@@ -49,7 +53,7 @@ class Workers(Generic[Item, Result]):
         source, under_way, done = iter(items), deque[int](), dict[int, Result | None]()
         try:
             while True:
-                while len(under_way) < self._jobs and (item := next(source, None)) is not None:
+                while len(under_way) < self._pool.capacity and (item := next(source, None)) is not None:
                     under_way.append(next(self._numbers))
                     self._waiting.append((under_way[-1], item))
                 if not under_way:

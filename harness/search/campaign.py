@@ -1,202 +1,40 @@
 """A campaign: many seeds of one spec, run in parallel.
 
-Seeds are independent and a run is a pure function of its spec. So the result depends neither on the number of workers
-nor on the order in which they finish. With `until_failure` the campaign ends at the lowest failing seed: it waits for
-all seeds below the first failure. With known bugs switched on, it ends at the lowest seed that breaks one of the rules
-that must catch them; other failures are reported too.
+Seeds are independent and a run is a pure function of its spec. Results are counted in the order of their seeds. So they
+depend neither on the number of workers nor on the order in which they finish. With `until_failure` the campaign ends at
+the lowest failing seed. With known bugs switched on, it ends at the lowest seed that breaks one of the rules that must
+catch them; other failures are reported too.
 """
 
-import hashlib
 import os
 import time
 import traceback
-from collections import Counter
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
-from fencepost.checkers.core.decision import Evidence, decide
-from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED
-from fencepost.harness.analysis.coverage import Coverage
-from fencepost.harness.analysis.outages.totals import OutageStats
-from fencepost.harness.runtime.pool import NotYet, Pool, TaskResult
-from fencepost.harness.search.summary import store_campaign
-from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.runtime.pool import MakePool, NotYet, Pool, TaskPool, TaskResult
+from fencepost.harness.search import journal as journals
+from fencepost.harness.search.guide import Guide, Parents, last_known_seed, planned_schedule
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import UNLIMITED, Campaign, CampaignConfig
+from fencepost.harness.search.summary import options, store_campaign
 from fencepost.harness.text.words import joined
 from fencepost.histories.errors import FencepostError, StoreError
-from fencepost.histories.plurals import count
-from fencepost.nemesis.kinds import KINDS
 
+if TYPE_CHECKING:
+    from fencepost.harness.runs.run import RunResult
 
-@dataclass(frozen=True, slots=True)
-class CampaignConfig:
-    """The parameters of a campaign.
-
-    spec: what every seed runs; its own seed is ignored. keep: which runs are stored, "failures" or "all".
-    sought: `until_failure` waits for a violation of one of these rules; empty means any rule.
-    guided: use coverage-guided search (see `guide`).
-    not_modelled, may_decide: the user's properties that have no effect, as in `RunOptions`.
-    search_only: only find a seed that breaks a sought rule, and stop that run at the violation. Valid runs get no
-    digest, failures no HTML report, and the campaign no summary.
-    """
-
-    spec: RunSpec
-    first: int
-    seeds: int
-    jobs: int
-    store: Path
-    until_failure: bool = False
-    keep: str = "failures"
-    not_modelled: tuple[str, ...] = ()
-    sought: tuple[str, ...] = ()
-    guided: bool = False
-    may_decide: dict[str, str] = field(default_factory=dict)
-    search_only: bool = False
-
-
-#: A worker's task: the campaign, the seed, and the schedule if guided search planned one.
-Item = tuple[CampaignConfig, int, list[dict[str, Any]] | None]
-
-
-@dataclass(slots=True)
-class SeedOutcome:
-    """The result of one seed. It is pickled and sent from the worker to the parent.
-
-    trouble: why the verdict cannot be `valid`, or None.
-    faults, states: the schedule and the states that it reached; set only for guided search.
-    unstored: why the run or its report could not be stored, or None.
-    spec: the complete spec of a failure that could not be stored, so that it can still be shrunk.
-    """
-
-    seed: int
-    verdict: str
-    digest: str = ""
-    violations: list[dict[str, Any]] = field(default_factory=list)
-    excused: list[dict[str, Any]] = field(default_factory=list)
-    coverage: Coverage = field(default_factory=Coverage)
-    run_directory: str | None = None
-    trouble: str | None = None
-    cpu_seconds: float = 0.0
-    kernel_events: int = 0
-    virtual_us: int = 0
-    faults: list[dict[str, Any]] | None = None
-    states: tuple[str, ...] = ()
-    unstored: str | None = None
-    spec: RunSpec | None = None
-    away: OutageStats = field(default_factory=OutageStats)
-
-
-@dataclass(slots=True)
-class Campaign:
-    """A running or finished campaign.
-
-    outcomes: by seed. started, ended: monotonic wall-clock seconds. stopped: why it ended early, or None.
-    summary: the path of the summary file, or None if it could not be stored.
-    unwritten: which files could not be stored and why. The outcomes have the same for the runs' own files.
-    """
-
-    config: CampaignConfig
-    outcomes: dict[int, SeedOutcome] = field(default_factory=dict)
-    started: float = 0.0
-    ended: float = 0.0
-    stopped: str | None = None
-    interrupted: bool = False
-    deaths: int = 0
-    summary: Path | None = None
-    unwritten: list[str] = field(default_factory=list)
-
-    def sorted_outcomes(self) -> list[SeedOutcome]:
-        return [self.outcomes[seed] for seed in sorted(self.outcomes)]
-
-    def count(self, verdict: str) -> int:
-        """Return the number of seeds with that verdict."""
-        return sum(outcome.verdict == verdict for outcome in self.outcomes.values())
-
-    @property
-    def verdict(self) -> str:
-        """`invalid` if any run is invalid; otherwise `valid` only if the evidence supports it."""
-        return decide(self.count("invalid") > 0, self.evidence())
-
-    def evidence(self) -> Evidence:
-        """Return the evidence of all runs. A generated run in which no fault was injected is left out."""
-        spec, evidence = self.config.spec, Evidence()
-        for outcome in self.sorted_outcomes():
-            if outcome.verdict != "unknown":
-                evidence.check("runs")
-            elif outcome.trouble == NO_FAULT_INJECTED and spec.faults is None:
-                evidence.leave_out("runs in which no fault was injected")
-            elif not evidence.gaps:
-                evidence.gap(f"seed {outcome.seed}: {outcome.trouble}")
-        if self.interrupted:
-            evidence.gap(f"interrupted after {len(self.outcomes)} of {self.config.seeds} runs")
-        if spec.faults is None and self.outcomes and not self.config.search_only and not self.count("invalid"):
-            injected = self.coverage().faults
-            named = [name for name in map(str.strip, spec.draw_from.split(",")) if name in KINDS]
-            missing = [name for name in named if name not in injected]
-            if missing or not injected:
-                evidence.gap(f"no run injected {joined(missing) if missing else 'a fault'}; try more seeds, a longer "
-                             "--duration or another cluster (--verbose says why faults were skipped)")
-        return evidence
-
-    @property
-    def digest(self) -> str:
-        """The hash of all seeds' digests, in seed order."""
-        hasher = hashlib.sha256()
-        for outcome in self.sorted_outcomes():
-            hasher.update(f"{outcome.seed} {outcome.digest}\n".encode())
-        return hasher.hexdigest()
-
-    @property
-    def unstored(self) -> list[str]:
-        """Which files could not be stored and why, one line each."""
-        reasons = Counter(outcome.unstored for outcome in self.outcomes.values() if outcome.unstored is not None)
-        return [*(f"{why} ({count(runs, 'run')})" for why, runs in reasons.items()), *self.unwritten]
-
-    def coverage(self) -> Coverage:
-        """Return the combined coverage of all seeds."""
-        total = Coverage()
-        for outcome in self.sorted_outcomes():
-            total.add(outcome.coverage)
-        return total
-
-    def away(self) -> OutageStats:
-        """Return the combined downtime of all seeds."""
-        total = OutageStats()
-        for outcome in self.sorted_outcomes():
-            total.add(outcome.away)
-        return total
-
-    def failures_by_rule(self) -> dict[str, list[SeedOutcome]]:
-        """Group the failing seeds by the rule that each broke first. Seeds that broke a sought rule come first."""
-        groups: dict[str, list[SeedOutcome]] = {}
-        outcomes = self.sorted_outcomes()
-        for outcome in sorted(outcomes, key=lambda outcome: not self.sought_rules(outcome)):
-            if outcome.violations:
-                groups.setdefault(outcome.violations[0]["rule"], []).append(outcome)
-        return groups
-
-    def sought_rules(self, outcome: SeedOutcome) -> list[str]:
-        """Return the sought rules that a seed broke."""
-        broken = dict.fromkeys(violation["rule"] for violation in outcome.violations)
-        return [rule for rule in broken if rule in self.config.sought]
-
-    def found(self) -> list[SeedOutcome]:
-        """Return the seeds that broke a sought rule, or all failing seeds if no rule is sought."""
-        return [
-            outcome for outcome in self.sorted_outcomes() if outcome.verdict == "invalid"
-            and (not self.config.sought or self.sought_rules(outcome))]
-
-    def excused_by_reason(self) -> dict[str, list[tuple[int, dict[str, Any]]]]:
-        """Return the expected losses as (seed, loss), grouped by reason."""
-        groups: dict[str, list[tuple[int, dict[str, Any]]]] = {}
-        for outcome in self.sorted_outcomes():
-            for excuse in outcome.excused:
-                groups.setdefault(excuse["reason"], []).append((outcome.seed, excuse))
-        return groups
-
-
+#: A worker's task: the campaign, the seed, and the schedules that guided search has chosen to mutate.
+Item = tuple[CampaignConfig, int, Parents]
 Progress = Callable[[Campaign], None]
+
+#: At most this many results wait for that of a lower seed.
+_MOST_AHEAD = 20_000
+#: After the time limit, the seeds that have begun get this long to end.
+_GRACE_S = 120
+_TIME_IS_UP = "the time limit was reached"
 
 
 def available_cpus() -> int:
@@ -204,92 +42,136 @@ def available_cpus() -> int:
     return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 
 
-def run_campaign(config: CampaignConfig, progress: Progress, deadline: float | None = None) -> Campaign:
+def run_campaign(
+    config: CampaignConfig, progress: Progress, *, make_pool: MakePool = Pool, resume: bool = False
+) -> Campaign:
     """Run a campaign, and call `progress` after every seed.
 
-    The campaign ends early, with its results so far, on Ctrl-C, at the deadline (in monotonic seconds), or on an error
-    after the first result.
+    The campaign ends early, with its results so far, on Ctrl-C, at the time limit, or on an error after the first
+    result. resume: begin with the results of an interrupted run of this campaign, if there is one.
     Raises StoreError if the store is not writable at the start, and InputError if the spec cannot be run. A later
     failure to store a file is only noted in `unstored`.
     """
-    campaign = Campaign(config, started=time.monotonic())
     check_store(config.store)
-    pool = Pool(min(config.jobs, config.seeds), run_seed)
-    outcomes = pool.run(_items(campaign))
+    pool = make_pool(min(config.jobs, config.seeds), run_seed)
+    search = _Search(replace(config, is_remote=pool.is_remote))
+    campaign = search.campaign
     try:
-        for outcome in outcomes:
-            if outcome.error is not None:
-                raise outcome.error
-            result = _seed_outcome(outcome)
-            campaign.outcomes[result.seed] = result
-            campaign.deaths = pool.deaths
-            progress(campaign)
-            if _is_over(campaign, pool):
-                break
-            if deadline is not None and time.monotonic() > deadline:
-                campaign.stopped = "the time limit was reached"
-                break
+        if resume:
+            search.resume()
+        search.run(pool, progress)
     except KeyboardInterrupt:
-        campaign.interrupted = True
-        campaign.stopped = "interrupted"
+        campaign.interrupted, campaign.stopped = True, "interrupted"
     except FencepostError as error:
-        if not campaign.outcomes:
+        if not campaign.done and not search.early:
             raise
-        campaign.interrupted = True
-        campaign.stopped = str(error)
+        campaign.interrupted, campaign.stopped = True, str(error)
     finally:
-        outcomes.close()  # type: ignore[attr-defined]
-        campaign.ended = time.monotonic()
-    if campaign.outcomes and not config.search_only:
-        try:
-            campaign.summary = store_campaign(campaign)
-        except StoreError as error:
-            campaign.unwritten.append(str(error))
+        pool.end()
+    search.finish()
     return campaign
 
 
-def _items(campaign: Campaign) -> Iterator[Item | NotYet]:
-    config = campaign.config
-    plans = _planned(campaign) if config.guided else ((seed, None) for seed in _seeds(config))
-    for plan in plans:
-        if config.until_failure and campaign.found():
-            return
-        yield plan if isinstance(plan, NotYet) else (config, *plan)
+class _Search:
+    """The state of `run_campaign`. early: by seed, the results that wait for that of a lower seed."""
 
+    def __init__(self, config: CampaignConfig) -> None:
+        self.campaign = campaign = Campaign(config)
+        campaign.started = time.monotonic()
+        if not config.search_only:
+            campaign.journal = journals.Journal(config.store, f"campaign-{config.spec.mode}", options(config))
+        self.early: dict[int, SeedOutcome] = {}
+        self._config = config
+        self._guide = Guide(config.first) if config.guided else None
+        #: Whether `until_failure` has a failure, and whether all lower seeds are done too.
+        self._has_failure = self._is_over = False
 
-def _seeds(config: CampaignConfig) -> range:
-    return range(config.first, config.first + config.seeds)
+    @property
+    def _next_seed(self) -> int:
+        return self._config.first + self.campaign.done
 
+    def resume(self) -> None:
+        """Take over the results of the longest earlier journal."""
+        journal = self.campaign.journal
+        assert journal is not None
+        earlier = journal.earlier()
+        for outcome in journals.read_journal(earlier[0]) if earlier else ():
+            is_missing = outcome.run_directory is not None and not Path(outcome.run_directory).is_dir()
+            if outcome.seed != self._next_seed or not outcome.digest or is_missing:
+                break  # without a digest, the seed's worker died
+            self._take(outcome)
+        self.campaign.resumed = self.campaign.done
+        for path in earlier if journal.error is None else ():
+            journals.delete(path)
 
-def _planned(campaign: Campaign) -> Iterator[tuple[int, list[dict[str, Any]] | None] | NotYet]:
-    """Yield each seed with its guided schedule, or `NotYet` while a result that the plan needs is missing."""
-    from fencepost.harness.search.guide import LAG, Guide
+    def run(self, pool: TaskPool, progress: Progress) -> None:
+        """Run the remaining seeds."""
+        campaign, limit_s = self.campaign, self._config.time_limit_s
+        last_start = None if limit_s is None else time.monotonic() + limit_s
+        begun: set[int] = set()
+        deadline = None if last_start is None else last_start + _GRACE_S
+        for result in pool.run(self._items(last_start, begun), deadline):
+            if result.error is not None:
+                raise result.error
+            begun.remove(result.item[1])
+            self._take(_seed_outcome(result))
+            campaign.deaths, campaign.workers = pool.deaths, pool.workers if pool.is_remote else None
+            progress(campaign)
+            if self._is_over:
+                return
+        if begun:
+            raise FencepostError(f"seed {min(begun)} had not ended {_GRACE_S} s after the time limit")
+        if campaign.done < self._config.seeds and not self._is_over:
+            campaign.stopped = _TIME_IS_UP
 
-    guide = Guide(campaign.config.spec)
-    for seed in _seeds(campaign.config):
-        known = seed - LAG
-        if known >= campaign.config.first:
-            while known not in campaign.outcomes:
+    def _items(self, last_start: float | None, begun: set[int]) -> Iterator[Item | NotYet]:
+        config, guide = self._config, self._guide
+        for seed in range(self._next_seed, config.first + config.seeds):
+            needed = seed - _MOST_AHEAD if guide is None else last_known_seed(config.first, seed)
+            while needed >= self._next_seed and not self._has_failure:
                 yield NotYet()
-            outcome = campaign.outcomes[known]
-            if outcome.faults is not None:
-                guide.learn(outcome.faults, outcome.states)
-                outcome.faults, outcome.states = None, ()
-        yield seed, guide.plan(seed)
+            is_late = last_start is not None and time.monotonic() > last_start and (begun or self.campaign.done)
+            if self._has_failure or is_late:
+                return
+            begun.add(seed)
+            yield config, seed, () if guide is None else guide.parents(seed)
 
+    def _take(self, outcome: SeedOutcome) -> None:
+        campaign, config = self.campaign, self._config
+        if outcome.result is not None:
+            result, outcome.result = outcome.result, None
+            _store(config, result, outcome)
+        self.early[outcome.seed] = outcome
+        self._has_failure |= config.until_failure and campaign.is_found(outcome)
+        while self._next_seed in self.early and not self._is_over:
+            self._count(self.early.pop(self._next_seed))
 
-def _is_over(campaign: Campaign, pool: Pool) -> bool:
-    """Return whether a failure was found and all lower seeds are done. If so, drop the results of higher seeds."""
-    found = campaign.found() if campaign.config.until_failure else []
-    if not found:
-        return False
-    lowest = found[0].seed
-    if any(seed < lowest for _, seed, _ in pool.busy()):
-        return False
-    campaign.outcomes = {seed: outcome for seed, outcome in campaign.outcomes.items() if seed <= lowest}
-    rules = campaign.sought_rules(found[0])
-    campaign.stopped = f"seed {lowest} broke {joined(rules)}" if rules else "a failure was found"
-    return True
+    def _count(self, outcome: SeedOutcome) -> None:
+        campaign = self.campaign
+        campaign.add(outcome)
+        if self._guide is not None:
+            self._guide.add(outcome.faults, outcome.states)
+        if self._config.until_failure and campaign.is_found(outcome):
+            rules = campaign.sought_rules(outcome)
+            campaign.stopped = f"seed {outcome.seed} broke {joined(rules)}" if rules else "a failure was found"
+            self._is_over = True
+
+    def finish(self) -> None:
+        """Count the results beyond a gap, so that no failure is lost, and store the summary."""
+        campaign, journal = self.campaign, self.campaign.journal
+        for seed in () if self._is_over else sorted(self.early):
+            campaign.add(self.early[seed])
+        campaign.ended = time.monotonic()
+        if journal is None:
+            return
+        is_unfinished = campaign.interrupted or (campaign.stopped == _TIME_IS_UP and self._config.seeds != UNLIMITED)
+        campaign.can_resume = is_unfinished and bool(campaign.done) and journal.error is None
+        for path in () if is_unfinished else (*journal.earlier(), journal.path):
+            journals.delete(path)
+        try:
+            campaign.summary = store_campaign(campaign) if campaign.done else None
+        except StoreError as error:
+            campaign.unwritten.append(str(error))
 
 
 def _seed_outcome(outcome: TaskResult) -> SeedOutcome:
@@ -312,33 +194,46 @@ def run_seed(item: Item) -> SeedOutcome:
             f"fencepost crashed: {type(error).__name__}: {error} in {Path(where.filename).name} line {where.lineno}"))
 
 
-def _run_seed(config: CampaignConfig, seed: int, faults: list[dict[str, Any]] | None) -> SeedOutcome:
+def _run_seed(config: CampaignConfig, seed: int, parents: Parents) -> SeedOutcome:
     from fencepost.harness.analysis.states import states
-    from fencepost.harness.report.writing import report_failure
-    from fencepost.harness.runs.run import report, run, run_seeking, store_run
+    from fencepost.harness.runs.run import report, run, run_seeking
 
-    started = time.process_time()
-    spec = replace(config.spec, seed=seed, faults=config.spec.faults if faults is None else faults)
+    started = time.thread_time()
+    spec = replace(config.spec, seed=seed)
+    if config.guided:
+        spec = replace(spec, faults=planned_schedule(config.spec, seed, parents))
     result = run_seeking(spec, config.sought) if config.search_only else run(spec)
-    learned = (result.spec.faults, states(result.events)) if config.guided else (None, ())
-    if config.search_only and result.verdict == "valid":
-        return SeedOutcome(
-            seed, result.verdict, cpu_seconds=time.process_time() - started, faults=learned[0], states=learned[1])
-    run_directory = unstored = None
-    if result.verdict != "valid" or config.keep == "all":
-        try:
-            run_directory = str(store_run(result, config.store, config.not_modelled))
-        except StoreError as error:
-            unstored = str(error)
-    data = report(result, config.not_modelled)
-    if not config.search_only:
-        unstored = unstored or report_failure(result, data)
-    return SeedOutcome(
-        seed, result.verdict, result.digest, data["violations"], data["excused"], result.coverage, run_directory,
-        next(iter(result.evidence.reasons), None),
-        time.process_time() - started, result.kernel_events, result.end_us, *learned,
-        unstored, result.spec if unstored is not None and data["violations"] else None, result.away,
-    )
+    outcome = SeedOutcome(seed, result.verdict, trouble=next(iter(result.evidence.reasons), None))
+    if config.guided:
+        outcome.faults, outcome.states = result.spec.faults, states(result.events)
+    if not config.search_only or result.verdict != "valid":
+        data = report(result, config.not_modelled)
+        outcome = replace(
+            outcome, digest=result.digest, violations=data["violations"], excused=data["excused"],
+            coverage=result.coverage, kernel_events=result.kernel_events, virtual_us=result.end_us, away=result.away)
+        is_failure = result.verdict == "invalid" or (
+            result.verdict == "unknown" and not config.is_left_out(outcome.trouble))
+        if (is_failure or config.keep == "all") and config.is_remote:
+            outcome.result = result
+        elif is_failure or config.keep == "all":
+            _store(config, result, outcome)
+    outcome.cpu_seconds = time.thread_time() - started
+    return outcome
+
+
+def _store(config: CampaignConfig, result: "RunResult", outcome: SeedOutcome) -> None:
+    """Store the run and its report, and note in the outcome where, or why not."""
+    from fencepost.harness.report.writing import report_failure
+    from fencepost.harness.runs.run import report, store_run
+
+    try:
+        outcome.run_directory = str(store_run(result, config.store, config.not_modelled))
+        if not config.search_only:
+            outcome.unstored = report_failure(result, report(result, config.not_modelled))
+    except StoreError as error:
+        outcome.unstored = str(error)
+    if outcome.unstored is not None and outcome.violations:
+        outcome.spec = result.spec
 
 
 def check_store(store: Path) -> None:
@@ -356,5 +251,5 @@ def check_store(store: Path) -> None:
 
 def raise_if_nothing(campaign: Campaign) -> None:
     """Raise FencepostError if the campaign was interrupted before any seed finished."""
-    if not campaign.outcomes:
+    if not campaign.done:
         raise FencepostError("interrupted before the first seed was done")

@@ -5,10 +5,11 @@ its seed. The second is usually a mutation (`fencepost.nemesis.generators.mutati
 protocol states, and otherwise also generated. As in AFL, rarity steers the search: the value of a state is shared among
 all runs that reached it.
 
-A run's schedule depends only on its seed and on the runs at least `LAG` seeds before it. So a guided campaign gives the
-same result with any number of workers.
+A run's schedule depends only on its seed and on the runs up to `last_known_seed`. So a guided campaign gives the same
+result with any number of workers. `Guide` only chooses the parents; the worker does the rest, which costs more.
 """
 
+from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -22,54 +23,107 @@ from fencepost.nemesis.generators.mutation import joined, mutated
 from fencepost.nemesis.generators.selection import generate_schedule
 from fencepost.nemesis.schedule.reading import fault_from_data
 
-#: A run influences only seeds that are at least this much higher. This also limits the number of busy workers.
-LAG = 8
+Schedule = Sequence[dict[str, Any]]
+#: The schedule to mutate and one to take faults from; empty if the second schedule is generated.
+Parents = tuple[Schedule, ...]
+
+#: A run influences only seeds that are at least this much higher. The distance grows to a quarter of the seeds so far,
+#: up to `MOST_LAG`. That many runs can be in progress at once.
+LAG, MOST_LAG = 8, 2048
 #: In one of this many runs, the second schedule is generated instead of mutated.
 _GENERATED_ONE_IN = 4
 #: A state that more than this many runs reached is no longer rare.
 _RARE = 8
+#: The guide keeps the latest of its parents.
+_MOST_PARENTS = 512
 
 
-@dataclass(frozen=True, slots=True)
+def last_known_seed(first: int, seed: int) -> int:
+    """Return the highest seed whose result can influence this one, in a campaign that begins at `first`."""
+    return seed - min(max(LAG, (seed - first) // 4), MOST_LAG)
+
+
+@dataclass(slots=True, eq=False)
 class _Parent:
-    """An earlier run that may be mutated: its schedule and the rare states that it reached."""
+    """An earlier run that may be mutated: its schedule, the rare states that it reached, and their value."""
 
-    faults: Sequence[dict[str, Any]]
+    faults: Schedule
     states: Sequence[str]
+    value: int = 0
 
 
 class Guide:
-    """Learns which states runs reached, and plans the next schedules."""
+    """Learns which states runs reached, and chooses the schedules to mutate. first: the campaign's first seed."""
 
-    def __init__(self, spec: RunSpec) -> None:
-        config = config_of(spec)
-        times = phases(spec.mode, spec.duration_us, config)
-        self._rhythm = fault_timing_of(spec, config, times)
-        self._selection = spec.draw_from
-        self._parents: list[_Parent] = []
+    def __init__(self, first: int = 0) -> None:
+        self._first = self._next_seed = first
+        #: The runs from `_next_seed` on. They are known, but too recent to have an influence.
+        self._recent: deque[tuple[Schedule | None, Sequence[str]]] = deque()
+        self._parents: dict[_Parent, None] = {}
+        #: state -> how many runs reached it; rare state -> the parents that did
         self._reached: dict[str, int] = {}
+        self._holders: dict[str, list[_Parent]] = {}
 
-    def learn(self, faults: Sequence[dict[str, Any]], states: Sequence[str]) -> None:
-        """Record that a schedule reached these states. Call it in seed order."""
+    def add(self, faults: Schedule | None, states: Sequence[str]) -> None:
+        """Take the schedule of the next seed, or None if it has no result, and the states that it reached."""
+        self._recent.append((faults, states))
+        self._learn_until(last_known_seed(self._first, self._next_seed + len(self._recent)))
+
+    def parents(self, seed: int) -> Parents:
+        """Return the parents for a seed. Call it in seed order, after `add` for the seed's `last_known_seed`."""
+        self._learn_until(last_known_seed(self._first, seed))
+        rng = Stream(seed, "parents")
+        if not self._parents or not rng.below(_GENERATED_ONE_IN):
+            return ()
+        values = [(parent, parent.value) for parent in self._parents]
+        return rng.weighted(values).faults, rng.weighted(values).faults
+
+    def _learn_until(self, seed: int) -> None:
+        while self._recent and self._next_seed <= seed:
+            faults, states = self._recent.popleft()
+            self._next_seed += 1
+            if faults is not None:
+                self._learn(faults, states)
+
+    def _learn(self, faults: Schedule, states: Sequence[str]) -> None:
         for state in states:
-            self._reached[state] = self._reached.get(state, 0) + 1
-        self._parents.append(_Parent(faults, [state for state in states if self._reached[state] <= _RARE]))
+            runs = self._reached[state] = self._reached.get(state, 0) + 1
+            for holder in self._holders.get(state, ()):
+                holder.value += _value(runs) - _value(runs - 1)
+                if not holder.value:
+                    self._parents.pop(holder, None)
+            if runs == _RARE + 1:
+                self._holders.pop(state, None)
+        parent = _Parent(faults, [state for state in states if self._reached[state] <= _RARE])
+        for state in parent.states:
+            parent.value += _value(self._reached[state])
+            self._holders.setdefault(state, []).append(parent)
+        if parent.value:
+            self._parents[parent] = None
+        if len(self._parents) > _MOST_PARENTS:
+            oldest = next(iter(self._parents))
+            del self._parents[oldest]
+            for state in oldest.states:
+                if state in self._holders:
+                    self._holders[state].remove(oldest)
 
-    def plan(self, seed: int) -> list[dict[str, Any]]:
-        """Return the schedule for a seed."""
-        draws = Stream(seed, "guide")
-        values = [(kept, value) for kept in self._parents if (value := self._value(kept))]
-        self._parents = [kept for kept, _ in values]
-        parts = [self._generated(seed, "")]
-        if values and draws.below(_GENERATED_ONE_IN):
-            parent, other = ([fault_from_data(fault, "kept") for fault in draws.weighted(values).faults] for _ in "12")
-            parts.append(mutated(parent, other, self._rhythm, draws, self._selection))
-        else:
-            parts.append(self._generated(seed, "second "))
-        return [fault.to_data() for fault in joined(*parts)]
 
-    def _generated(self, seed: int, which: str) -> list[Fault]:
-        return generate_schedule(lambda name: Stream(seed, f"{which}{name}"), self._rhythm, self._selection, seed)
+def _value(runs: int) -> int:
+    """Return the share of one run in the value of a state that this many runs reached."""
+    return 60 // runs if runs <= _RARE else 0
 
-    def _value(self, kept: _Parent) -> int:
-        return sum(60 // count for count in (self._reached[state] for state in kept.states) if count <= _RARE)
+
+def planned_schedule(spec: RunSpec, seed: int, parents: Parents) -> list[dict[str, Any]]:
+    """Return the schedule for a seed of the campaign with this spec."""
+    config = config_of(spec)
+    timing = fault_timing_of(spec, config, phases(spec.mode, spec.duration_us, config))
+
+    def generated(which: str) -> list[Fault]:
+        return generate_schedule(lambda name: Stream(seed, f"{which}{name}"), timing, spec.draw_from, seed)
+
+    if parents:
+        parent, other = ([fault_from_data(fault, "kept") for fault in faults] for faults in parents)
+        second = mutated(parent, other, timing, Stream(seed, "guide"), spec.draw_from)
+    else:
+        second = generated("second ")
+    return [fault.to_data() for fault in joined(generated(""), second)]

@@ -6,14 +6,15 @@ that failure. With several first seeds there is one search for each, and the med
 """
 
 import math
-import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from statistics import median
 from typing import Any
 
-from fencepost.harness.search.campaign import Campaign, CampaignConfig, Progress, run_campaign
+from fencepost.harness.runtime.pool import MakePool, Pool
+from fencepost.harness.search.campaign import Progress, run_campaign
+from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking import shrink_failures
 from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk
 from fencepost.harness.simulation.spec import RunSpec
@@ -58,6 +59,7 @@ def hunt(
     shrinking: Callable[[Shrinker], None], *, guided: bool = False, mode: str = "kraft",
     first_seeds: Sequence[int] = (0,), most_runs: int | None = None, shrinks: bool = True,
     workload_kind: str = "",
+    make_pool: MakePool = Pool,
 ) -> Iterator[Hunted]:
     """Search for each bug in turn, and yield its result. Ctrl-C ends all searches.
 
@@ -73,15 +75,17 @@ def hunt(
         for first in first_seeds:
             config = CampaignConfig(
                 spec, first, most_runs or _MAX_SEEDS, jobs, store, True, sought=bug.rules, guided=guided,
-                search_only=True)
-            searches.append(run_campaign(config, searching(bug), deadline=time.monotonic() + budget_seconds))
+                search_only=True, time_limit_s=budget_seconds)
+            searches.append(run_campaign(config, searching(bug), make_pool=make_pool))
             if searches[-1].interrupted:
                 break
         ranked = sorted(searches, key=lambda search: _runs_to_find(search) or math.inf)
         campaign = searches[-1] if searches[-1].interrupted else ranked[(len(ranked) - 1) // 2]
         left_seconds = max(1.0, budget_seconds - (campaign.ended - campaign.started))
         hunted = _hunted(bug, campaign, left_seconds, shrinking if shrinks else None)
-        unstored = dict.fromkeys((*hunted.unstored, *(line for search in searches for line in search.unstored)))
+        lost = [search.stopped for search in searches if search.interrupted and search.stopped != "interrupted"]
+        unstored = dict.fromkeys((*hunted.unstored, *filter(None, lost),
+                                  *(line for search in searches for line in search.unstored)))
         yield replace(hunted, unstored=tuple(unstored), searches=tuple(map(_runs_to_find, searches)))
         if hunted.interrupted:
             return
@@ -97,9 +101,9 @@ def _hunted(
 ) -> Hunted:
     mode = campaign.config.spec.mode
     runs = _runs_to_find(campaign)
-    cpu_seconds = sum(outcome.cpu_seconds for outcome in campaign.outcomes.values())
+    cpu_seconds = campaign.cpu_seconds
     if runs is None:
-        return Hunted(bug, mode, len(campaign.outcomes), cpu_seconds, None, None, campaign.interrupted,
+        return Hunted(bug, mode, campaign.done, cpu_seconds, None, None, campaign.interrupted,
                       tuple(campaign.unstored))
     rule = campaign.sought_rules(campaign.found()[0])[0]
     shrunk, interrupted = None, campaign.interrupted

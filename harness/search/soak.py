@@ -17,14 +17,18 @@ from pathlib import Path
 from typing import Any
 
 from fencepost import __version__
-from fencepost.harness.search.campaign import Campaign, CampaignConfig, Progress, run_campaign
+from fencepost.harness.runtime.pool import MakePool, Pool
+from fencepost.harness.search import journal
+from fencepost.harness.search.campaign import Progress, run_campaign, run_seed
+from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, MODES, WORKLOADS, RunSpec
 from fencepost.histories.errors import InputError, StoreError
 
 #: The version of the log's format.
 FORMAT = 1
-#: The number of seeds in a batch, which is the most that an interruption can lose.
-BATCH_SEEDS = 100
+#: The number of seeds in a batch, which is the most that an interruption can lose. Workers idle at the end of each
+#: batch, so on a Dask cluster it is larger: this many times the seeds that keep all workers busy.
+BATCH_SEEDS, _BATCH_ROUNDS = 100, 10
 #: Lower seeds are used by other campaigns, the tests and the manual.
 FIRST_SEED = 100_000
 
@@ -142,7 +146,7 @@ def next_seed(ledger: Ledger, mode: str) -> int:
 
 def soak(
     path: Path, mode: str, seeds: int, jobs: int, store: Path, progress: Progress,
-    duration_us: int = DEFAULT_DURATION_US, workload_kind: str = "",
+    duration_us: int = DEFAULT_DURATION_US, workload_kind: str = "", make_pool: MakePool = Pool,
 ) -> Iterator[tuple[Campaign, SeedRange, bool]]:
     """Run the next seeds in batches. Yield each campaign, its batch, and whether the batch was written to the log.
 
@@ -152,10 +156,15 @@ def soak(
     """
     commit = current_commit()
     first = next_seed(read_ledger(path), mode)
-    for begin in range(first, first + seeds, BATCH_SEEDS):
+    begin, pool = first, make_pool(jobs, run_seed)
+    while begin < first + seeds:
+        size = min(max(BATCH_SEEDS, _BATCH_ROUNDS * pool.capacity * pool.is_remote), first + seeds - begin)
         spec = RunSpec(seed=0, mode=mode, duration_us=duration_us, draws_cluster=True, workload_kind=workload_kind)
-        config = CampaignConfig(spec, begin, min(BATCH_SEEDS, first + seeds - begin), jobs, store)
-        campaign = run_campaign(config, progress)
+        config = CampaignConfig(spec, begin, size, jobs, store)
+        campaign = run_campaign(config, progress, make_pool=make_pool)
+        if campaign.journal is not None:
+            journal.delete(campaign.journal.path)  # a soak resumes from its log
+        campaign.can_resume, begin = False, begin + size
         batch = _batch_of(campaign, commit)
         is_logged = not campaign.interrupted
         if is_logged:
@@ -172,11 +181,10 @@ def soak(
 def _batch_of(campaign: Campaign, commit: str) -> SeedRange:
     config = campaign.config
     return SeedRange(
-        commit, config.spec.mode, config.first, len(campaign.outcomes) if campaign.interrupted else config.seeds,
+        commit, config.spec.mode, config.first, campaign.done,
         {verdict: campaign.count(verdict) for verdict in ("valid", "invalid", "unknown")},
-        [outcome.seed for outcome in campaign.sorted_outcomes() if outcome.verdict != "valid"], campaign.digest,
-        {reason: len(excuses) for reason, excuses in campaign.excused_by_reason().items()}, config.spec.duration_us,
-        config.spec.workload_kind)
+        [outcome.seed for outcome in campaign.all_outcomes() if outcome.verdict != "valid"], campaign.digest,
+        dict(campaign.expected_losses), config.spec.duration_us, config.spec.workload_kind)
 
 
 def _append(path: Path, batch: SeedRange) -> None:

@@ -5,45 +5,48 @@ repetition that ended earlier, because it has fewer results.
 """
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fencepost.harness.runs.fingerprint import written_by
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import read_json, store_summary
-
-if TYPE_CHECKING:
-    from fencepost.harness.search.campaign import Campaign, CampaignConfig
+from fencepost.histories.streamed_json import StreamedArray
 
 #: The value of the summary's `format` field.
 FORMAT = 1
+#: A larger summary is never replaced, because it is not read.
+_MOST_READ_BYTES = 20_000_000
 
 
-def store_campaign(campaign: "Campaign") -> Path:
+def store_campaign(campaign: Campaign) -> Path:
     """Write the summary of a campaign and return its file. Raises StoreError."""
     config = campaign.config
-    name = f"campaign-{config.spec.name.rpartition('-')[0]}-{config.first}-to-{config.first + config.seeds - 1}"
+    name = f"campaign-{config.spec.name.rpartition('-')[0]}-{config.first}-to-{config.first + campaign.seeds - 1}"
     summary = {
-        "format": FORMAT, "written_by": written_by(), "options": options(config), "verdict": campaign.verdict,
-        "digest": campaign.digest, "stopped": campaign.stopped,
-        "seeds": [
-            {"seed": outcome.seed, "verdict": outcome.verdict, "digest": outcome.digest,
-             "run_directory": outcome.run_directory, "coverage": outcome.coverage.to_data()}
-            for outcome in campaign.sorted_outcomes()
-        ],
+        "format": FORMAT, "written_by": written_by(), "options": {**options(config), "seeds": campaign.seeds},
+        "verdict": campaign.verdict, "digest": campaign.digest, "stopped": campaign.stopped,
+        "seeds": StreamedArray(lambda: map(_seed_data, campaign.all_outcomes())),
     }
 
     def is_earlier(path: Path) -> bool:
         try:
-            earlier = read_json(path)
-        except InputError:
+            earlier = read_json(path) if path.stat().st_size <= _MOST_READ_BYTES else None
+        except (InputError, OSError):
             return False
         return (isinstance(earlier, dict) and earlier.get("options") == summary["options"]
-                and len(earlier.get("seeds", ())) <= len(campaign.outcomes))
+                and len(earlier.get("seeds", ())) <= campaign.done)
 
     return store_summary(config.store, name, summary, is_earlier)
 
 
-def options(config: "CampaignConfig") -> dict[str, Any]:
+def _seed_data(outcome: SeedOutcome) -> dict[str, Any]:
+    return {"seed": outcome.seed, "verdict": outcome.verdict, "digest": outcome.digest,
+            "run_directory": outcome.run_directory, "coverage": outcome.coverage.to_data()}
+
+
+def options(config: CampaignConfig) -> dict[str, Any]:
     """Return everything that determines a campaign's results: the spec without its seed, the seeds, and the options."""
     spec = config.spec.to_data()
     del spec["seed"]

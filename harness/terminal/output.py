@@ -1,7 +1,8 @@
 """Print the verdict of a run, as text or as JSON."""
 
-import json
 import shlex
+import sys
+from collections import Counter
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -17,6 +18,7 @@ from fencepost.harness.text.words import joined
 from fencepost.histories.durations import duration, seconds
 from fencepost.histories.plurals import count
 from fencepost.histories.store import REPORT
+from fencepost.histories.streamed_json import json_chunks
 
 if TYPE_CHECKING:
     from fencepost.harness.runs.run import RunResult
@@ -28,7 +30,7 @@ MAX_SHOWN = 3
 
 def print_json(data: Any) -> None:
     """Print one JSON value on standard output."""
-    print(json.dumps(data, indent=2))
+    sys.stdout.writelines(json_chunks(data, 2))
 
 
 def warn_unstored(lines: Iterable[str]) -> None:
@@ -145,15 +147,19 @@ def print_evidence(page: Printer, data: dict[str, Any], verbose: bool) -> None:
 
 def print_excused(page: Printer, excused: Iterable[Mapping[str, Any]], verbose: bool, indent: int = 0) -> None:
     """Print the losses that are expected with this configuration: a count for each reason, or each with `verbose`."""
+    if not verbose:
+        print_excused_counts(page, Counter(excuse["reason"] for excuse in excused), indent)
+        return
     by_reason: dict[str, list[str]] = {}
     for excuse in excused:
-        by_reason.setdefault(excuse["reason"], []).append(excuse["message"])
-    if verbose:
-        lines = [f"{reason}: {message}" for reason, messages in by_reason.items() for message in messages]
-    else:
-        lines = [f"{count(len(messages), 'expected loss')}: {reason} (--verbose shows more)"
-                 for reason, messages in by_reason.items()]
-    page.listed("tolerated", lines, indent)
+        by_reason.setdefault(excuse["reason"], []).append(f"{excuse['reason']}: {excuse['message']}")
+    page.listed("tolerated", [line for lines in by_reason.values() for line in lines], indent)
+
+
+def print_excused_counts(page: Printer, reasons: Mapping[str, int], indent: int = 0) -> None:
+    """Print the number of expected losses for each reason."""
+    page.listed("tolerated", [f"{count(number, 'expected loss')}: {reason} (--verbose shows more)"
+                              for reason, number in reasons.items()], indent)
 
 
 def print_violation(page: Printer, violation: dict[str, Any]) -> None:

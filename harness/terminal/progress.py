@@ -37,6 +37,7 @@ class Done(NamedTuple):
     number: float
     also: str
     after_s: float
+    before: float = 0
 
 
 class Progress(ProgressListener):
@@ -65,8 +66,8 @@ class Progress(ProgressListener):
             limit_s = self._ends - now
         self._phase = Phase(what, unit, total, limit_s, now)
 
-    def at(self, done: float, also: str = "") -> None:
-        self._done = Done(done, also, time.monotonic() - self._phase.began)
+    def at(self, done: float, also: str = "", before: float = 0) -> None:
+        self._done = Done(done, also, time.monotonic() - self._phase.began, before)
 
     def show(self) -> None:
         """Update the display now."""
@@ -116,7 +117,7 @@ class Progress(ProgressListener):
 def line(phase: Phase, done: Done, elapsed_s: float) -> str:
     """Return a progress line such as "12 of 60 seeds   1.6/s   0:30 left", without the figures that are unknown."""
     words = [phase.what]
-    number, rate = done.number, done.number / max(0.001, done.after_s)
+    number, rate = done.number, max(done.number - done.before, 1e-9) / max(0.001, done.after_s)
     if phase.total is not None:
         words.append(f"{number:,.0f} of {phase.total:,.0f} {phase.unit}")
     elif number:

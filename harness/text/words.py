@@ -62,3 +62,8 @@ class NodeNames:
     def all(self, nodes: Iterable[int]) -> str:
         """Name several nodes: "broker 1 and broker 2"."""
         return joined(self(node) for node in nodes)
+
+
+def workers_words(workers: int | None) -> str:
+    """Return the size of a Dask cluster for a progress line; nothing for None."""
+    return "" if workers is None else count(workers, "worker")

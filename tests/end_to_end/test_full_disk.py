@@ -14,8 +14,8 @@ from fencepost.harness.property.cluster.fixture import ClusterFailure, ClusterRu
 from fencepost.harness.property.context import context
 from fencepost.harness.runs import run as runs
 from fencepost.harness.search import campaign as campaigns
-from fencepost.harness.search.campaign import Campaign, CampaignConfig
 from fencepost.harness.search.hunt import _hunted
+from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking import shrink_failures
 from fencepost.histories import store
 from fencepost.histories.errors import StoreError

@@ -3,10 +3,14 @@
 import multiprocessing
 import os
 import signal
+from dataclasses import replace
 
 from fencepost.harness.analysis.coverage import Coverage
+from fencepost.harness.analysis.outages.measurement import Outage
+from fencepost.harness.analysis.outages.totals import OutageStats
 from fencepost.harness.runtime.pool import report
-from fencepost.harness.search.campaign import Item, SeedOutcome
+from fencepost.harness.search.campaign import Item
+from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.histories.errors import InputError
 
 
@@ -71,3 +75,16 @@ def interrupted_seed(item: Item) -> SeedOutcome:
     if item[1] % 1_000 == 3:
         _press_ctrl_c()
     return SeedOutcome(item[1], "valid", f"digest {item[1]}")
+
+
+def trivial_seed(item: Item) -> SeedOutcome:
+    """A seed whose result has something of every kind, and that always ends."""
+    seed = item[1]
+    outage = Outage("leader", "orders-0", 0, 1 + seed * 7919 % 30_000_000, True, "kill", None)
+    outcome = fake_seed((item[0], 7 if seed % 10 == 0 else 4, ()))
+    return replace(outcome, seed=seed, digest=f"digest {seed}", run_directory=None, away=OutageStats.of([outage]))
+
+
+def version_from_environment() -> str:
+    """Name a version that a test can set for one process."""
+    return os.environ.get("PRETENDED_VERSION", "version 1")

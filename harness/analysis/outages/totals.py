@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from statistics import median_low
+from itertools import accumulate
 from typing import Any
 
 from fencepost.harness.analysis.outages.measurement import CONTROLLER, COORDINATOR, LEADER, SERVICES, WRITES, Outage
@@ -17,21 +17,22 @@ _WORDS = {
 }
 #: The fault name for outages that no fault caused.
 NO_FAULT = "no fault"
+#: Beyond this many different lengths for one service and fault, they are rounded down to three digits.
+_MOST_LENGTHS = 6000
 
 
 @dataclass(slots=True)
 class OutageStats:
-    """lengths_us: the lengths of all outages, by service and by fault. worst: the longest outage of each service."""
+    """lengths_us: service -> fault -> length -> the number of outages. worst: the longest outage of each service."""
 
-    lengths_us: dict[str, dict[str, list[int]]] = field(default_factory=dict)
+    lengths_us: dict[str, dict[str, dict[int, int]]] = field(default_factory=dict)
     worst: dict[str, Outage] = field(default_factory=dict)
 
     @classmethod
     def of(cls, outages: Iterable[Outage]) -> "OutageStats":
         stats = cls()
         for outage in outages:
-            by_fault = stats.lengths_us.setdefault(outage.what, {})
-            by_fault.setdefault(outage.fault or NO_FAULT, []).append(outage.length_us)
+            stats._count(outage.what, outage.fault or NO_FAULT, {outage.length_us: 1})
             stats._update_worst(outage)
         return stats
 
@@ -39,9 +40,22 @@ class OutageStats:
         """Add the outages of another run."""
         for what, by_fault in other.lengths_us.items():
             for fault, lengths_us in by_fault.items():
-                self.lengths_us.setdefault(what, {}).setdefault(fault, []).extend(lengths_us)
+                self._count(what, fault, lengths_us)
         for outage in other.worst.values():
             self._update_worst(outage)
+
+    def _count(self, what: str, fault: str, lengths_us: dict[int, int]) -> None:
+        by_fault = self.lengths_us.setdefault(what, {})
+        counts = by_fault.setdefault(fault, {})
+        for length_us, number in lengths_us.items():
+            counts[length_us] = counts.get(length_us, 0) + number
+        if len(counts) > _MOST_LENGTHS:
+            rounded, longest_us = dict[int, int](), max(counts)
+            for length_us, number in counts.items():
+                if length_us < longest_us:
+                    length_us -= length_us % 10 ** max(3, len(str(length_us)) - 3)
+                rounded[length_us] = rounded.get(length_us, 0) + number
+            by_fault[fault] = rounded
 
     def _update_worst(self, outage: Outage) -> None:
         worst = self.worst.get(outage.what)
@@ -52,14 +66,17 @@ class OutageStats:
         """Return JSON data: for each service the count, the median and the worst outage, overall and by fault."""
         return {
             what: {
-                **_figures([length_us for lengths_us in self.lengths_us[what].values() for length_us in lengths_us]),
+                **_figures(*self.lengths_us[what].values()),
                 "worst": outage_data(self.worst[what]),
                 "by_fault": {fault: _figures(them) for fault, them in sorted(self.lengths_us[what].items())},
             } for what in SERVICES if what in self.worst}
 
 
-def _figures(lengths_us: list[int]) -> dict[str, int]:
-    return {"count": len(lengths_us), "median_us": median_low(lengths_us), "worst_us": max(lengths_us)}
+def _figures(*counts: dict[int, int]) -> dict[str, int]:
+    lengths_us, numbers = zip(*sorted(pair for each in counts for pair in each.items()), strict=True)
+    totals = list(accumulate(numbers))
+    median_us = next(length_us for length_us, total in zip(lengths_us, totals, strict=True) if 2 * total >= totals[-1])
+    return {"count": totals[-1], "median_us": median_us, "worst_us": lengths_us[-1]}
 
 
 def outage_data(outage: Outage) -> dict[str, Any]:

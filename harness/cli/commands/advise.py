@@ -9,6 +9,7 @@ from typing import Any
 import click
 
 from fencepost.harness.advice.rows import ROWS
+from fencepost.harness.cli.ci_options import dask_option, junit_option, pools
 from fencepost.harness.cli.options import build_spec, live_options, spec_options
 from fencepost.harness.cli.values import TIME, Choice, IntRange, Name
 from fencepost.histories.errors import EXIT_CODES, InputError
@@ -61,6 +62,8 @@ _ROW_LIST = "\b\nRows:\n" + "\n".join(textwrap.wrap(
 @click.option("--format", "form", type=Choice(["text", "markdown", "json"]), default="text", show_default=True,
               help="Text, Markdown for a ticket, or one JSON object.")
 @click.option("--json", "as_json", is_flag=True, help="The same as --format json.")
+@dask_option
+@junit_option
 @live_options
 @_without(*_FIXED, *_OWN)
 @spec_options
@@ -94,7 +97,7 @@ def advise(
     migration_advice.check_files(options)
     own = {"mode": "migration", "profile": options["profile"] or "kafka-defaults"}
     asked = build_spec(options["first"], {**options, **_FIXED, **own}, lists_preconditions=True)
-    return migration_advice.advise_migration(asked, *counts, jobs, form)
+    return migration_advice.advise_migration(asked, *counts, jobs, form, options["dask"], options["junit"])
 
 
 def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
@@ -107,6 +110,7 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     from fencepost.harness.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.search.campaign import check_store
     from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.junit import write_junit
     from fencepost.harness.terminal.progress import Progress
     from fencepost.model.configuration.effective import SHORTENED_BY
 
@@ -125,8 +129,9 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     cluster = replace(cluster_under_test(spec), release=release.name)
     if form == "text":
         config_output.print_config(advise_output.as_shown(cluster, asked), asked, names=False)
-    with Progress() as watch:
-        advice = assessment.advise(groups, release, plan, watch, shrink_output.progress_callback(watch))
+    with pools(options["dask"], jobs) as make_pool, Progress() as watch:
+        advice = assessment.advise(
+            groups, release, replace(plan, make_pool=make_pool), watch, shrink_output.progress_callback(watch))
     for group in advice.groups if asked.is_ephemeral else ():
         group.table = on_ephemeral_storage(group.table)
     # Without files the timeouts are a tenth of Kafka's defaults, unless the user has asked for exactly those.
@@ -140,7 +145,8 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
         output.print_json(advise_output.to_data(answer))
     else:
         (advise_output.print_markdown if form == "markdown" else advise_output.print_text)(answer)
-    output.warn_unstored([advice.shrunk.unstored] if advice.shrunk is not None and advice.shrunk.unstored else [])
+    output.warn_unstored(filter(None, (advice.lost, advice.shrunk.unstored if advice.shrunk else None)))
+    write_junit(options["junit"], "advise", lambda: advise_output.junit_cases(answer))
     return EXIT_CODES[advice.gate_verdict or advice.verdict]
 
 

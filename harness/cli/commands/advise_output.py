@@ -1,6 +1,6 @@
 """The output of `fencepost advise`: text, Markdown for a ticket, or JSON."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -13,12 +13,15 @@ from fencepost.harness.advice.flaws import exposures
 from fencepost.harness.advice.rows import ROWS
 from fencepost.harness.advice.stall_words import stall_data, stall_lines
 from fencepost.harness.advice.stalls import Stalls
+from fencepost.harness.advice.table import verdict_of
 from fencepost.harness.advice.words import Section
 from fencepost.harness.cli import config_output
 from fencepost.harness.cli.options import RunOptions
+from fencepost.harness.cli.typed import typed_command
 from fencepost.harness.cluster_files.placement import weak_lines
 from fencepost.harness.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.terminal import output
+from fencepost.harness.terminal.junit import Case
 from fencepost.harness.text.fault_words import scheduled_fault_words
 from fencepost.harness.text.plain import say
 from fencepost.harness.text.printer import Printer
@@ -162,3 +165,21 @@ def to_data(answer: Answer) -> dict[str, Any]:
         "consumers": dict(consumer_lines(advice, asked.auto_offset_reset)),
         "stalls": None if answer.stalls is None else stall_data(answer.stalls),
         "weak_partitions": [asdict(weak) for weak in asked.weak_partitions]}
+
+
+def junit_cases(answer: Answer) -> Iterator[Case]:
+    """Yield a case for each row that decides the exit code: those of the gates, or else all."""
+    advice, plan = answer.advice, answer.advice.plan
+    table, again = advice.table, f"replay: {typed_command()}"
+    minimal = () if answer.directory is None else (
+        f"minimal failure of the mildest loss: {output.replay_line(str(answer.directory))}",)
+    for name in plan.must_survive if plan.gated else table:
+        reasons = table[name].evidence.reasons
+        message = f"{name}: acknowledged records or committed offsets are lost" if table[name].loss else (
+            next(iter(reasons), ""))
+        yield Case(f"survives {name}", verdict_of(table, [name]), message, (message, again, *minimal))
+    for name in plan.must_stay_writable:
+        verdict = verdict_of(table, (), [name])
+        message = f"{name}: writes do not resume without a repair" if verdict == "invalid" else (
+            next(iter(table[name].evidence.reasons), ""))
+        yield Case(f"stays writable in {name}", verdict, message, (message, again))

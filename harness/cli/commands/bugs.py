@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from fencepost.harness.cli import completion
+from fencepost.harness.cli.ci_options import dask_option, pools
 from fencepost.harness.cli.options import path_type, workload_option
 from fencepost.harness.cli.values import TIME, Choice, IntRange, Name
 from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID, InputError
@@ -98,11 +99,13 @@ def _known(bug_id: str) -> "KnownBug":
 @click.option("--shrink/--no-shrink", default=True, show_default=True, help="Shrink the failure that was found.")
 @click.option("--guide", type=Choice(["coverage"]), help="Use coverage-guided search, as `campaign --guide` does.")
 @click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
+@dask_option
 @click.option("--store", type=path_type(), default="store", show_default=True, help="Directory for stored runs.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of a table.")
 def hunt(
     ids: tuple[str, ...], mode: str | None, budget: int, guide: str | None, jobs: int | None, store: Path,
     as_json: bool, runs: int | None, first_seeds: tuple[int, ...], shrink: bool, workload_kind: str | None,
+    dask: str | None,
 ) -> int:
     """Run the default campaign against each bug until it is found, then shrink the failure."""
     from fencepost.harness.cli.commands import hunt_output, shrink_output
@@ -120,12 +123,13 @@ def hunt(
         raise InputError(f"--mode {mode}: none of these bugs is of that mode")
     check_store(store)
     done: list[Hunted] = []
-    with contextlib.suppress(KeyboardInterrupt), Progress() as watch:
-        for one in hunts(hunted, jobs or available_cpus(), store, budget / 1_000_000,
+    jobs = jobs or available_cpus()
+    with contextlib.suppress(KeyboardInterrupt), pools(dask, jobs) as make_pool, Progress() as watch:
+        for one in hunts(hunted, jobs, store, budget / 1_000_000,
                          hunt_output.progress_callback(watch, hunted, budget / 1_000_000),
                          shrink_output.progress_callback(watch),
                          guided=guide is not None, mode=mode or "kraft", first_seeds=first_seeds or (0,),
-                         most_runs=runs, shrinks=shrink, workload_kind=workload_kind or ""):
+                         most_runs=runs, shrinks=shrink, workload_kind=workload_kind or "", make_pool=make_pool):
             done.append(one)
     interrupted = len(done) < len(hunted) or any(one.interrupted for one in done)
     hunt_output.print_hunted(done, len(hunted), interrupted, as_json)

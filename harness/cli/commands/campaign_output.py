@@ -1,25 +1,25 @@
 """The output of `fencepost campaign`: progress, the verdict, the failures by rule, and what to try next."""
 
-import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED
 from fencepost.harness.analysis.coverage import coverage_words, never_reached
 from fencepost.harness.analysis.outages.totals import outage_lines
 from fencepost.harness.analysis.skips import skip_counts
-from fencepost.harness.cli.typed import typed_options
+from fencepost.harness.cli.typed import typed_command, typed_options
 from fencepost.harness.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.search.campaign import Campaign, SeedOutcome
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import UNLIMITED, Campaign, trouble_class
 from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
 from fencepost.harness.simulation.spec import TRANSACTIONS
-from fencepost.harness.terminal import output
+from fencepost.harness.terminal import junit, output
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import joined, shape_words
+from fencepost.harness.text.words import joined, shape_words, workers_words
 from fencepost.histories.durations import clock, duration
 from fencepost.histories.plurals import count
+from fencepost.histories.streamed_json import StreamedArray, StreamedObject
 from fencepost.nemesis.generators.selection import ALL, selected_kinds
 
 if TYPE_CHECKING:
@@ -32,19 +32,23 @@ _RUN_OPTIONS = (
     "cluster_file", "client_library", "spring_profile", "topic_config", "consumer_property", "no_excuses")
 #: How many failing seeds are listed for each rule.
 MAX_SEEDS = 10
+#: In JUnit XML, the valid seeds beyond this number are one case.
+_MOST_VALID_CASES = 5000
 #: For each mode, a bug that a campaign catches within its first seeds.
 _EXAMPLES = {
     "kraft": "--bug KAFKA-1211", "zk": "--mode zk --bug ZOMBIE-CTRL", "migration": "--mode migration --bug KAFKA-15010"}
 
 
-def progress_callback(watch: ProgressListener, what: str, first: int, seeds: int) -> Callable[[Campaign], None]:
+def progress_callback(
+    watch: ProgressListener, what: str, first: int, seeds: int, limit_s: float | None = None
+) -> Callable[[Campaign], None]:
     """Return the function to call after every run. It can serve several campaigns over the given seeds."""
-    watch.begin(what, "runs", seeds)
+    watch.begin(what, "runs", seeds if limit_s is None else None, limit_s)
 
     def show(campaign: Campaign) -> None:
-        failed = "".join(f"   {verdict} {number}" for verdict in ("invalid", "unknown")
-                         if (number := campaign.count(verdict)))
-        watch.at(campaign.config.first - first + len(campaign.outcomes), failed.lstrip())
+        words = [f"{verdict} {number}" for verdict in ("invalid", "unknown") if (number := campaign.count(verdict))]
+        watch.at(campaign.config.first - first + campaign.done,
+                 "   ".join(filter(None, (workers_words(campaign.workers), *words))), campaign.resumed)
     return show
 
 
@@ -63,21 +67,26 @@ def _print_verdict(page: Printer, campaign: Campaign) -> None:
 
 
 def _print_details(page: Printer, campaign: Campaign, verbose: bool) -> None:
-    config, coverage = campaign.config, campaign.coverage()
+    config, coverage = campaign.config, campaign.coverage
     spec, detail = config.spec, partial(output.print_detail, page)
     bugs = f", with {', '.join(spec.bugs)}" if spec.bugs else ""
     bugs = f", transactions{bugs}" if spec.workload_kind == TRANSACTIONS else bugs
     shape = BROKERS_WORDS if spec.draws_cluster else shape_words(spec.mode, spec.shape)
-    detail("runs", [f"{len(campaign.outcomes)}/{config.seeds} seeds in {clock(campaign.ended - campaign.started)}; "
+    where = "" if campaign.workers is None else f" on {workers_words(campaign.workers)}"
+    resumed = f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
+    seeds = count(campaign.done, "seed") if config.seeds == UNLIMITED else f"{campaign.done}/{config.seeds} seeds"
+    detail("runs", [f"{seeds}{resumed} in {clock(campaign.ended - campaign.started)}{where}; "
                     f"{spec.mode}, {shape}, {duration(spec.duration_us)} each{bugs}"])
     covered = coverage_words(coverage.to_data(), *_known(campaign))
     detail("coverage", covered if verbose else covered[:1])
     ends = sorted(coverage.migrations.items())
     detail("migration", [", ".join(f"{runs:,} {end}" for end, runs in ends)] if ends else [])
-    detail("downtime", outage_lines(campaign.away().to_data(), verbose, cluster_under_test(spec).times_divided_by))
-    excused = [{**excuse, "message": f"seed {seed}: {excuse['message']}"}
-               for excuses in campaign.excused_by_reason().values() for seed, excuse in excuses]
-    output.print_excused(page, excused, verbose)
+    detail("downtime", outage_lines(campaign.away.to_data(), verbose, cluster_under_test(spec).times_divided_by))
+    if verbose:
+        output.print_excused(page, ({**excuse, "message": f"seed {outcome.seed}: {excuse['message']}"}
+                                    for outcome in campaign.all_outcomes() for excuse in outcome.excused), verbose)
+    else:
+        output.print_excused_counts(page, campaign.expected_losses)
     if verbose or spec.faults is not None:
         detail("skipped", skip_counts(coverage.skips))
     if verbose:
@@ -85,16 +94,18 @@ def _print_details(page: Printer, campaign: Campaign, verbose: bool) -> None:
         detail("summary", [str(campaign.summary)] if campaign.summary is not None else [])
     if campaign.deaths:
         page.line(f"{count(campaign.deaths, 'worker')} died; new ones took over", style="yellow")
-    if campaign.stopped is not None:
-        page.line(f"ended early: {campaign.stopped} after {len(campaign.outcomes)} of {count(config.seeds, 'seed')}",
+    if campaign.stopped is not None and (config.seeds != UNLIMITED or campaign.interrupted):
+        page.line(f"ended early: {campaign.stopped} after {campaign.runs_words('seed')}",
                   style="yellow" if campaign.interrupted else "")
+    if campaign.can_resume:
+        page.line("To continue, repeat the command with --resume.")
 
 
 def _print_failures(page: Printer, campaign: Campaign) -> None:
     """Print the failures by rule: the first seed's violation, and a replay command for each seed."""
     for rule, outcomes in campaign.failures_by_rule().items():
         page.line()
-        page.line(("INVALID", output.COLOURS["invalid"]), f"  {rule}  {count(len(outcomes), 'seed')}")
+        page.line(("INVALID", output.COLOURS["invalid"]), f"  {rule}  {count(campaign.failing[rule], 'seed')}")
         first = outcomes[0]
         output.print_violation(page, first.violations[0])
         others = [other for other in output.rules(first.violations) if other != rule]
@@ -105,20 +116,19 @@ def _print_failures(page: Printer, campaign: Campaign) -> None:
             page.line(f"  seed {outcome.seed}")
             output.print_replay_lines(page, replay_of(campaign, outcome), explains, 4)
             output.print_report_line(page, outcome.run_directory, 4)
-        if len(outcomes) > MAX_SEEDS:
-            page.line(f"  and {count(len(outcomes) - MAX_SEEDS, 'more seed')}")
+        if campaign.failing[rule] > MAX_SEEDS:
+            page.line(f"  and {count(campaign.failing[rule] - MAX_SEEDS, 'more seed')}")
 
 
 def _print_unknown(page: Printer, campaign: Campaign) -> None:
     """Group the unknown seeds by their reason, ignoring numbers in it. Print the lowest seed of each group."""
-    groups: dict[str, list[SeedOutcome]] = {}
-    for outcome in campaign.sorted_outcomes():
-        is_left_out = outcome.trouble == NO_FAULT_INJECTED and campaign.config.spec.faults is None
-        if outcome.trouble is not None and not is_left_out:
-            groups.setdefault(re.sub(r"\d+", "#", outcome.trouble), []).append(outcome)
-    for outcomes in groups.values():
-        first = outcomes[0]
-        more = f"   (and {count(len(outcomes) - 1, 'more seed')} like it)" if len(outcomes) > 1 else ""
+    firsts: dict[str, SeedOutcome] = {}
+    for outcome in campaign.outcomes.values():
+        if (trouble := trouble_class(outcome)) is not None and not campaign.config.is_left_out(outcome.trouble):
+            firsts.setdefault(trouble, outcome)
+    for trouble, first in firsts.items():
+        others = campaign.troubles[trouble] - 1
+        more = f"   (and {count(others, 'more seed')} like it)" if others else ""
         page.line(("UNKNOWN", output.COLOURS["unknown"]), f"  seed {first.seed}: {first.trouble}{more}", hang=9)
         output.print_replay_lines(page, replay_of(campaign, first), False, 4)
 
@@ -138,7 +148,7 @@ def print_end(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> None:
 
 def verdict_words(campaign: Campaign) -> str:
     """Return the verdict on all runs as one sentence."""
-    runs, spec = len(campaign.outcomes), campaign.config.spec
+    runs, spec = campaign.done, campaign.config.spec
     failed, unknown = campaign.count("invalid"), campaign.count("unknown")
     if failed:
         broken = joined(campaign.failures_by_rule())
@@ -147,10 +157,10 @@ def verdict_words(campaign: Campaign) -> str:
     evidence = campaign.evidence()
     if unknown > sum(evidence.left_out.values()):
         return f"{unknown} of {count(runs, 'run')} could not be checked; no other broke a rule."
-    faults = count(sum(campaign.coverage().faults.values()), "fault")
+    faults = count(sum(campaign.coverage.faults.values()), "fault")
     words = f"{count(runs - unknown, 'run')} of {duration(spec.duration_us)} each, with {faults}, broke no rule"
     if campaign.interrupted:
-        return f"interrupted after {runs} of {count(campaign.config.seeds, 'run')}, none of which broke a rule."
+        return f"interrupted after {campaign.runs_words()}, none of which broke a rule."
     if evidence.reasons:
         return f"{evidence.reasons[0]}."
     if unknown:
@@ -162,7 +172,7 @@ def _next(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> tuple[str, str,
     """Return the next step: its description, its command, and the page to read."""
     config = campaign.config
     failures = campaign.found() or [
-        outcome for outcome in campaign.sorted_outcomes() if outcome.verdict != "valid" != campaign.verdict]
+        outcome for outcome in campaign.outcomes.values() if outcome.verdict != "valid" != campaign.verdict]
     stored = [
         *(str(one.result.run_directory) for one in shrunk.values() if one.result.run_directory is not None),
         *(outcome.run_directory for outcome in failures if outcome.violations and outcome.run_directory is not None)]
@@ -175,8 +185,9 @@ def _next(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> tuple[str, str,
     if config.spec.bugs:
         wanted = " ".join(f"--bug {bug}" for bug in config.spec.bugs)
         return "Next, try more seeds", (
-            f"fencepost campaign --mode {config.spec.mode} {wanted} --first {config.first + config.seeds} --seeds 300 "
-            f"--until-failure{typed_options(_RUN_OPTIONS)}"), "docs/explanation/what-it-takes-to-find-a-bug.md"
+            f"fencepost campaign --mode {config.spec.mode} {wanted} --first {config.first + campaign.seeds}"
+            f" --seeds 300 --until-failure{typed_options(_RUN_OPTIONS)}"
+        ), "docs/explanation/what-it-takes-to-find-a-bug.md"
     return "Next, catch a bug that Kafka really had", (
         f"fencepost campaign {_EXAMPLES[config.spec.mode]} --until-failure"), "docs/tutorial/first-failure.md"
 
@@ -203,34 +214,67 @@ def _known(campaign: Campaign) -> tuple[Sequence[str], Sequence[str], Sequence[s
 
 def print_json(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> None:
     """Print the campaign as one JSON object. shrunk: the shrunk failure of each rule."""
-    outcomes, reached = campaign.sorted_outcomes(), campaign.coverage().to_data()
+    outcomes, reached = campaign.all_outcomes, campaign.coverage.to_data()
+    failures = outcomes if campaign.count("invalid") else tuple[SeedOutcome, ...]
     output.print_json({
         "verdict": campaign.verdict, "digest": campaign.digest, "mode": campaign.config.spec.mode,
-        "first": campaign.config.first, "seeds": campaign.config.seeds, "done": len(outcomes),
+        "first": campaign.config.first, "seeds": campaign.seeds, "done": campaign.done,
         "counts": {verdict: campaign.count(verdict) for verdict in ("valid", "invalid", "unknown")},
-        "violations": [
+        "violations": StreamedArray(lambda: (
             {"seed": outcome.seed, "run_directory": outcome.run_directory,
              "replay": replay_of(campaign, outcome), **violation}
-            for outcome in outcomes for violation in outcome.violations
-        ],
-        "excused": [{"seed": outcome.seed, **excuse} for outcome in outcomes for excuse in outcome.excused],
+            for outcome in failures() for violation in outcome.violations)),
+        "excused": StreamedArray(lambda: (
+            {"seed": outcome.seed, **excuse} for outcome in outcomes() for excuse in outcome.excused)),
         "failures": [
-            {"rule": rule, "seeds": [outcome.seed for outcome in failing],
-             "replay": replay_of(campaign, failing[0])}
-            for rule, failing in campaign.failures_by_rule().items()
+            {"rule": rule, "seeds": _failing_seeds(campaign, rule, kept), "replay": replay_of(campaign, kept[0])}
+            for rule, kept in campaign.failures_by_rule().items()
         ],
         "shrunk": {rule: one.to_data() for rule, one in shrunk.items()},
-        "unknown": [{"seed": outcome.seed, "why": outcome.trouble} for outcome in outcomes if outcome.trouble],
+        "unknown": StreamedArray(lambda: (
+            {"seed": outcome.seed, "why": outcome.trouble} for outcome in outcomes() if outcome.trouble)),
         "evidence": campaign.evidence().to_json(),
-        "digests": {str(outcome.seed): outcome.digest for outcome in outcomes},
-        "away": campaign.away().to_data(), "coverage": reached, "never": never_reached(reached, *_known(campaign)),
+        "digests": StreamedObject(lambda: ((str(outcome.seed), outcome.digest) for outcome in outcomes())),
+        "away": campaign.away.to_data(), "coverage": reached, "never": never_reached(reached, *_known(campaign)),
         "judged": cluster_under_test(campaign.config.spec).to_data(),
         "not_modelled": list(campaign.config.not_modelled), "may_decide": campaign.config.may_decide,
-        "sought": list(campaign.config.sought), "found": [outcome.seed for outcome in campaign.found()],
+        "sought": list(campaign.config.sought),
+        "found": StreamedArray(lambda: (outcome.seed for outcome in failures() if campaign.is_found(outcome))),
         "stopped": campaign.stopped, "interrupted": campaign.interrupted, "workers_died": campaign.deaths,
         "summary": None if campaign.summary is None else str(campaign.summary), "unstored": campaign.unstored,
         "wall_seconds": round(campaign.ended - campaign.started, 3),
-        "cpu_seconds": round(sum(outcome.cpu_seconds for outcome in outcomes), 3),
-        "kernel_events": sum(outcome.kernel_events for outcome in outcomes),
-        "virtual_us": sum(outcome.virtual_us for outcome in outcomes),
+        "cpu_seconds": round(campaign.cpu_seconds, 3), "kernel_events": campaign.kernel_events,
+        "virtual_us": campaign.virtual_us, "resumed": campaign.resumed, "workers": campaign.workers,
     })
+
+
+def _failing_seeds(campaign: Campaign, rule: str, kept: list[SeedOutcome]) -> list[int]:
+    if len(kept) == campaign.failing[rule]:
+        return [outcome.seed for outcome in kept]
+    return StreamedArray(lambda: (
+        outcome.seed for outcome in campaign.all_outcomes() if outcome.violations[:1]
+        and outcome.violations[0]["rule"] == rule))
+
+
+def junit_cases(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> Iterator[junit.Case]:
+    """Yield a case for each seed, and one for the whole campaign if no seed explains why it is not valid."""
+    valid = 0
+    for outcome in campaign.all_outcomes():
+        valid += outcome.verdict == "valid"
+        if outcome.verdict == "valid" and valid > _MOST_VALID_CASES:
+            continue
+        results = {"verdict": junit.SKIPPED if outcome.verdict == "unknown" and campaign.config.is_left_out(
+            outcome.trouble) else outcome.verdict,
+            "violations": outcome.violations, "evidence": {"gaps": [outcome.trouble or ""]}}
+        case = junit.case_of(
+            f"{campaign.config.spec.mode} seed {outcome.seed}", results, replay_of(campaign, outcome),
+            outcome.cpu_seconds)
+        minimal = [f"minimal failure of {rule}: {output.replay_line(str(one.result.run_directory))}"
+                   for rule, one in shrunk.items() if one.result.run_directory is not None
+                   and any(violation["rule"] == rule for violation in outcome.violations)]
+        yield case._replace(details=(*case.details, *minimal))
+    if valid > _MOST_VALID_CASES:
+        yield junit.Case(count(valid - _MOST_VALID_CASES, "more valid seed"), "valid")
+    if campaign.verdict == "unknown" or campaign.interrupted:
+        reasons = (*campaign.evidence().reasons, *([campaign.stopped] if campaign.stopped else []))
+        yield junit.Case("the whole campaign", "unknown", reasons[0], (*reasons, f"replay: {typed_command()}"))

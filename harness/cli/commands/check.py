@@ -7,9 +7,11 @@ from typing import Any
 import click
 
 from fencepost.harness.cli import completion
+from fencepost.harness.cli.ci_options import junit_option
 from fencepost.harness.cli.history_options import memory_error_as_input_error, name_options
 from fencepost.harness.cli.options import path_type
 from fencepost.harness.cli.run_argument import chosen_run, store_to_look_in
+from fencepost.harness.cli.typed import typed_command
 from fencepost.harness.cli.values import SIZE, TIME, Choice, FileOrName, Name
 from fencepost.harness.text.plain import say
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
@@ -38,10 +40,11 @@ from fencepost.histories.foreign.names import NameMapping, mapping_of
 @click.option("--report", type=path_type(), help="Write an HTML page that shows the history and its violations.")
 @click.option("--strict", "--no-excuses", "no_excuses", is_flag=True,
               help="For a stored run: report expected losses as violations.")
+@junit_option
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def check(
     history: Path | None, store: Path, models: bool, report: Path | None, no_excuses: bool, as_json: bool,
-    **options: Any
+    junit: Path | None, **options: Any
 ) -> int:
     """Check a stored run again, or check any history against a model.
 
@@ -57,6 +60,8 @@ def check(
     options["option"] = options.pop("options_") or None
     options["field"], options["function"] = options["field"] or None, options["function"] or None
     if models:
+        if junit is not None:
+            raise InputError("--junit: cannot be used with --models, which checks nothing")
         return _list(as_json)
     if options["model"] is not None:
         if history is None:
@@ -64,17 +69,18 @@ def check(
         if no_excuses:
             raise InputError("--strict (--no-excuses): cannot be used with --model; it is for runs of Fencepost")
         with memory_error_as_input_error(history):
-            return _check_against_model(history, options, report, as_json)
+            return _check_against_model(history, options, report, as_json, junit)
     for name, value in options.items():
         if value is not None and not (name == "explain" and not value):
             raise InputError(f"--{name.replace('_', '-')}: use it with --model")
-    return _recheck(chosen_run(history, store), no_excuses, report, as_json)
+    return _recheck(chosen_run(history, store), no_excuses, report, as_json, junit)
 
 
-def _recheck(history: Path, no_excuses: bool, report: Path | None, as_json: bool) -> int:
+def _recheck(history: Path, no_excuses: bool, report: Path | None, as_json: bool, junit: Path | None) -> int:
     from fencepost.harness.report.writing import read_with_results, write_report
     from fencepost.harness.runs import recheck
     from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.junit import case_of, write_junit
     from fencepost.harness.terminal.progress import Progress
     from fencepost.histories.formats import RUN, format_of
 
@@ -89,13 +95,18 @@ def _recheck(history: Path, no_excuses: bool, report: Path | None, as_json: bool
             write_report(read_with_results(history, data), report)
     output.print_json(data) if as_json else output.print_check(data)
     _print_report_path(None if as_json else report)
+    replay = output.replay_line(str(history)) if history.is_dir() else typed_command()
+    write_junit(junit, "check", lambda: [case_of(str(history), data, replay)])
     return EXIT_CODES[data["verdict"]]
 
 
-def _check_against_model(history: Path, options: dict[str, Any], report: Path | None, as_json: bool) -> int:
+def _check_against_model(
+    history: Path, options: dict[str, Any], report: Path | None, as_json: bool, junit: Path | None
+) -> int:
     from fencepost.harness.checking import history_check
     from fencepost.harness.cli.commands import check_output
     from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.junit import Case, write_junit
     from fencepost.harness.terminal.progress import Progress
 
     if report is not None and str(history) == "-":
@@ -116,6 +127,8 @@ def _check_against_model(history: Path, options: dict[str, Any], report: Path | 
         _write_report(report, history, options["format"], NameMapping(fields, functions), data)
     output.print_json(data) if as_json else check_output.print_result(data, options["explain"])
     _print_report_path(None if as_json else report)
+    lines = (*(data["words"].splitlines() or data["evidence"]["gaps"]), *data["notes"], f"replay: {typed_command()}")
+    write_junit(junit, "check", lambda: [Case(str(history), data["verdict"], lines[0], lines, data["elapsed_s"])])
     return EXIT_CODES[data["verdict"]]
 
 

@@ -7,6 +7,7 @@ from fencepost.harness.search.campaign import Progress
 from fencepost.harness.search.hunt import Hunted, medians
 from fencepost.harness.terminal import output
 from fencepost.harness.text.printer import Printer
+from fencepost.harness.text.words import workers_words
 from fencepost.histories.plurals import count
 from fencepost.model.bugs.registry import KnownBug
 
@@ -24,7 +25,7 @@ def progress_callback(
 
     def searching(bug: KnownBug) -> Progress:
         watch.begin(f"{places[bug.bug_id]}/{len(bugs)} {bug.bug_id}", "runs", limit_s=budget_s)
-        return lambda campaign: watch.at(len(campaign.outcomes))
+        return lambda campaign: watch.at(campaign.done, workers_words(campaign.workers))
     return searching
 
 

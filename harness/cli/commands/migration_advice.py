@@ -1,9 +1,12 @@
 """`fencepost advise --migration`: its options and its output."""
 
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
+from fencepost.harness.cli.ci_options import pools
 from fencepost.harness.cli.options import RunOptions
+from fencepost.harness.cli.typed import typed_command
 from fencepost.harness.text.plain import say
 from fencepost.histories.errors import EXIT_INVALID, EXIT_VALID, InputError
 
@@ -41,12 +44,15 @@ def numbers(partitions: int | None, topics: int | None) -> tuple[int, int]:
     return count, topics or -(-count // _PARTITIONS_PER_TOPIC)
 
 
-def advise_migration(asked: RunOptions, partitions: int, topics: int, jobs: int, form: str) -> int:
+def advise_migration(
+    asked: RunOptions, partitions: int, topics: int, jobs: int, form: str, dask: str | None, junit: Path | None
+) -> int:
     """Print the answer in the given format. The exit code is 1 if a setting blocks the migration."""
     from fencepost.harness.advice import migration, migration_words
     from fencepost.harness.cli import config_output
     from fencepost.harness.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.junit import Case, write_junit
     from fencepost.harness.terminal.progress import Progress
     from fencepost.model.configuration.migration import PROTOCOL_VERSION
 
@@ -57,8 +63,8 @@ def advise_migration(asked: RunOptions, partitions: int, topics: int, jobs: int,
     benchmark = migration.benchmark_cluster(replace(spec, properties=upgraded), partitions, topics)
     if form == "text":
         config_output.print_config(cluster, asked, names=False)
-    with Progress() as watch:
-        advice = migration.advise_migration(benchmark, jobs, watch)
+    with pools(dask, jobs) as make_pool, Progress() as watch:
+        advice = migration.advise_migration(benchmark, jobs, watch, make_pool)
     if form == "json":
         output.print_json({
             "judged": cluster.to_data(), **migration_words.to_data(advice), "may_decide": asked.may_decide,
@@ -68,6 +74,8 @@ def advise_migration(asked: RunOptions, partitions: int, topics: int, jobs: int,
         _print_markdown(advice, [*cluster.lines(), *cluster.surprises, *warnings], asked)
     else:
         _print_text(advice, asked)
+    details = (*_preconditions(asked, True), f"replay: {typed_command()}")
+    write_junit(junit, "advise", lambda: [Case("migration", "invalid" if is_blocked else "valid", _NOT_READY, details)])
     return EXIT_INVALID if is_blocked else EXIT_VALID
 
 

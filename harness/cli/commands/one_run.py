@@ -1,18 +1,18 @@
 """Run one spec and print its result, for `run` and `bugs replay`."""
 
-import shlex
-import sys
+import time
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from fencepost.harness.cli.typed import typed_command
 from fencepost.histories.errors import EXIT_CODES, EXIT_CRASH, StoreError
 
 if TYPE_CHECKING:
     from fencepost.harness.cli.options import RunOptions
 
 
-def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool) -> int:
+def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool, junit: Path | None = None) -> int:
     """Run and store the spec, print the verdict, and return the exit code. Raises InputError if it cannot be run."""
     from fencepost.harness.cli.config_output import print_config
     from fencepost.harness.report.writing import report_failure
@@ -22,10 +22,12 @@ def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool
     from fencepost.harness.search.campaign import check_store
     from fencepost.harness.simulation.generated_cluster import with_generated_cluster
     from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.junit import case_of, write_junit
     from fencepost.harness.terminal.progress import Progress
 
     spec, not_modelled = asked.spec, asked.not_modelled
     check_store(store)
+    started = time.monotonic()
     with Progress() as watch:
         result = runs.run(spec, watch=watch)
         explain(result, watch=watch)
@@ -36,7 +38,7 @@ def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool
         data["replay"] = output.replay_line(data["run_directory"])
         data["unstored"] = report_failure(result, data)
     except StoreError as error:
-        data["unstored"], data["replay"] = str(error), shlex.join(["fencepost", *sys.argv[1:]])
+        data["unstored"], data["replay"] = str(error), typed_command()
     if as_json:
         output.print_json(data)
     else:
@@ -44,4 +46,5 @@ def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool
         print_config(cluster_under_test(replace(with_generated_cluster(spec), draws_cluster=False)), asked)
         output.print_run_details(result, data, verbose)
     output.warn_unstored([data["unstored"]] if data["unstored"] else [])
+    write_junit(junit, "run", lambda: [case_of(spec.name, data, data["replay"], time.monotonic() - started)])
     return EXIT_CRASH if result.crash is not None and data["verdict"] != "invalid" else EXIT_CODES[data["verdict"]]

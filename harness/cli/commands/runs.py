@@ -6,6 +6,7 @@ from typing import Any
 import click
 
 from fencepost.harness.cli import completion
+from fencepost.harness.cli.ci_options import dask_option, junit_option, pools
 from fencepost.harness.cli.commands.debug import open_session
 from fencepost.harness.cli.commands.one_run import run_and_print
 from fencepost.harness.cli.options import build_spec, path_type, spec_options
@@ -15,20 +16,24 @@ from fencepost.harness.text.plain import say
 from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 
+_SEEDS = 60
+
 
 @click.command(short_help="Simulate one cluster under one schedule of faults.")
 @click.option("--seed", type=IntRange(0, 7),
               help="The seed of all random choices: the same seed gives the same run.  [default: 1, or the seed of a "
               "stored run]")
+@junit_option
 @spec_options
-def run(seed: int | None, as_json: bool, verbose: bool, **options: Any) -> int:
+def run(seed: int | None, junit: Path | None, as_json: bool, verbose: bool, **options: Any) -> int:
     """Simulate one cluster under one schedule of faults, and check the history."""
     asked = build_spec(1 if seed is None else seed, options, has_seed=seed is not None)
-    return run_and_print(asked, options["store"], as_json, verbose)
+    return run_and_print(asked, options["store"], as_json, verbose, junit)
 
 
 @click.command(short_help="Run many seeds in parallel; group failures by rule.")
-@click.option("--seeds", type=IntRange(1, 60), default=60, show_default=True, help="Number of seeds.")
+@click.option("--seeds", type=IntRange(1, 60),
+              help=f"Number of seeds.  [default: {_SEEDS}; with --time-limit, as many as fit]")
 @click.option("--first", type=IntRange(0, 100), default=0, show_default=True, help="The first seed.")
 @click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
 @click.option("--until-failure", is_flag=True,
@@ -41,34 +46,50 @@ def run(seed: int | None, as_json: bool, verbose: bool, **options: Any) -> int:
               help="Shrink the first failure of each rule. With --bug, shrink only the failure that caught it.")
 @click.option("--budget", type=TIME, default="1m", show_default=True,
               help="Wall-clock limit for shrinking one failure.")
+@click.option("--time-limit", type=TIME,
+              help="Start no seed after this much wall-clock time, such as 10m. Shrinking comes on top.")
+@click.option("--resume", is_flag=True, help="Continue the interrupted campaign with these options in the store.")
+@dask_option
+@junit_option
 @spec_options
 def campaign(
-    seeds: int, first: int, jobs: int | None, until_failure: bool, guide: str | None, keep: str, shrinks: bool,
-    budget: int, as_json: bool, verbose: bool, **options: Any
+    seeds: int | None, first: int, jobs: int | None, until_failure: bool, guide: str | None, keep: str,
+    shrinks: bool, budget: int, time_limit: int | None, resume: bool, dask: str | None, junit: Path | None,
+    as_json: bool, verbose: bool, **options: Any
 ) -> int:
     """Run many seeds in parallel, and group the failures by the rule that they broke."""
     asked = build_spec(first, options)
     spec = asked.spec
     if guide is not None and spec.faults is not None:
         raise InputError(f"--guide {guide}: cannot be used with --schedule; guided search generates its own schedules")
+    if time_limit == 0:
+        raise InputError("--time-limit 0: no seed fits; give a time such as 10m")
     from fencepost.harness.cli import config_output
     from fencepost.harness.cli.commands import campaign_output, shrink_output
     from fencepost.harness.runs.cluster_under_test import cluster_under_test
     from fencepost.harness.search import campaign as campaigns
+    from fencepost.harness.search.results import UNLIMITED, CampaignConfig
     from fencepost.harness.search.shrinking import shrink_failures
     from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.junit import write_junit
     from fencepost.harness.terminal.progress import Progress
     from fencepost.model.bugs.catalogue import all_bugs
 
     sought = tuple(dict.fromkeys(rule for bug in spec.bugs for rule in all_bugs()[bug].rules))
-    config = campaigns.CampaignConfig(
+    limit_s = None if time_limit is None else time_limit / 1_000_000
+    seeds = seeds or (_SEEDS if limit_s is None else UNLIMITED)
+    config = CampaignConfig(
         spec, first, seeds, jobs or campaigns.available_cpus(), options["store"], until_failure, keep,
-        tuple(asked.not_modelled), sought, guide is not None, asked.may_decide)
+        tuple(asked.not_modelled), sought, guide is not None, asked.may_decide, time_limit_s=limit_s)
     if not as_json:
         config_output.print_config(cluster_under_test(spec), asked)
-    with Progress() as watch:
-        done = campaigns.run_campaign(config, campaign_output.progress_callback(watch, "campaign", first, seeds))
+    with pools(dask, config.jobs) as make_pool, Progress() as watch:
+        show = campaign_output.progress_callback(watch, "campaign", first, seeds, limit_s)
+        done = campaigns.run_campaign(config, show, make_pool=make_pool, resume=resume)
     campaigns.raise_if_nothing(done)
+    if resume and not done.resumed:
+        say(f"fencepost: --resume: {config.store} had no interrupted campaign with these options and this version of "
+            "Fencepost, so all seeds were run", err=True)
     if not as_json:
         campaign_output.print_campaign(done, verbose)
     shrunk = {}
@@ -85,6 +106,7 @@ def campaign(
         dict.fromkeys([*done.unstored, *(one.unstored for one in shrunk.values() if one.unstored is not None)]))
     if not as_json:
         campaign_output.print_end(done, shrunk)
+    write_junit(junit, "campaign", lambda: campaign_output.junit_cases(done, shrunk))
     return EXIT_CODES[done.verdict]
 
 

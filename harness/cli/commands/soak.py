@@ -5,6 +5,7 @@ from pathlib import Path
 
 import click
 
+from fencepost.harness.cli.ci_options import dask_option, pools
 from fencepost.harness.cli.options import path_type, workload_option
 from fencepost.harness.cli.values import TIME, Choice, IntRange
 from fencepost.harness.text.plain import say
@@ -19,13 +20,14 @@ from fencepost.histories.errors import EXIT_CODES, InputError
 @click.option("--duration", type=TIME, default="30s", show_default=True,
               help="Virtual time during which faults are injected in each run.")
 @click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
+@dask_option
 @click.option("--log", "--ledger", "ledger", type=path_type(), default="store/soak.jsonl", show_default=True,
               help="The file that records which seeds were run. The next soak continues after them.")
 @click.option("--store", type=path_type(), default="store", show_default=True, help="Directory for failing runs.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def soak(
     mode: str, seeds: int, duration: int, jobs: int | None, ledger: Path, store: Path, as_json: bool,
-    workload_kind: str | None,
+    workload_kind: str | None, dask: str | None,
 ) -> int:
     """Run seeds that were never run before, and record the results in a log."""
     from dataclasses import asdict
@@ -33,7 +35,8 @@ def soak(
     from fencepost.checkers.core.decision import INVALID, UNKNOWN, Evidence, decide
     from fencepost.harness.cli.commands import campaign_output, soak_output
     from fencepost.harness.search import soak as soaks
-    from fencepost.harness.search.campaign import CampaignConfig, available_cpus, check_store
+    from fencepost.harness.search.campaign import available_cpus, check_store
+    from fencepost.harness.search.results import CampaignConfig
     from fencepost.harness.simulation.spec import RunSpec
     from fencepost.harness.terminal import output
     from fencepost.harness.terminal.progress import Progress
@@ -47,10 +50,10 @@ def soak(
         say(f"fencepost: {known.torn}: this line is incomplete and is ignored; its seeds are run again", err=True)
     whole = CampaignConfig(RunSpec(seed=0, mode=mode), soaks.next_seed(known, mode), seeds, jobs, store)
     verdicts, done, unlogged, unstored = [], 0, None, list[str]()
-    with contextlib.suppress(KeyboardInterrupt), Progress() as watch:
+    with contextlib.suppress(KeyboardInterrupt), pools(dask, jobs) as make_pool, Progress() as watch:
         show = campaign_output.progress_callback(watch, f"soak {mode}", whole.first, seeds)
         for campaign, batch, is_logged in soaks.soak(
-                ledger, mode, seeds, jobs, store, show, duration, workload_kind or ""):
+                ledger, mode, seeds, jobs, store, show, duration, workload_kind or "", make_pool):
             verdicts.append(campaign.verdict)
             unstored += campaign.unstored
             if is_logged:

@@ -10,7 +10,7 @@ from fencepost.harness.report.writing import SHRUNK, report_failure, stored_run,
 from fencepost.harness.runs.explanation import explain
 from fencepost.harness.runs.replay import SAME, SINCE, model_of, stored_results, stored_spec
 from fencepost.harness.runs.run import report, run, store_run
-from fencepost.harness.search.campaign import Campaign
+from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking.candidates import CandidateRunner
 from fencepost.harness.search.shrinking.passes import shrink
 from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk, begin

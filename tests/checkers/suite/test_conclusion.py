@@ -15,7 +15,8 @@ from fencepost.checkers.kafka.run.catastrophes import BeyondPromises
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED, conclude
 from fencepost.harness.analysis.coverage import Coverage
-from fencepost.harness.search.campaign import Campaign, CampaignConfig, SeedOutcome
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.event import FAULT, OBSERVE, Event
 

@@ -127,7 +127,7 @@ def test_runs_add_up_to_median_and_worst(history: HistoryBuilder) -> None:
     one = OutageStats.of(outages(HEADER, history.recorder.events))
     other = OutageStats.of(each for each in outages(HEADER, history.recorder.events) if each.what == "leader")
     other.worst["leader"].until_us += 1_000_000
-    other.lengths_us["leader"]["kill"] = [10_000_000]
+    other.lengths_us["leader"]["kill"] = {10_000_000: 1}
     one.add(other)
     data = one.to_data()
     assert data["leader"]["by_fault"] == {"kill": {"count": 2, "median_us": 9_000_000, "worst_us": 10_000_000}}

@@ -12,7 +12,9 @@ from fencepost.harness.cli.commands import campaign_output
 from fencepost.harness.cli.commands import runs as commands
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.search import campaign as campaigns
-from fencepost.harness.search.campaign import Campaign, CampaignConfig, SeedOutcome, run_campaign
+from fencepost.harness.search.campaign import run_campaign
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking import shrink_failures
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import StoreError
@@ -37,9 +39,9 @@ def test_a_clean_campaign_is_valid(config):
     campaign = run_campaign(config, lambda now: seen.append(len(now.outcomes)))
     assert campaign.verdict == "valid"
     assert seen == [1, 2, 3, 4]
-    assert [outcome.seed for outcome in campaign.sorted_outcomes()] == [1, 2, 3, 4]
-    assert campaign.coverage().faults == {"pause": 10}
-    assert list(campaign.excused_by_reason()) == ["last-replica-standing"]
+    assert [outcome.seed for outcome in campaign.all_outcomes()] == [1, 2, 3, 4]
+    assert campaign.coverage.faults == {"pause": 10}
+    assert list(campaign.expected_losses) == ["last-replica-standing"]
 
 
 def test_the_number_of_workers_changes_nothing(config):
@@ -57,7 +59,7 @@ def test_failures_are_grouped_by_rule(config):
 @pytest.mark.parametrize("jobs", [1, 4])
 def test_until_failure_ends_at_the_lowest_failing_seed(config, jobs):
     campaign = run_campaign(replace(config, first=6, seeds=1000, jobs=jobs, until_failure=True), quiet)
-    assert [outcome.seed for outcome in campaign.sorted_outcomes()] == [6, 7]
+    assert [outcome.seed for outcome in campaign.all_outcomes()] == [6, 7]
     assert campaign.stopped == "a failure was found"
 
 
@@ -108,7 +110,7 @@ def test_ctrl_c_keeps_the_results_so_far(config, monkeypatch):
 def test_repeated_worker_deaths_keep_the_results_so_far(config, monkeypatch):
     monkeypatch.setattr(campaigns, "run_seed", pool_tasks.dying_seed)
     campaign = run_campaign(replace(config, seeds=100, jobs=1), quiet)
-    assert [outcome.verdict for outcome in campaign.sorted_outcomes()] == ["valid"] * 2 + ["unknown"] * 4
+    assert [outcome.verdict for outcome in campaign.all_outcomes()] == ["valid"] * 2 + ["unknown"] * 4
     assert (campaign.verdict, campaign.interrupted) == ("unknown", True)
     assert campaign.stopped.startswith("5 worker processes died in a row")
     assert len(read_json(campaign.summary)["seeds"]) == 6
@@ -144,7 +146,7 @@ def test_campaigns_of_other_options_have_summaries_of_their_own(config):
 
 def test_a_shorter_campaign_does_not_replace_a_summary(config):
     whole = run_campaign(config, quiet)
-    part = run_campaign(config, quiet, deadline=0.0)
+    part = run_campaign(replace(config, time_limit_s=0.0), quiet)
     again = run_campaign(config, quiet)
     assert [len(read_json(each.summary)["seeds"]) for each in (whole, part)] == [4, 1]
     assert read_json(part.summary)["stopped"] == "the time limit was reached"
@@ -171,7 +173,7 @@ def test_a_disk_that_is_full_at_the_end_costs_the_summary_only(config, monkeypat
 
 
 def test_runs_that_could_not_be_stored_are_reported_in_one_line(config):
-    outcomes = {seed: SeedOutcome(seed, "invalid", unstored="store: no space") for seed in (3, 5)}
+    outcomes = [SeedOutcome(seed, "invalid", unstored="store: no space") for seed in (3, 5)]
     assert Campaign(config, outcomes).unstored == ["store: no space (2 runs)"]
 
 
@@ -241,8 +243,8 @@ def test_progress_shows_how_many_runs_are_done_and_failed(config):
 
     watch = Listener()
     show = campaign_output.progress_callback(watch, "campaign", config.first, config.seeds)
-    show(Campaign(config, {1: SeedOutcome(1, "valid"), 2: SeedOutcome(2, "unknown")}))
-    assert watch.said == ("campaign", "runs", 4, 2, "unknown 1")
+    show(Campaign(config, [SeedOutcome(1, "valid"), SeedOutcome(2, "unknown")]))
+    assert watch.said == ("campaign", "runs", 4, 2, "unknown 1", 0)
 
 
 def test_a_seed_that_was_not_stored_is_run_again_with_the_options_of_its_campaign(config):

@@ -9,8 +9,9 @@ from command_line import Command, in_process
 
 from fencepost.harness.analysis.states import states
 from fencepost.harness.runs.run import run
-from fencepost.harness.search.campaign import Campaign, CampaignConfig, run_campaign
-from fencepost.harness.search.guide import LAG, Guide
+from fencepost.harness.search.campaign import run_campaign
+from fencepost.harness.search.guide import LAG, MOST_LAG, Guide, last_known_seed, planned_schedule
+from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.simulation.execution import fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.timing import phases
@@ -109,19 +110,38 @@ def lone(kind: str) -> list[dict[str, object]]:
 
 def kinds_of_plans(guide: Guide) -> Counter[str]:
     """Count in how many of 200 plans each kind of fault occurs."""
-    return Counter(kind for seed in range(200) for kind in {str(fault["kind"]) for fault in guide.plan(seed)})
+    plans = (planned_schedule(RunSpec(seed=0, draw_from="isolate"), seed, guide.parents(seed))
+             for seed in range(100, 300))
+    return Counter(kind for plan in plans for kind in {str(fault["kind"]) for fault in plan})
 
 
 def test_rare_states_attract_the_search() -> None:
-    guide = Guide(RunSpec(seed=0, draw_from="isolate"))
+    guide = Guide()
     assert kinds_of_plans(guide).keys() == {"isolate"}, "there is nothing to be near to yet"
     for _ in range(30):
-        guide.learn(lone("pause"), ["produce ok", "raft-state follower > candidate"])
-    guide.learn(lone("kill"), ["produce ok", "raft-state leader 2"])
+        guide.add(lone("pause"), ["produce ok", "raft-state follower > candidate"])
+    guide.add(lone("kill"), ["produce ok", "raft-state leader 2"])
     found = kinds_of_plans(guide)
     assert found["kill"] > 100 > found["pause"]
     assert found["isolate"] == 200 > found["kill"] + 20, "all draw something, and some nothing else"
     assert kinds_of_plans(guide) == found
+
+
+def test_parents_do_not_depend_on_how_far_the_results_have_come() -> None:
+    runs = [([{"seed": seed}], [f"state {seed // 3}", f"state {seed % 50}"]) for seed in range(3000)]
+    eager, lazy, added = Guide(), Guide(), 0
+    for seed in range(len(runs)):
+        while added <= last_known_seed(0, seed):
+            lazy.add(*runs[added])
+            added += 1
+        parents = eager.parents(seed)
+        assert parents == lazy.parents(seed)
+        assert all(faults[0]["seed"] <= last_known_seed(0, seed) for faults in parents)
+        eager.add(*runs[seed])
+
+
+def test_hundreds_of_guided_runs_can_be_in_progress() -> None:
+    assert [seed - last_known_seed(100, seed) for seed in (100, 2100, 10**6)] == [LAG, 500, MOST_LAG]
 
 
 @pytest.fixture(scope="module")
@@ -139,7 +159,8 @@ def test_a_guided_campaign_is_the_same_with_any_number_of_workers(guided: Campai
 
 
 def test_a_guided_seed_has_its_generated_faults_and_more(guided: Campaign) -> None:
-    plan, drawn = Guide(guided.config.spec).plan(3), run(replace(guided.config.spec, seed=3)).spec.faults
+    plan = planned_schedule(guided.config.spec, 3, ())
+    drawn = run(replace(guided.config.spec, seed=3)).spec.faults
     assert drawn is not None
     missing = [fault for fault in drawn if {**fault, "draws": None} not in [{**other, "draws": None} for other in plan]]
     assert not missing

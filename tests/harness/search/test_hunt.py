@@ -9,7 +9,9 @@ from command_line import in_process
 
 from fencepost.harness.cli.commands import hunt_output
 from fencepost.harness.search import hunt as hunts
-from fencepost.harness.search.campaign import Campaign, SeedOutcome, run_campaign
+from fencepost.harness.search.campaign import run_campaign
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import Campaign
 from fencepost.harness.search.shrinking import shrink_failures
 from fencepost.harness.search.shrinking.shrinker import Shrunk, Size
 from fencepost.model.bugs.catalogue import all_bugs
@@ -76,7 +78,7 @@ def hunt(fencepost, monkeypatch, tmp_path):
         def campaign(order, *_, **__):
             search(order.spec.bugs[0])
             violation = {"rule": order.sought[0]}
-            return Campaign(order, {0: SeedOutcome(0, "invalid", violations=[violation], run_directory="run")})
+            return Campaign(order, [SeedOutcome(0, "invalid", violations=[violation], run_directory="run")])
         monkeypatch.setattr(hunts, "run_campaign", campaign)
         monkeypatch.setattr(hunts, "shrink_failures", shrinks)
         monkeypatch.setattr(Shrunk, "to_data", lambda self: {"rule": self.rule})

@@ -12,7 +12,8 @@ from fencepost.harness.cli.commands import shrink_output
 from fencepost.harness.runs import run as runs
 from fencepost.harness.runs.replay import replay, stored_spec
 from fencepost.harness.search import shrinking
-from fencepost.harness.search.campaign import Campaign, CampaignConfig, SeedOutcome
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking import shrink_run
 from fencepost.harness.search.shrinking.candidates import CandidateRunner
 from fencepost.harness.search.shrinking.minimise import minimise
@@ -199,7 +200,7 @@ def test_an_interrupt_before_the_first_try_goes_on_to_the_next_failure(failing, 
     monkeypatch.setattr(shrinking, "shrink_run", interrupted_at_first)
     outcomes = {seed: SeedOutcome(seed, "invalid", violations=[{"rule": f"Rule{seed}"}], run_directory=f"run-{seed}")
                 for seed in (1, 2)}
-    campaign = Campaign(CampaignConfig(RunSpec(seed=0), 1, 2, 1, tmp_path), outcomes)
+    campaign = Campaign(CampaignConfig(RunSpec(seed=0), 1, 2, 1, tmp_path), outcomes.values())
     assert shrinking.shrink_failures(campaign, 1, lambda _: None) == {"Rule2": "shrunk"}
     assert asked == ["run-1", "run-2"]
 

@@ -1,0 +1,257 @@
+"""Run the tasks of a pool on a Dask cluster. Scheduling, retries and scaling are Dask's.
+
+Dask is imported only by `DaskCluster.connect`. Tasks and results travel as bytes, so the scheduler does not need
+Fencepost. Every task first compares the worker's version with the client's, because workers can join at any time.
+"""
+
+import contextlib
+import logging
+import pickle
+import re
+import time
+from collections import deque
+from collections.abc import Callable, Iterator
+from itertools import count, takewhile
+from typing import Any, NamedTuple
+
+from fencepost.harness.runtime.gc_tuning import infrequent_gc
+from fencepost.harness.runtime.pool import NotYet, TaskResult, WorkersLostError, interrupts_ignored
+from fencepost.histories.errors import FencepostError, InputError
+
+#: The address that starts a cluster on loopback.
+LOCAL = "local"
+#: The scheduler must answer within this time. Dask's setting `distributed.comm.timeouts.connect` overrides it.
+_ANSWER_S = 15
+#: The intervals between two looks at the outstanding tasks, and at the number of workers.
+_POLL_S, _COUNT_S = 0.01, 1.0
+#: The number of outstanding tasks: so many for each thread that none waits for the client, and some more. Those let
+#: an adaptive cluster grow.
+_TASKS_PER_THREAD, _SPARE_TASKS = 2, 4
+
+
+class _Call(NamedTuple):
+    """Unpickling this calls the function. So a task is `pickle.loads` of bytes, which any scheduler can handle."""
+
+    function: Callable[..., Any]
+    arguments: tuple[Any, ...]
+
+    def __reduce__(self) -> tuple[Callable[..., Any], tuple[Any, ...]]:
+        return self.function, self.arguments
+
+
+class DaskCluster:
+    """The connection to a scheduler. `pool` has the signature of `Pool`.
+
+    version: a module-level function that names the code of a process. say: prints a line for the user.
+    """
+
+    def __init__(self, client: Any, address: str, version: Callable[[], str], say: Callable[[str], None]) -> None:
+        self.client = client
+        self.version = version
+        self.workers = self.threads = 0
+        self._option = f"--dask {address}"
+        self._say = say
+        self._counted: float | None = None
+
+    @classmethod
+    @contextlib.contextmanager
+    def connect(
+        cls, address: str, jobs: int, version: Callable[[], str], say: Callable[[str], None]
+    ) -> Iterator["DaskCluster"]:
+        """Connect to the scheduler at `address`, or start `jobs` workers if it is `LOCAL`.
+
+        Raises InputError without Dask, for an unreachable scheduler, and for a worker with another version.
+        """
+        with contextlib.ExitStack() as stack:
+            cluster = cls(_client(address, jobs, stack), address, version, say)
+            cluster.count_workers()
+            with cluster.asking():
+                versions = cluster.client.run(pickle.loads, pickle.dumps(_Call(version, ())), on_error="return",
+                                              callback_timeout=4 * _ANSWER_S)
+            for worker, theirs in sorted(versions.items()):
+                if theirs != version() and not isinstance(theirs, OSError):  # that worker has just left
+                    raise cluster.refusal(f"the worker {worker}", theirs)
+            yield cluster
+
+    def pool(self, jobs: int, task: Callable[[Any], Any]) -> "DaskPool":
+        """Return a pool that uses all workers, whatever `jobs` is."""
+        return DaskPool(self, task)
+
+    def count_workers(self) -> None:
+        """Update `workers` and `threads`, unless they are recent. Raises WorkersLostError without a scheduler."""
+        is_first = self._counted is None
+        if self._counted is not None and time.monotonic() < self._counted + _COUNT_S:
+            return
+        with self.asking():
+            threads = self.client.nthreads(callback_timeout=2 * _ANSWER_S)
+        if not threads and (is_first or self.workers):
+            self._say(f"{self._option}: the scheduler has no worker; waiting for one")
+        self.workers, self.threads, self._counted = len(threads), sum(threads.values()), time.monotonic()
+
+    @contextlib.contextmanager
+    def asking(self) -> Iterator[None]:
+        """Raise WorkersLostError if a request to the scheduler fails. Dask has no common type for such errors."""
+        try:
+            yield
+        except Exception as error:
+            raise self.lost(_reason(error)) from None
+
+    def lost(self, why: str) -> WorkersLostError:
+        """Return the error for a scheduler that is gone."""
+        return WorkersLostError(f"{self._option}: the connection to the scheduler was lost ({why})")
+
+    def refusal(self, worker: str, theirs: object) -> InputError:
+        """Return the error for a worker that has the version `theirs`, or that raised it."""
+        has = theirs if isinstance(theirs, str) else f"no Fencepost, or another version ({_reason(theirs)})"
+        return InputError(f"{self._option}: {worker} has {has}, but this command has {self.version()}; install the "
+                          "same version on all workers, and restart them")
+
+
+class DaskPool:
+    """Runs `task(item)` on the cluster's workers, as `Pool` does on local ones. It has no intermediate results."""
+
+    is_remote = True
+
+    def __init__(self, cluster: DaskCluster, task: Callable[[Any], Any]) -> None:
+        self._cluster = cluster
+        self._task = task
+        self._keys = (f"fencepost-{cluster.client.id[-12:]}{time.monotonic_ns():x}-{number}" for number in count())
+        self._outstanding: dict[Any, Any] = {}
+        #: Dask blames every task that waits at a dying worker. So each blamed item runs again, one at a time.
+        self._suspects: deque[Any] = deque()
+        self._retried: Any = None
+        self.deaths = 0
+
+    @property
+    def workers(self) -> int:
+        """The number of workers."""
+        return self._cluster.workers
+
+    @property
+    def capacity(self) -> int:
+        """The number of items that keep all workers busy."""
+        return _TASKS_PER_THREAD * self._cluster.threads + _SPARE_TASKS
+
+    def run(self, items: Iterator[Any], deadline: float | None = None) -> Iterator[TaskResult]:
+        """Yield results in the order of completion, until the monotonic `deadline`. Raises WorkersLostError."""
+        try:
+            self._fill(items)
+            while self._outstanding and (deadline is None or time.monotonic() < deadline):
+                done = [future for future in self._outstanding if future.done()]
+                yield from self._results(done)
+                self._cluster.count_workers()
+                self._fill(items)
+                if not done:
+                    time.sleep(_POLL_S)
+        finally:
+            self.end()
+
+    def end(self) -> None:
+        """Cancel the outstanding tasks. Dask cannot stop one that has begun."""
+        for future in self._outstanding:
+            future.release()
+        self._outstanding.clear()
+
+    def _fill(self, items: Iterator[Any]) -> None:
+        if self._suspects and self._retried not in self._outstanding:
+            [self._retried] = self._submit([self._suspects.popleft()])
+        # `zip` takes no item from the iterator beyond the range.
+        ready = takewhile(lambda item: not isinstance(item, NotYet), items)
+        self._submit([item for _, item in zip(range(self.capacity - len(self._outstanding)), ready, strict=False)])
+
+    def _submit(self, items: list[Any]) -> list[Any]:
+        if not items:
+            return []
+        version = self._cluster.version
+        calls = [pickle.dumps(_Call(_work, (version, version(), pickle.dumps((self._task, item))))) for item in items]
+        with self._cluster.asking():
+            futures = list(self._cluster.client.map(pickle.loads, calls, key=[next(self._keys) for _ in calls]))
+        self._outstanding.update(zip(futures, items, strict=True))
+        return futures
+
+    def _results(self, done: list[Any]) -> Iterator[TaskResult]:
+        for future, answer in self._answers(done):
+            item = self._outstanding.pop(future)
+            future.release()
+            if isinstance(answer, bytes):
+                yield TaskResult(item, *pickle.loads(answer))
+            elif isinstance(answer, str | ImportError | AttributeError):
+                raise self._cluster.refusal("a worker that has joined", answer)
+            elif type(answer).__name__ != "KilledWorker":
+                yield TaskResult(item, death=_reason(answer))
+            elif future is self._retried:
+                self.deaths += 1
+                yield TaskResult(item, death="every time that Dask ran it")
+            else:
+                self._suspects.append(item)
+
+    def _answers(self, done: list[Any]) -> list[tuple[Any, object]]:
+        """Return each future with its result or its exception. Dask runs a task again whose result was lost."""
+        if any(future.cancelled() for future in done):
+            raise self._cluster.lost("it has dropped the tasks")
+        finished = [future for future in done if future.status == "finished"]
+        with self._cluster.asking():
+            answers = [(future, future.exception(_ANSWER_S)) for future in done if future.status == "error"]
+            # If a worker dies now, `gather` waits until another one has run its tasks. The next call gets them.
+            with contextlib.suppress(TimeoutError):
+                client = self._cluster.client
+                results = client.sync(client.gather, finished, errors="skip",
+                                      callback_timeout=_ANSWER_S) if finished else []
+                answers += zip(finished, results, strict=True) if len(results) == len(finished) else ()
+        return answers
+
+
+def _work(version: Callable[[], str], wanted: str, task_and_item: bytes) -> bytes | str:
+    """Run a task in a worker. Return its pickled (value, error), or the worker's version if that is not `wanted`."""
+    if version() != wanted:
+        return version()
+    task, item = pickle.loads(task_and_item)
+    with infrequent_gc():
+        try:
+            return pickle.dumps((task(item), None))
+        except FencepostError as error:
+            return pickle.dumps((None, error))
+
+
+def _client(address: str, jobs: int, stack: contextlib.ExitStack) -> Any:
+    """Return a client that `stack` closes. TLS is configured in Dask's own settings."""
+    if address != LOCAL and not re.fullmatch(r"((tcp|tls|ws|wss)://)?[^/@\s]+:\d{1,5}/?", address):
+        shown = "ADDRESS" if "@" in address else address
+        raise InputError(f"--dask {shown}: give the scheduler as tcp://HOST:PORT or tls://HOST:PORT, or say `local`")
+    try:
+        import dask.config
+        import distributed
+    except ImportError:
+        raise InputError("--dask: Dask is not installed; install Fencepost with the extra `dask`") from None
+    # Our own errors say what Dask would log with a traceback.
+    for name in ("distributed", "tornado", "asyncio"):
+        logging.getLogger(name).setLevel(logging.CRITICAL + 1)
+    connect = "distributed.comm.timeouts.connect"
+    if dask.config.get(connect) == dask.config.get(connect, config=dask.config.merge(*dask.config.defaults)):
+        stack.enter_context(dask.config.set({connect: f"{_ANSWER_S}s"}))
+    try:
+        scheduler: Any = address
+        if address == LOCAL:
+            stack.enter_context(dask.config.set({
+                "distributed.worker.profile.enabled": False, "distributed.admin.system-monitor.interval": "10s",
+                "distributed.admin.system-monitor.gil.enabled": False, "distributed.admin.tick.interval": "1s"}))
+            with interrupts_ignored():
+                scheduler = distributed.LocalCluster(
+                    n_workers=jobs, threads_per_worker=1, host="127.0.0.1", dashboard_address=None, memory_limit=0,
+                    silence_logs=logging.CRITICAL + 1, scheduler_kwargs={"dashboard_address": "127.0.0.1:0"})
+            stack.callback(_close, scheduler)
+        client = distributed.Client(scheduler, set_as_default=False)
+    except Exception as error:
+        raise InputError(f"--dask {address}: the scheduler cannot be reached ({_reason(error)}); check the address, "
+                         "and Dask's TLS settings if it uses TLS") from None
+    stack.callback(_close, client)
+    return client
+
+
+def _close(closable: Any) -> None:
+    with contextlib.suppress(Exception):  # the scheduler may be gone
+        closable.close(timeout=5)
+
+
+def _reason(error: object) -> str:
+    return f"{type(error).__name__}: {error}".removesuffix(": ")[:200]

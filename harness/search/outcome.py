@@ -1,0 +1,65 @@
+"""The result of one seed of a campaign."""
+
+from dataclasses import dataclass, field, fields
+from typing import TYPE_CHECKING, Any
+
+from fencepost.harness.analysis.coverage import Coverage
+from fencepost.harness.analysis.outages.measurement import Outage
+from fencepost.harness.analysis.outages.totals import OutageStats
+
+if TYPE_CHECKING:
+    from fencepost.harness.runs.run import RunResult
+    from fencepost.harness.simulation.spec import RunSpec
+
+
+@dataclass(slots=True)
+class SeedOutcome:
+    """It is pickled and sent from the worker to the parent.
+
+    trouble: why the verdict cannot be `valid`, or None.
+    faults, states: the schedule and the states that it reached; set only for guided search.
+    unstored: why the run or its report could not be stored, or None.
+    spec: the complete spec of a failure that could not be stored, so that it can still be shrunk.
+    result: the whole run, if the parent must store it because the worker is on another machine.
+    """
+
+    seed: int
+    verdict: str
+    digest: str = ""
+    violations: list[dict[str, Any]] = field(default_factory=list)
+    excused: list[dict[str, Any]] = field(default_factory=list)
+    coverage: Coverage = field(default_factory=Coverage)
+    run_directory: str | None = None
+    trouble: str | None = None
+    cpu_seconds: float = 0.0
+    kernel_events: int = 0
+    virtual_us: int = 0
+    faults: list[dict[str, Any]] | None = None
+    states: tuple[str, ...] = ()
+    unstored: str | None = None
+    spec: "RunSpec | None" = None
+    away: OutageStats = field(default_factory=OutageStats)
+    result: "RunResult | None" = None
+
+    def to_data(self) -> dict[str, Any]:
+        """Return JSON data without `spec` and `result`."""
+        away = self.away
+        lengths_us = {what: {fault: list(counts.items()) for fault, counts in by_fault.items()}
+                      for what, by_fault in away.lengths_us.items()}
+        return {**_fields(self), "spec": None, "result": None, "coverage": _fields(self.coverage),
+                "away": [lengths_us, list(map(_fields, away.worst.values()))]}
+
+    @classmethod
+    def from_data(cls, data: dict[str, Any]) -> "SeedOutcome":
+        """The inverse of `to_data`. Raises LookupError, TypeError, ValueError or AttributeError for other data."""
+        lengths_us, worst = data["away"]
+        away = OutageStats(
+            {what: {fault: dict(counts) for fault, counts in by_fault.items()}
+             for what, by_fault in lengths_us.items()},
+            {outage["what"]: Outage(**outage) for outage in worst})
+        return cls(**{**data, "coverage": Coverage(**data["coverage"]), "away": away, "states": tuple(data["states"])})
+
+
+def _fields(record: Any) -> dict[str, Any]:
+    """A shallow `asdict`, which is several times faster."""
+    return {each.name: getattr(record, each.name) for each in fields(record)}

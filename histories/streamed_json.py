@@ -1,0 +1,37 @@
+"""JSON whose long arrays and objects are read while they are written, so that they need not fit in memory."""
+
+import json
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any
+
+
+class StreamedArray(list[Any]):
+    """An array for `json_chunks`. `items` returns its elements, and may be called twice."""
+
+    def __init__(self, items: Callable[[], Iterable[Any]]) -> None:
+        self._items = items
+
+    def __iter__(self) -> Iterator[Any]:
+        return iter(self._items())
+
+    def __bool__(self) -> bool:
+        return any(True for _ in self._items())
+
+
+class StreamedObject(dict[str, Any]):
+    """An object for `json_chunks`. `pairs` returns its names and values, and may be called twice."""
+
+    def __init__(self, pairs: Callable[[], Iterable[tuple[str, Any]]]) -> None:
+        self._pairs = pairs
+
+    def items(self) -> Any:
+        return self._pairs()
+
+    def __bool__(self) -> bool:
+        return any(True for _ in self._pairs())
+
+
+def json_chunks(data: Any, indent: int) -> Iterator[str]:
+    """Yield the text of `json.dumps`, and a newline. `json.dumps` itself would take streamed values as empty."""
+    yield from json.JSONEncoder(indent=indent).iterencode(data)
+    yield "\n"

@@ -1,0 +1,88 @@
+"""JUnit XML of the commands: a case for each verdict, and the replay line in each failure."""
+
+from dataclasses import replace
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pool_tasks
+import pytest
+from command_line import Command, in_process
+
+from fencepost.harness.cli.commands.campaign_output import junit_cases
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import Campaign, CampaignConfig
+from fencepost.harness.simulation.spec import RunSpec
+from fencepost.harness.terminal.junit import Case, write_junit
+
+
+@pytest.fixture
+def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
+    monkeypatch.chdir(tmp_path)
+    return in_process(monkeypatch, capsys)
+
+
+def read(path: Path | str) -> tuple[list[str], dict[str, tuple[str, str]]]:
+    """Return the suite's counts, and for each case its outcome and text."""
+    (suite,) = ElementTree.parse(path).getroot()
+    return [suite.attrib[name] for name in ("tests", "failures", "errors", "skipped")], {
+        case.attrib["name"]: next(((child.tag, child.text or "") for child in case), ("passed", "")) for case in suite}
+
+
+def test_any_text_gives_well_formed_xml(tmp_path: Path) -> None:
+    text = "<&\"]]>\x00\x1b[2J\ud800\uffff"
+    write_junit(tmp_path / "junit.xml", "check", lambda: [Case(text, "invalid", text, (text, "two"))])
+    escaped = "<&\"]]>\\x00\\x1b[2J\ufffd\ufffd"
+    assert read(tmp_path / "junit.xml") == (["1", "1", "0", "0"], {escaped: ("failure", f"{escaped}\ntwo")})
+
+
+def test_a_campaign_has_a_case_for_each_seed(tmp_path: Path) -> None:
+    config = CampaignConfig(RunSpec(seed=0), 6, 4, 1, tmp_path)
+    idle = "no fault of the schedule was injected, so the run says nothing about faults"
+    campaign = Campaign(config, [
+        *(pool_tasks.fake_seed((config, seed, ())) for seed in (6, 7)), SeedOutcome(8, "unknown", trouble="it died"),
+        SeedOutcome(9, "unknown", trouble=idle)])
+    write_junit(tmp_path / "junit.xml", "campaign", lambda: junit_cases(campaign, {}))
+    counts, cases = read(tmp_path / "junit.xml")
+    assert counts == ["4", "1", "1", "1"]
+    assert cases["kraft seed 7"][1].endswith("replay: fencepost replay store/kraft-7")
+    assert cases["kraft seed 8"] == ("error", "it died\nreplay: fencepost run --mode kraft --seed 8")
+
+
+def test_an_interrupted_campaign_does_not_pass(tmp_path: Path) -> None:
+    config = CampaignConfig(RunSpec(seed=0), 6, 1, 1, tmp_path)
+    campaign = Campaign(replace(config, seeds=2), [pool_tasks.fake_seed((config, 6, ()))])
+    campaign.interrupted = True
+    assert [case.verdict for case in junit_cases(campaign, {})] == ["valid", "unknown"]
+
+
+def test_run_and_check_give_the_replay_line(fencepost: Command) -> None:
+    failing = ("--bug", "VOTE-NOT-FSYNCED", "--duration", "1s", "--clients", 1)
+    assert fencepost("run", *failing, "--junit", "a/b.xml")[0] == 1
+    assert fencepost("check", "--junit", "check.xml")[0] == 1
+    for path in ("a/b.xml", "check.xml"):
+        ((outcome, text),) = read(path)[1].values()
+        assert outcome == "failure"
+        assert text.startswith("DurableBeforePromised: ")
+        assert text.endswith("replay: fencepost replay store/kraft-VOTE-NOT-FSYNCED-1")
+
+
+@pytest.mark.parametrize(("value", "outcome"), [(1, "passed"), (2, "failure"), (None, "error")])
+def test_a_history_against_a_model(fencepost: Command, value: int | None, outcome: str) -> None:
+    lines = ["{:process 0 :type :invoke :f :write :value 1}", "{:process 0 :type :ok :f :write :value 1}",
+             "{:process 0 :type :invoke :f :read}", f"{{:process 0 :type :ok :f :read :value {value}}}"]
+    Path("history.edn").write_text("\n".join(lines if value else lines[:2]))
+    fencepost("check", "history.edn", "--model", "register", "--junit", "junit.xml")
+    assert read("junit.xml")[1]["history.edn"][0] == outcome
+
+
+def test_a_command_that_fails_leaves_no_earlier_results(fencepost: Command) -> None:
+    write_junit(Path("junit.xml"), "run", lambda: [Case("earlier", "valid")])
+    assert fencepost("check", "missing", "--junit", "junit.xml")[0] == 254
+    assert not Path("junit.xml").exists()
+
+
+def test_another_file_is_not_overwritten(fencepost: Command) -> None:
+    Path("history.edn").write_text("{:process 0}")
+    code, _, err = fencepost("check", "--junit", "history.edn")
+    assert (code, Path("history.edn").read_text()) == (254, "{:process 0}")
+    assert "exists and is not XML" in err
