@@ -101,9 +101,7 @@ class ZooKeeperSessions(BaseChecker):
     # --- sessions -----------------------------------------------------------------------------------------------------
 
     def _on_attached(self, event: Event) -> None:
-        # The responses count too, because a client may fail to remember what it has seen.
-        seen = max(event.value["last_zxid_seen"], self._session(event.value["session"]).zxid[0])
-        has = event.value["zxid"]
+        seen, has = event.value["last_zxid_seen"], event.value["zxid"]
         if seen > has:
             self.report(
                 SINGLE_IMAGE,
