@@ -22,8 +22,11 @@ from fencepost.histories.errors import FencepostError, InputError
 LOCAL = "local"
 #: The scheduler must answer within this time. Dask's setting `distributed.comm.timeouts.connect` overrides it.
 _ANSWER_S = 15
-#: The intervals between two looks at the outstanding tasks, and at the number of workers.
-_POLL_S, _COUNT_S = 0.01, 1.0
+#: The interval between two looks at the outstanding tasks. It grows with their number, because results and new tasks
+#: cost less in batches.
+_POLL_S, _POLL_PER_TASK_S = 0.01, 0.0002
+#: The interval between two counts of the workers.
+_COUNT_S = 1.0
 #: The number of outstanding tasks: so many for each thread that none waits for the client, and some more. Those let
 #: an adaptive cluster grow.
 _TASKS_PER_THREAD, _SPARE_TASKS = 2, 4
@@ -137,12 +140,11 @@ class DaskPool:
         try:
             self._fill(items)
             while self._outstanding and (deadline is None or time.monotonic() < deadline):
-                done = [future for future in self._outstanding if future.done()]
-                yield from self._results(done)
+                next_look = time.monotonic() + max(_POLL_S, _POLL_PER_TASK_S * len(self._outstanding))
+                yield from self._results([future for future in self._outstanding if future.done()])
                 self._cluster.count_workers()
                 self._fill(items)
-                if not done:
-                    time.sleep(_POLL_S)
+                time.sleep(max(0.0, next_look - time.monotonic()))
         finally:
             self.end()
 
