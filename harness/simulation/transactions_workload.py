@@ -12,7 +12,7 @@ Each seed uses a random subset of the rare episodes:
 - *crash*: a producer or a worker leaves its transaction open. Its id is initialised again, or never used again.
 - *rival*: a second client initialises the id, or the worker's static instance, in the middle of a transaction.
 - *zombie*: a worker drops out of its group before or after it sends its offsets, and commits later.
-- *mixed*: while a transaction has an offset pending, another client commits or deletes that offset, and reads it.
+- *mixed*: while a transaction has an offset pending, another client commits or deletes that offset, or it expires.
 - *idle*: an id is used so seldom that it may expire. *deleted*: a topic is deleted during a transaction.
 
 After the heal every id is initialised again and commits. Then the partitions are read at read_committed too.
@@ -130,7 +130,12 @@ class _Generator:
 
     def beginning(self, at_us: int) -> Operations:
         """Return one transaction of a producer and one of each worker, so that the faults meet working ones."""
-        return [self._txn(at_us, [self._send(INPUT)], "commit"),
+        kafka = self._config.kafka
+        allow = {"at_us": self._times.faults_us // 2, "client": 0, "f": "create-acl", "key": "transactional-id:*",
+                 "principal": "User:*", "operation": "ALL", "permission": "ALLOW", "retry": True,
+                 "repeat_until_us": services_us(self._times)}
+        is_closed = bool(kafka.authorizer_class_name) and not kafka.allow_everyone_if_no_acl_found
+        return [*[allow] * is_closed, self._txn(at_us, [self._send(INPUT)], "commit"),
                 *(self._work(at_us, worker=worker) for worker in self._workers)]
 
     def episode(self, at_us: int) -> Operations:
@@ -234,7 +239,11 @@ class _Generator:
         pause_us = min(slow[0]["timeout_us"] // 2, self._config.producer.request_timeout_us // 4)
         if at_us + 2 * pause_us >= self._times.heal_us:
             return self._burst(at_us)
-        return [{**each, "steps": [send, ["pause", pause_us], *rng.choice(([], [self._send()]))]} for each in slow]
+        read = {"at_us": at_us + rng.between(1, 2 * pause_us), "client": (producer + 1) % self._clients,
+                "f": "list-offsets", "topic": send[1], "partition": send[2],
+                "isolation_level": self._isolation_level or READ_COMMITTED}
+        return [read, *({**each, "steps": [send, ["pause", pause_us], *rng.choice(([], [self._send()]))]}
+                        for each in slow)]
 
     def _transform(self, at_us: int) -> Operations:
         rng = self._rng
@@ -255,10 +264,12 @@ class _Generator:
         rng = self._rng
         operation = self._txn(at_us, [], rng.choice(("commit", "commit", "abort")))
         pause_us = operation["timeout_us"] + self._config.kafka.transaction_abort_interval_us * rng.between(0, 15) // 10
-        if at_us + pause_us >= self._times.heal_us:
+        if at_us + pause_us * 3 // 2 >= self._times.heal_us:
             return self._plain(at_us)
         after = rng.choice(([], [self._send()], [self._send(), self._send()]))
-        return [{**operation, "steps": [self._send(), ["pause", pause_us], *after]}]
+        half = ["pause", pause_us // 2]
+        wait = rng.choice(([["pause", pause_us]], [half, self._send(), half, half]))
+        return [{**operation, "steps": [self._send(), *wait, *after]}]
 
     def _crash(self, at_us: int) -> Operations:
         rng = self._rng
@@ -305,6 +316,10 @@ class _Generator:
         place = [INPUT, rng.below(PARTITIONS)]
         own = {**self._txn(at_us, [["offsets", *place, next(self._offsets)], pause]), "group": MANUAL}
         other = {"client": (own["client"] + 1) % self._clients, "group": MANUAL}
+        if rng.chance(1, 4):  # an earlier offset reaches its retention
+            pause[1] = min(own["timeout_us"] // 2, self._config.producer.request_timeout_us // 3)
+            return [{"at_us": at_us, "client": own["client"], "f": "commit-offsets", "group": MANUAL,
+                     "offsets": [[*place, next(self._offsets)]], "retention_us": pause[1] // 4 + 1}, own]
         write = rng.weighted((
             ({"f": "commit-offsets", "offsets": [[*place, next(self._offsets)]]}, 4),
             ({"f": "delete-offsets", "partitions": [place]}, 1), ({"f": "delete-group"}, 1)))

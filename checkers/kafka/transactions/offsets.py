@@ -5,6 +5,8 @@ is pending, and returns no offset that is older, by the order of the log, than t
 of orders-0 is replicated, and its transaction is still open. A fetch that starts afterwards returns 5.
 
 A fetch need not reflect what a later coordinator replicated, because a deposed coordinator may still respond.
+
+OffsetInUseNeverExpires: neither an offset nor its group expires while a transaction has it pending (KAFKA-19163).
 """
 
 from typing import Any, NamedTuple
@@ -18,6 +20,7 @@ from fencepost.checkers.core.observations import (
 )
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.offsets.committed_offsets import NONE_COMMITTED
+from fencepost.checkers.kafka.offsets.generations import IN_USE
 from fencepost.checkers.kafka.transactions.base import TransactionChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import COMMIT, Appended
@@ -46,7 +49,7 @@ class TransactionalOffsets(TransactionChecker):
     """Checks at each response."""
 
     name = "transactional-offsets"
-    rules = (STABLE,)
+    rules = (STABLE, IN_USE)
     needs = frozenset({"txn-offsets-accepted"})
     consumes = frozenset({
         "txn-offsets-accepted", "offset-commit-accepted", "offset-expired", "offset-deleted", *OFFSET_FETCHES})
@@ -70,6 +73,8 @@ class TransactionalOffsets(TransactionChecker):
     def _note(self, event: Event, epoch: int) -> None:
         if event.f in ("offset-expired", "offset-deleted"):
             tombstone = Tombstone(event)
+            if event.f == "offset-expired":
+                self._check_expiry(event, tombstone)
             self._commits.setdefault((event.key, tombstone.of or ""), []).append(
                 _Commit((epoch, tombstone.record_offset), NONE_COMMITTED, event))
             return
@@ -81,6 +86,19 @@ class TransactionalOffsets(TransactionChecker):
                 record = self.state.transaction_logs.appended[log.entries[record_offset]]
             self._commits.setdefault((event.key, partition), []).append(
                 _Commit((epoch, record_offset), accepted.offsets[partition], event, record))
+
+    def _check_expiry(self, event: Event, tombstone: Tombstone) -> None:
+        log = self.state.ledger.named[tombstone.partition].replica(event.node or 0)
+        for (group, partition), commits in self._commits.items():
+            for commit in reversed(commits) if group == event.key and tombstone.of in (None, partition) else ():
+                record = commit.record
+                if commit.offset == NONE_COMMITTED:
+                    break
+                if record is not None and log.holds(record.entry) and not record.ended_by:
+                    self.report(
+                        IN_USE, f"At {seconds(event.time_us)} group {group} expired, or its offset of {partition}, "
+                        f"although a transaction had offset {commit.offset} pending", event, (commit.event.index,))
+                    return
 
     def _check(self, partition: str, offset: int, invocation: Event, event: Event) -> None:
         epoch = OptionalEpochs(event).coordinator_epoch

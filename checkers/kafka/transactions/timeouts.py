@@ -3,7 +3,7 @@
 Examples of violations:
 
 - NoHangingTransaction: at the end, orders-0 has an open transaction, but the coordinator's last state is CompleteAbort.
-  Or a transaction stays Ongoing long after its timeout and the heal.
+  Or a transaction stays Ongoing long after its timeout, although its coordinator is healthy or the faults have ended.
 - TxnEventuallyEnds: an id stays in PrepareCommit long after the heal.
 - NoSpuriousFatalError: a coordinator aborts a transaction before its timeout, or expires an id early. Or a producer
   gets PRODUCER_FENCED, although it has no rival and did not time out. Or a transaction fails before any fault.
@@ -29,6 +29,8 @@ SPURIOUS = Rule(
     "NoSpuriousFatalError", "A producer is fenced only by a successor, a timeout or an expiry, and fails only under "
     "faults.", "KIP-890", assumes=INTACT_RECORDS_AND_CLOCKS)
 
+#: The time for messages and disks, beyond the interval of the check for timeouts.
+_MARGIN_US = 100_000
 #: The reasons for a state that takes the id from its producer.
 _TAKES_ID = ("init", "fence", "timeout", "expired")
 
@@ -40,7 +42,7 @@ class TransactionTimeouts(AfterFaults):
     rules = (HANGING, ENDS, SPURIOUS)
     needs = frozenset({"txn-state-written"})
     consumes = AfterFaults.RECOVERY_EVENTS | {
-        "txn-state-written", "txn", "init-transactions", "leader-start", "isr-changed"}
+        "txn-state-written", "txn", "init-transactions", "leader-start", "isr-changed", "txn-coordinator-loaded"}
     consumes_faults = True
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
@@ -48,8 +50,9 @@ class TransactionTimeouts(AfterFaults):
         self._timing: dict[str, int] = header.get("timing") or {}
         self._clocks = ClockError()
         self._has_had_faults = False
-        #: partition -> the times at which its leader or its ISR changed
+        #: partition -> the times at which its leader, its ISR or its coordinator changed; and -> its last load
         self._changes_us: dict[str | None, list[int]] = {}
+        self._loads: dict[str | None, Event] = {}
         #: transactional id -> the index of the last invocation of `init-transactions`
         self._inits: dict[str, int] = {}
         #: The producers whose error was reported, and the length of each producer's longest transaction.
@@ -64,9 +67,13 @@ class TransactionTimeouts(AfterFaults):
             if event.f in ClockError.CONSUMES:
                 self._clocks.take(event)
         elif event.f == "txn-state-written":
-            self._check_early(self.state.transaction_logs.states[event.key or ""][-1])
+            state = self.state.transaction_logs.states[event.key or ""][-1]
+            self._check_early(state)
+            self._check_late(state)
         elif event.process is None:
             self._changes_us.setdefault(event.key, []).append(event.time_us)
+            if event.f == "txn-coordinator-loaded":
+                self._loads[event.key] = event
         elif event.type == INVOKE:
             if event.f == "init-transactions":
                 self._inits[event.key or ""] = event.index
@@ -84,10 +91,12 @@ class TransactionTimeouts(AfterFaults):
             since = _first_ongoing(state)
             limit_us, words = since.event.value["timeout_us"], f"{words} aborted the transaction of {key}"
         else:
-            since = _last_applied(before)
+            since = before
+            while since.previous is not None and (since.why == "expired" or not self._is_in_memory(since)):
+                since = since.previous
             limit_us, words = self._timing.get("transactional_id_expiration_us", 0), f"{words} expired the id {key}"
         waited_us = state.event.time_us - _last_update(since).event.time_us
-        if state.why == "expired" and (since.name == ONGOING or since.name in PREPARED):
+        if state.why == "expired" and since is before and (since.name == ONGOING or since.name in PREPARED):
             words = f"{words}, although its state was {since.name}"
         elif waited_us + self._clocks.bound_us < limit_us and since is not state:
             words = f"{words} after only {seconds(waited_us)}; the limit is {seconds(limit_us)}"
@@ -134,6 +143,34 @@ class TransactionTimeouts(AfterFaults):
 
     # --- too late -------------------------------------------------------------------------------------------------
 
+    def _check_late(self, following: State) -> None:
+        """A coordinator that could write all the time has checked the timeout once in each interval."""
+        state, event = following.previous, following.event
+        if state is None or state.name != ONGOING or state.replicated is None:
+            return
+        chain = [state]
+        while (before := chain[-1].previous) is not None and before.name == ONGOING:
+            chain.append(before)
+        first = next((each for each in reversed(chain) if self._is_in_memory(each)), None)
+        if first is None:
+            return
+        timeout_us, interval_us = state.event.value["timeout_us"], self._timing.get(CLEANUP_INTERVAL, 0)
+        since_us = max(
+            first.event.time_us + timeout_us + self._clocks.bound_us, state.replicated.time_us,
+            self.state.faults.healthy_since([event.node or 0]), *self._changes_us.get(state.partition.key, ()))
+        if event.time_us > since_us + interval_us + _MARGIN_US:
+            self.report(
+                HANGING, f"The transaction of {event.key} began at {seconds(first.event.time_us)} with a timeout of "
+                f"{seconds(timeout_us)}, but was still open at {seconds(event.time_us)}. Broker {event.node} was "
+                f"healthy, and checks timeouts every {seconds(interval_us)}", event, (first.event.index,),
+                cause=self.cause_in((), [event.key or ""]))
+
+    def _is_in_memory(self, state: State) -> bool:
+        """Whether the state's append cannot have failed. A failed one stays in the log, but not in memory."""
+        shown, began_us = state.replicated, state.event.time_us
+        return shown is not None and shown.time_us - began_us < state.event.value["timeout_us"] and not any(
+            began_us <= time_us <= shown.time_us for time_us in self._changes_us.get(state.partition.key, ()))
+
     def finish(self) -> Result:
         logs = self.state.transaction_logs
         if self.heal is not None and self.end is not None:
@@ -149,6 +186,9 @@ class TransactionTimeouts(AfterFaults):
 
     def _check_deadline(self, key: str, state: State, until: Event, heal: Event) -> None:
         if state.name != ONGOING and state.name not in PREPARED:
+            return
+        load = self._loads.get(state.partition.key)
+        if not self._is_in_memory(state) and (load is None or not state.event.index < load.index < until.index):
             return
         recovery_us = self.header.get("recovery_us") or {}
         involved = [state.partition.key, *(state.partitions if state.name in PREPARED else ())]
@@ -193,14 +233,6 @@ def _first_ongoing(state: State) -> State:
         state = state.previous
         first = state if state.name == ONGOING else first
     return first
-
-
-def _last_applied(state: State) -> State:
-    """Return the last state whose append did not time out. The coordinator's memory may lack the later ones."""
-    while state.previous is not None and (state.why == "expired" or state.replicated is None or (
-            state.replicated.time_us - state.event.time_us >= state.event.value["timeout_us"])):
-        state = state.previous
-    return state
 
 
 def _last_update(state: State) -> State:

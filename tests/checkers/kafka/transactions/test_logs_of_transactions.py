@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 import pytest
-from checked_history import result_of
+from checked_history import broken_rules, result_of
 from transactional_run import transactional_run
 
 from fencepost.checkers.kafka.transactions.markers import Markers
@@ -102,3 +102,19 @@ def test_a_state_must_not_last_for_ever(last, rule):
     result = result_of(transactional_run().header, [*kept, end._replace(time_us=60_000_000)],
                        TransactionTimeouts)
     assert rule in {violation.rule for violation in result.violations}
+
+
+def test_a_healthy_coordinator_must_abort_a_transaction_soon_after_its_timeout():
+    events = changed("txn-state-written", 2500, in_state("Ongoing"), timeout_us=100_000)
+    header = transactional_run().header
+    header = {**header, "timing": {**header["timing"], "transaction_abort_interval_us": 100_000}}
+    assert "was still open at 3.0" in result_of(header, events, TransactionTimeouts).violations[0].message
+
+
+@pytest.mark.parametrize(("at_us", "broken"), [(3_700_000, ["OffsetInUseNeverExpires"]), (4_700_000, [])])
+def test_an_offset_does_not_expire_while_it_is_pending(at_us, broken):
+    events = [one for one in transactional_run().events if one.time_us < at_us]
+    accepted = next(one for one in reversed(events) if one.f == "txn-offsets-accepted")
+    expiry = accepted._replace(index=len(events), time_us=at_us, f="offset-expired", value={
+        "of": "orders-0", "partition": accepted.value["partition"], "record_offset": 99})
+    assert broken_rules(transactional_run().header, [*events, expiry], TransactionalOffsets) == broken
