@@ -9,7 +9,8 @@ Examples of violations:
 A write may be the last one unless another acknowledged write began after its acknowledgement. An indeterminate write
 may take effect at any time, or never. Brokers may have stale metadata, so a read of metadata must reflect only the
 writes that were acknowledged `GRACE_US` before it began. The verdict is UNKNOWN if a read omits a written offset or
-setting. With auto-commit, the position after each poll counts as an indeterminate write.
+setting. A transaction writes its offsets. With auto-commit,
+the position after each poll counts as an indeterminate write.
 """
 
 from collections.abc import Iterable, Iterator
@@ -58,7 +59,7 @@ class KeptWrites(BaseChecker):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         commits_polls = (header.get("consumer_properties") or {}).get("enable.auto.commit") == "true"
-        self.consumes = frozenset((*_WRITES, *_READS, *(["poll"] if commits_polls else [])))
+        self.consumes = frozenset((*_WRITES, *_READS, "txn", *(["poll"] if commits_polls else [])))
         self._open: dict[int, Event] = {}
         self._writes: dict[Place, list[_Write]] = {}
         #: place -> (value, invocation, completion) of its last read
@@ -79,6 +80,10 @@ class KeptWrites(BaseChecker):
     def _complete(self, invocation: Event, event: Event) -> None:
         if event.f in _WRITES and event.type != FAIL:
             self._note(invocation, event if event.type == OK else None)
+        elif event.f == "txn" and event.type != FAIL:
+            for partition, offset in event.value.get("offsets", {}).items():
+                self._writes.setdefault(("offset", event.value["group"], partition), []).append(
+                    _Write(offset, invocation, event if event.type == OK else None))
         elif event.f == "poll" and event.type == OK:
             for partition, records in event.value["records"].items():
                 self._writes.setdefault(("offset", event.value["group"], partition), []).append(

@@ -338,3 +338,15 @@ def test_with_auto_commit_only_a_polled_position_may_be_committed() -> None:
 
     assert broken(2, "true") == []
     assert broken(3, "true") == broken(2, "false") == ["CommittedOffsetReadable"]
+
+
+def test_the_final_offset_is_that_of_the_last_committed_transaction() -> None:
+    def broken(final: int) -> list[str]:
+        history = ClientHistory()
+        for type_, offset in ((OK, 1), (OK, 2), (FAIL, 3), (INFO, 4)):
+            history.ask("txn", "id", {"group": "g"}, {"offsets": {KEY: offset}, "sends": []}, type_=type_)
+        history.ask("final-offsets", "g", {"partitions": [KEY]}, {"offsets": {KEY: final}})
+        return list(history.broken())
+
+    assert broken(2) == broken(4) == []
+    assert broken(1) == broken(3) == ["CommittedOffsetReadable"]
