@@ -27,7 +27,7 @@ from fencepost.nemesis.kinds import KINDS
 ALL_TOPICS = (*TOPICS, *EXTRA_TOPICS, LATE_TOPIC, "impossible")
 #: In each cycle of this many load operations, one is a poll and one is a commit.
 _POLL_CYCLE = 8
-_DESCRIBE_US = 1_000_000
+_DESCRIBE_US = 2_000_000
 _ADMINISTRATION = (
     "create-topic", "delete-topic", "alter-config", "create-acl", "delete-acl", "elect-leader", "reassign")
 #: An operation is skipped if it is this late: one of the extra load, and one of the generated workload.
@@ -84,7 +84,7 @@ def load(seed: int, client: int, pause_us: int, producer: ClientConfig, begin_us
 def group_descriptions(times: Phases) -> Iterator[Any]:
     """Yield operations in which client 0 describes the groups in turn, so that the history shows their members."""
     for number, at_us in enumerate(range(times.faults_us, times.heal_us, _DESCRIBE_US)):
-        yield {"at_us": at_us, "latest_us": at_us + _LATE_US, "client": 0, "f": "describe-group",
+        yield {"at_us": at_us, "latest_us": at_us + _DESCRIBE_US, "client": 0, "f": "describe-group",
                "key": GROUPS[number % len(GROUPS)]}
 
 

@@ -19,6 +19,7 @@ _NAMES = {
     **dict.fromkeys(("_TRANSPORT", "_ALL_BROKERS_DOWN"), errors.DISCONNECTED),
     **dict.fromkeys(("UNKNOWN_TOPIC_OR_PART", "_UNKNOWN_TOPIC", "_UNKNOWN_PARTITION"),
                     errors.UNKNOWN_TOPIC_OR_PARTITION)}
+_BROKER_CODES = range(1, 128)
 #: The producer's settings that have the same name and meaning in Java, and one with another name.
 _PRODUCER_NAMES = {
     **{name: name for name in (
@@ -35,7 +36,11 @@ _RESEND_AFTER_MS = 2_000
 
 def error_name(failure: KafkaException | KafkaError) -> str:
     """Return Kafka's name of the error. Errors on the client's side get the names that simulated clients use."""
-    name = (failure.args[0] if isinstance(failure, KafkaException) else failure).name()
+    error = failure.args[0] if isinstance(failure, KafkaException) else failure
+    if error.code() == KafkaError._FATAL:
+        # A consumer's fatal error names its cause only in its text.
+        error = next((cause for cause in map(KafkaError, _BROKER_CODES) if cause.str() in error.str()), error)
+    name = error.name()
     return _NAMES.get(name, name.removeprefix("_"))
 
 

@@ -6,7 +6,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from confluent_kafka import Consumer, KafkaException, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.harness.real.kafka.clients.consumer import Answer, name, parse_partition
@@ -38,6 +38,8 @@ class Member:
         self._recorder = recorder
         self._node = node
         self._created = 0
+        self._commits_automatically = connector.own_consumer.get(AUTO_COMMIT) == "true"
+        self._had_errors = False
         self.consumer: Any = None
         self.name = ""
         self._identity: tuple[str, str | None] | None = None
@@ -57,7 +59,9 @@ class Member:
         if self.consumer is None:
             settings = consumer_settings(
                 self._connector, identity[0], operation.get("isolation_level") or self._connector.isolation_level)
-            self.consumer = Consumer({**settings, **({"group.instance.id": identity[1]} if identity[1] else {})})
+            self.consumer, self._had_errors = Consumer({
+                **settings, "error_cb": self._note_error, "on_commit": self._note_error,
+                **({"group.instance.id": identity[1]} if identity[1] else {})}), False
             self._created += 1
             self._identity, self.name = identity, f"{self._node}.{self._created}"
         return self.consumer
@@ -74,12 +78,31 @@ class Member:
     def _rebalanced(self, group: str, how: str, consumer: Any, partitions: list[Any]) -> None:
         names = sorted(map(name, partitions))
         self.assignment = self.assignment.union(names) if how == "assigned" else self.assignment.difference(names)
+        committed = {"committed": True} if how == "revoked" and self._commit_before_revoking(consumer, names) else {}
         for partition in names:
             # The current poll must not return what it has collected for a partition that is given up.
             self._polled.pop(partition, None)
             self._positions.pop(partition, None)
         self._recorder.observe(0, "consumer-rebalanced", self._node, group, {
-            "consumer": self.name, "member": consumer.memberid() or "", "how": how, "partitions": names}, None, None)
+            "consumer": self.name, "member": consumer.memberid() or "", "how": how, "partitions": names, **committed},
+            None, None)
+
+    def _commit_before_revoking(self, consumer: Any, partitions: list[str]) -> bool:
+        """With auto-commit, commit the positions and wait, as Java does. Return whether the commit is surely the last.
+
+        It is not after a connection has failed, because an earlier commit may still be on its way.
+        """
+        offsets = {partition: self._positions[partition] for partition in partitions if partition in self._positions}
+        if not offsets or not self._commits_automatically:
+            return False
+        try:
+            answers = consumer.commit(offsets=with_offsets(offsets), asynchronous=False)
+        except KafkaException:
+            return False
+        return not self._had_errors and all(answer.error is None for answer in answers)
+
+    def _note_error(self, error: Any, *_: Any) -> None:
+        self._had_errors |= error is not None and error_name(error) != "NO_OFFSET"
 
     def poll(self, operation: dict[str, Any]) -> Answer:
         """Poll once. The result may be empty, for example during a rebalance."""
@@ -101,7 +124,7 @@ class Member:
             if (error := message.error()) is None:
                 text = (message.value() or b"").decode(errors="replace")
                 self._polled.setdefault(f"{message.topic()}-{message.partition()}", []).append([message.offset(), text])
-            elif error.fatal() or error_name(error) == "FATAL":
+            elif error.fatal() or error.code() == KafkaError._FATAL:
                 self.crash()
                 raise RequestFailed(error_name(error))
             elif not self._polled:
@@ -110,7 +133,7 @@ class Member:
         return polled
 
     def _store_positions(self) -> None:
-        if self._positions and self._connector.own_consumer.get(AUTO_COMMIT) == "true":
+        if self._positions and self._commits_automatically:
             with suppress(KafkaException):  # the partitions were lost meanwhile
                 self.consumer.store_offsets(offsets=with_offsets(self._positions))
 

@@ -97,3 +97,15 @@ def test_auto_commit_gets_a_position_only_in_the_next_poll(monkeypatch: pytest.M
     assert not library.consumer.store_offsets.called
     library.run(_POLL)
     assert library.consumer.store_offsets.call_args.kwargs["offsets"][0].offset == 5
+
+
+@pytest.mark.parametrize(("failure", "is_committed"), [(None, True), (_STALE, False)])
+def test_a_revocation_says_whether_its_commit_succeeded(
+    monkeypatch: pytest.MonkeyPatch, failure: KafkaException | None, is_committed: bool
+) -> None:
+    library = Library(monkeypatch, 4, None, "on_revoke", **{"enable.auto.commit": "true"})
+    library.consumer.commit = Mock(return_value=[], side_effect=failure)
+    library.run(_POLL)
+    library.run(_POLL)
+    assert library.consumer.commit.call_args.kwargs["offsets"][0].offset == 5
+    assert library.recorder.events[-2].value.get("committed", False) == is_committed
