@@ -19,8 +19,11 @@ from fencepost.nemesis.generators.steps import (
     contest,
     crash_at_write,
     cut_controller,
+    cut_followers,
+    cut_upstream,
     depose,
     disturb,
+    fail_write,
     follow_up,
     hand_over,
     hinder,
@@ -33,6 +36,7 @@ from fencepost.nemesis.generators.steps import (
     move_back,
     overtake_request,
     react,
+    reconnect_clients,
     remove_follower,
     request,
     restart,
@@ -103,8 +107,14 @@ GENERAL = (
     _general("impaired-handover", 1, 4, during(impair_leader, chain(sometimes(_BEGINNING, 1, 2), hand_over))),
     _general("missed-changes", 1, 3, chain(request, miss, repeat(change_again, 1, 3))),
 )
-#: The additional episodes of a run with transactions, whose requests take effect in the order of their arrival.
-WITH_TRANSACTIONS = (_general("overtaken-requests", 1, 12, repeat(overtake_request, 2, 5)),)
+#: The episodes for the groups of transactions. No hand-written sequence knows those groups, so a seed that would use
+#: sequences repeats one of these.
+WITH_TRANSACTIONS = (
+    Entry("overtaken-requests", 4, repeat(overtake_request, 4, 8)),
+    Entry("failing-appends", 3, cut_followers),
+    Entry("unaware-leader", 3, chain(cut_followers, cut_upstream, repeat(reconnect_clients, 1, 4))),
+    Entry("failing-write", 2, fail_write),
+)
 #: The episode that hits the quorum while the cluster starts, and one in how many general seeds has it.
 FIRST_START = Entry(
     "first-start", 1, mix((repeat(depose, 3, 6), 4), (repeat(mix((react, 1), (crash_at_write, 1)), 1, 3), 1)))

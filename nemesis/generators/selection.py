@@ -127,10 +127,14 @@ def _generate_mix(rng: RandomSource, timing: FaultTiming, mix: str, seed: int) -
     turn, place = divmod(seed, len(registry.ROUND))
     use = registry.GENERAL_SEED if mix == GENERAL else registry.ROUND[place]
     swarm = _swarm_of(rng, timing, mix)
+    if use == registry.SINGLE_SEED and mix == ALL and timing.has_transactions:
+        return _generate_for_transactions(swarm)
     if use == registry.SINGLE_SEED and mix == ALL and not timing.is_migration:
         turns = [entry for entry in registry.SEQUENCES if timing.side in entry.modes for _ in range(entry.turns)]
         return swarm.repeated(turns[turn % len(turns)])
     faults = _generate_general(swarm, mix != CORE) if use == registry.GENERAL_SEED else _generate_sequences(swarm)
+    if use == registry.SEQUENCES_SEED and timing.has_transactions:
+        faults += _generate_for_transactions(swarm)
     if mix == CORE:
         return _only(faults, _kinds(timing, mix))
     if not timing.is_migration and rng.chance(1, registry.PERMANENT_LOSS_ONE_IN):
@@ -147,6 +151,12 @@ def _generate_general(swarm: Swarm, may_hit_start: bool) -> list[Fault]:
     for _ in range(series):
         faults += swarm.narrowed().back_to_back(from_us)
     return faults if series else [*faults, *swarm.narrowed().scattered(rng.between(2, 5))]
+
+
+def _generate_for_transactions(swarm: Swarm) -> list[Fault]:
+    """Return a series of one kind of episode in the groups of transactions."""
+    entry = swarm.rng.weighted([(entry, entry.weight) for entry in registry.WITH_TRANSACTIONS])
+    return replace(swarm, entries=[(entry, 1)], groups=registry.TRANSACTION_GROUPS).back_to_back()
 
 
 def _generate_sequences(swarm: Swarm) -> list[Fault]:

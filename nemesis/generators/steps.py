@@ -63,6 +63,10 @@ def _count(rng: RandomSource) -> int:
     return rng.between(1, rng.weighted(((1, 5), (3, 3), (12, 1))))
 
 
+def _requests(context: Context) -> list[str]:
+    return [message for message in context.group.messages if not message.endswith("Response")]
+
+
 def _at_event(context: Context, on: Target | None = None) -> Trigger:
     """Return a trigger for any event of the group: a step, a message or an fsync."""
     rng, group = context.rng, context.group
@@ -279,7 +283,7 @@ def hold_message(context: Context) -> list[Fault]:
 def overtake_request(context: Context) -> list[Fault]:
     """Hold a request while its sender retries and goes on. Release it just before a later one of its type arrives."""
     rng, name = context.rng, context.next_name
-    point = SENT + rng.choice([message for message in context.group.messages if not message.endswith("Response")])
+    point = SENT + rng.choice(_requests(context))
     duration_us = 2 * max(context.timing.request_timeout_us, *context.group.timeouts_us)
     return [Fault(HoldMessage.name, duration_us, None, _at(context, point, _count(rng)), dict(HERE), name=name,
                   until=Trigger(point, rng.weighted(((2, 4), (3, 2), (4, 1))), by=name))]
@@ -399,3 +403,30 @@ def change_again(context: Context) -> list[Fault]:
     trigger = _at(context, FAULT_BEGAN, delay_us=log_uniform(context.rng, context.timeout_us // 32, context.timeout_us))
     fault = _fault(context, _REVERSE.get(last.kind, last.kind), trigger, context.group.follower, _any_us(context))
     return [replace(fault, topic=last.topic)]
+
+
+def cut_followers(context: Context) -> list[Fault]:
+    """Cut the leader off from the other brokers. It keeps its role and its clients, and its writes fail."""
+    return [Fault("cut-roles", _outlasting_us(context), context.at_us, None, dict(context.group.leader),
+                  others="brokers", name=context.next_name)]
+
+
+def cut_upstream(context: Context) -> list[Fault]:
+    """Also cut the last fault's node off from those that elect it. It is replaced, and does not know."""
+    last = context.earlier[-1]
+    return [Fault("cut-roles", last.duration_us, None, _at(context, FAULT_BEGAN), hit_by(str(last.name)),
+                  others=context.group.upstream, name=context.next_name)]
+
+
+def reconnect_clients(context: Context) -> list[Fault]:
+    """Break the connections between a broker and the clients, so that they look for their servers again."""
+    delay_us = context.rng.between(context.timeout_us, context.timeout_us + context.earlier[0].duration_us)
+    trigger = Trigger(FAULT_BEGAN, 1, context.at_us, delay_us, after=context.earlier[0].name)
+    return [Fault("reset", 0, None, trigger, {"role": "broker", "but": context.earlier[0].name}, others="clients",
+                  name=context.next_name)]
+
+
+def fail_write(context: Context) -> list[Fault]:
+    """Make the disk of a request's receiver fail, so that the request's own write is the first to notice."""
+    trigger = _at(context, SENT + context.rng.choice(_requests(context)), _count(context.rng))
+    return [_fault(context, context.rng.choice(("io-error", "full-disk")), trigger, _PEER, _brief_us(context))]
