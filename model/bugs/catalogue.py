@@ -13,7 +13,7 @@ from fencepost.model.kernel.composition import Composer
 AREAS = (
     "raft", "controller", "kraft_broker", "zk_controller", "replication", "groups", "zookeeper", "zk_broker",
     "zk_client", "metadata_log", "eligible_leaders", "voter_changes", "migration", "migration_flaws",
-    "transactional_log",
+    "transactional_log", "transactions",
 )
 
 

@@ -1,0 +1,301 @@
+"""Known bugs of the transaction coordinator, of offsets in transactions, and of the transactional producer."""
+
+from collections.abc import Sequence
+from functools import partial
+
+from fencepost.model.broker.groups.classic.state import Group
+from fencepost.model.broker.groups.coordinator import GroupCoordinator
+from fencepost.model.broker.groups.partition import GroupPartition
+from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
+from fencepost.model.broker.transactions.endings import FENCE, TIMEOUT
+from fencepost.model.broker.transactions.marker_channel import Completion
+from fencepost.model.broker.transactions.state import DEAD, Transaction, TransactionShard, TxnValue
+from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.client.transactions.producer import TransactionalProducer
+from fencepost.model.configuration.known import TRANSACTION_VERSION
+from fencepost.model.protocol import errors
+from fencepost.model.protocol.group import OffsetCommitRequest, TopicPartition
+
+
+class TimeoutKeepsEpoch(TransactionCoordinator):
+    """The abort after a timeout has the producer's own epoch."""
+
+    def raises_epoch_to_fence(self, why: str) -> bool:
+        return why != TIMEOUT
+
+
+class TakeoverKeepsEpoch(TransactionCoordinator):
+    """The abort for a successor's InitProducerId has the predecessor's epoch."""
+
+    def raises_epoch_to_fence(self, why: str) -> bool:
+        return why != FENCE
+
+
+class StorageErrorIsFinal(TransactionCoordinator):
+    """A marker that gets KAFKA_STORAGE_ERROR is not sent again."""
+
+    def is_marker_retriable(self, error: str) -> bool:
+        return error != errors.KAFKA_STORAGE_ERROR and super().is_marker_retriable(error)
+
+
+class PendingAfterFailedAppend(TransactionCoordinator):
+    """The change of a request stays pending after its append has failed."""
+
+    def on_failed_append(self, transaction: Transaction) -> None:
+        if transaction.pending == DEAD:
+            super().on_failed_append(transaction)
+
+
+class PendingAfterFailedExpiry(TransactionCoordinator):
+    """The expiry of an id stays pending after the append of its tombstone has failed."""
+
+    def on_failed_append(self, transaction: Transaction) -> None:
+        if transaction.pending != DEAD:
+            super().on_failed_append(transaction)
+
+
+class CannotRaiseHighestEpoch(TransactionCoordinator):
+    """An attempt to raise the highest epoch throws, as it did up to Kafka 4.2."""
+
+    def can_end_in_next_epoch(self, value: TxnValue) -> bool:
+        return value.producer_epoch < self._config.max_producer_epoch
+
+
+class RaisesEpochAtEveryFence(TransactionCoordinator):
+    """Every attempt to fence raises the epoch in memory, even if the attempt before could not be written."""
+
+    def has_raised_epoch(self, transaction: Transaction) -> bool:
+        return False
+
+
+class CancelsMarkersById(TransactionCoordinator):
+    """A cancellation removes whatever markers the transactional id has pending."""
+
+    def cancel(self, completion: Completion) -> None:
+        self.completions.pop(completion.transaction.transactional_id, None)
+
+
+class ChecksEpochFirst(TransactionCoordinator):
+    """An EndTxn of version 2 is checked against the stored epoch while a change is pending."""
+
+    def is_busy_before_epoch_check(self, transaction: Transaction) -> bool:
+        return False
+
+
+class NoRotationOnFence(TransactionCoordinator):
+    """Only a client's own EndTxn gives the id a new producer id."""
+
+    def rotates_producer_id(self, why: str) -> bool:
+        return why not in (FENCE, TIMEOUT)
+
+
+class ForgetsRotation(TransactionCoordinator):
+    """The previous and the next producer id are not written."""
+
+    def stored(self, value: TxnValue) -> TxnValue:
+        return value._replace(previous_producer_id=-1, next_producer_id=-1)
+
+
+class ForgetsLastEpoch(TransactionCoordinator):
+    """The last epoch is not written."""
+
+    def stored(self, value: TxnValue) -> TxnValue:
+        return value._replace(last_epoch=-1)
+
+
+class ServesUnreplicatedState(TransactionCoordinator):
+    """A partition is served as soon as it is read."""
+
+    def is_replicated(self, shard: TransactionShard, high_watermark: int) -> bool:
+        return True
+
+
+class AnswersFromMemory(TransactionCoordinator):
+    """A coordinator answers at once whatever needs no write."""
+
+    def must_confirm_leadership(self) -> bool:
+        return False
+
+
+class FetchIgnoresPending(GroupCoordinator):
+    """A fetch of stable offsets never gets UNSTABLE_OFFSET_COMMIT."""
+
+    def pending_partitions(
+        self, shard: GroupPartition, group_id: str, partitions: Sequence[TopicPartition]
+    ) -> tuple[TopicPartition, ...]:
+        return ()
+
+
+class UnfencedTransactionalCommit(GroupCoordinator):
+    """A TxnOffsetCommit is accepted from any member and generation."""
+
+    def transactional_commit_error(self, group: Group | None, request: OffsetCommitRequest) -> str | None:
+        return None
+
+
+class TransactionWins(GroupCoordinator):
+    """A COMMIT marker installs its offsets even over later commits."""
+
+    def is_superseded(self, record_offset: int, present_record_offset: int) -> bool:
+        return False
+
+
+class AppliesMarkerLater(GroupCoordinator):
+    """A marker is applied on a background thread, which may be busy until after the response."""
+
+    def on_marker_appended(self, shard: GroupPartition, marker_offset: int, producer_id: int, committed: bool) -> None:
+        self._on_background_thread(self.apply_marker, shard, marker_offset, producer_id, committed)
+
+
+class UnconfirmedOffsetFetch(GroupCoordinator):
+    """A fetch of stable offsets waits only for the writes that are already in progress."""
+
+    def begin_confirmation(self, shard: GroupPartition) -> bool:
+        return True
+
+
+class IgnoresRejectedSend(TransactionalProducer):
+    """A send that fails before it is batched fails only its own callback."""
+
+    def fails_on_rejected_send(self) -> bool:
+        return False
+
+
+_bug = partial(KnownBug, workload="transactions")
+_ATOMICITY, _ENDS, _HANGING = "TxnAtomicity", "TxnEventuallyEnds", "NoHangingTransaction"
+_SPURIOUS, _STABLE, _ONCE = "NoSpuriousFatalError", "StableOffsetFetch", "ExactlyOnceTransform"
+_STATE = "TxnStateMatchesLog"
+_VERSION_1 = ((TRANSACTION_VERSION, "1"),)
+_FEW_EPOCHS = (("fencepost.producer.epoch.max", "4"),)
+
+BUGS: tuple[KnownBug, ...] = (
+    _bug(
+        "KAFKA-17754", "any",
+        "In protocol version 1, a delayed EndTxn ends the next transaction. All transactions of a producer have the "
+        "same epoch, so the coordinator cannot distinguish them. Writes are lost, aborted or torn.",
+        "Jepsen, Bufstream 0.1.0; KIP-890",
+        (_ATOMICITY, "NoAbortedRead"), (), kafka_config=_VERSION_1,
+    ),
+    _bug(
+        "KAFKA-6119", "any",
+        "A timeout aborts a transaction without fencing its producer. The producer commits the rest as if it were the "
+        "whole.",
+        "commit 501a5e26270",
+        (_ATOMICITY,), (TimeoutKeepsEpoch,), kafka_config=_VERSION_1,
+    ),
+    _bug(
+        "KAFKA-5231", "any",
+        "A successor aborts a transaction without fencing its producer. That producer can commit the rest before the "
+        "successor retries.",
+        "commit c64cfd2e2bf",
+        (_ATOMICITY,), (TakeoverKeepsEpoch,), kafka_config=_VERSION_1,
+    ),
+    _bug(
+        "KAFKA-9749", "any",
+        "A marker that meets a failed disk is never sent again. The id stays blocked until its coordinator moves.",
+        "commit 4c96b7deba5",
+        (_ENDS, _HANGING), (StorageErrorIsFinal,),
+    ),
+    _bug(
+        "KAFKA-5351", "any",
+        "A failed append blocks a transactional id. Its change stays pending until the coordinator moves.",
+        "commit 049abe7efa1",
+        (_ENDS, _HANGING), (PendingAfterFailedAppend,),
+    ),
+    _bug(
+        "KAFKA-7519", "any",
+        "A failed expiry blocks a transactional id. Its tombstone stays pending until the coordinator moves.",
+        "commit ed94cf4d314",
+        (_ENDS,), (PendingAfterFailedExpiry,), kafka_config=(
+            ("transactional.id.expiration.ms", "500"),
+            ("transaction.remove.expired.transaction.cleanup.interval.ms", "200")),
+    ),
+    _bug(
+        "KAFKA-9666", "any",
+        "Failed attempts to fence use up a producer's epochs. Its open transaction can then never be aborted.",
+        "commit 2eeae09ca3e",
+        (_ENDS, _HANGING), (RaisesEpochAtEveryFence, CannotRaiseHighestEpoch), (_SPURIOUS,),
+        kafka_config=_VERSION_1 + _FEW_EPOCHS,
+    ),
+    _bug(
+        "KAFKA-16352", "any",
+        "A late response to a marker cancels a newer epoch's markers. The transaction is never completed.",
+        "commit 1d6e0b87275",
+        (_ENDS, _HANGING), (CancelsMarkersById,),
+    ),
+    _bug(
+        "KAFKA-9279", "any",
+        "A transaction commits without a send that failed in the client.",
+        "commit 000ba031c3d",
+        (_ATOMICITY,), (IgnoresRejectedSend,),
+    ),
+    _bug(
+        "KAFKA-9346", "any",
+        "A partition's new owner ignores offsets in open transactions. It processes their input again.",
+        "KIP-447; commit 6da70f9b95d",
+        (_STABLE, _ONCE), (FetchIgnoresPending,),
+    ),
+    _bug(
+        "KAFKA-9365", "any",
+        "A removed member can commit offsets in a transaction. It also commits output that its successor has written "
+        "already.",
+        "KIP-447; commit ed7c071e07f",
+        (_ONCE, "CommittedOffsetNeverOverwrittenByStaleGeneration"), (UnfencedTransactionalCommit,),
+    ),
+    _bug(
+        "KAFKA-14505", "any",
+        "A transaction's offset overwrites a later plain commit. After compaction, a load would give the other offset.",
+        "commit 4d6a422e860",
+        (_STABLE, "CommittedOffsetReadable"), (TransactionWins,), ("GroupStateMatchesLog",),
+    ),
+    _bug(
+        "KAFKA-17507", "any",
+        "A group coordinator applies a marker after acknowledging it. The marker then ends the offsets of the next "
+        "transaction.",
+        "PR apache/kafka#18168",
+        (_STABLE, _ONCE), (AppliesMarkerLater,), ("GroupStateMatchesLog",),
+    ),
+    _bug(
+        "KAFKA-18464", "kraft",
+        "An abort right after a commit fences its own producer. The commit's markers are still on their way.",
+        "PR apache/kafka#18467",
+        (_SPURIOUS,), (ChecksEpochFirst,),
+    ),
+    _bug(
+        "KAFKA-20090", "kraft",
+        "A timeout in the last epoch keeps the producer id. The next transaction has an epoch that cannot be fenced.",
+        "PRs apache/kafka#21506, #21469",
+        (_ENDS, _HANGING), (NoRotationOnFence, CannotRaiseHighestEpoch), (_SPURIOUS,), kafka_config=_FEW_EPOCHS,
+    ),
+    _bug(
+        "KAFKA-20310", "kraft",
+        "A failover forgets the new producer id after the last epoch. The producer then gets a fatal error.",
+        "PR apache/kafka#21828",
+        (_SPURIOUS, _STATE), (ForgetsRotation,), kafka_config=_FEW_EPOCHS,
+    ),
+    _bug(
+        "KAFKA-20357", "any",
+        "A failover forgets a producer's last epoch. A retry of InitProducerId then fences its own sender.",
+        "PR apache/kafka#22096",
+        (_SPURIOUS, _STATE), (ForgetsLastEpoch,),
+    ),
+    _bug(
+        "TXN-UNREPLICATED-DECISION", "any",
+        "A new transaction coordinator sends markers for an unreplicated decision. After a second failover, the next "
+        "coordinator can decide the other way.",
+        "TransactionStateManager.loadTransactionsForTxnTopicPartition in 4.3.1; no JIRA found",
+        ("DecisionIsFinal", _ATOMICITY), (ServesUnreplicatedState,),
+    ),
+    _bug(
+        "TXN-DEPOSED-COORDINATOR", "any",
+        "A deposed transaction coordinator fences a producer that has no successor. It answers from an old epoch.",
+        "TransactionCoordinator in 4.1.0; no JIRA found",
+        (_SPURIOUS,), (AnswersFromMemory,),
+    ),
+    _bug(
+        "TXN-DEPOSED-OFFSET-FETCH", "any",
+        "A deposed group coordinator returns old offsets as stable. A pipeline then processes input twice.",
+        "CoordinatorRuntime in 4.1.0; no JIRA found",
+        (_ONCE,), (UnconfirmedOffsetFetch,),
+    ),
+)
