@@ -58,12 +58,16 @@ class Connection:
 
     def answer(self, kind: Any) -> Any:
         """Wait for the response to the last request, whose class is `kind`."""
-        data = self._receive(struct.unpack(">i", self._receive(4))[0])
+        data = self.raw_answer()
         response = load_response_schema(kind.__api_key__, kind.__version__)
         header_of_response = response.__header_schema__
         head, size = entity_reader(header_of_response)(data, 0)
         assert head.correlation_id == self._correlation
         return entity_reader(response)(data, size)[0]
+
+    def raw_answer(self) -> bytes:
+        """Wait for the response to the last request, and return its header and body undecoded."""
+        return self._receive(struct.unpack(">i", self._receive(4))[0])
 
     def _receive(self, size: int) -> bytes:
         data = b""
