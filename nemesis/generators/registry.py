@@ -114,6 +114,7 @@ WITH_TRANSACTIONS = (
     Entry("failing-appends", 3, cut_followers),
     Entry("unaware-leader", 3, chain(cut_followers, cut_upstream, repeat(reconnect_clients, 1, 4))),
     Entry("failing-write", 2, fail_write),
+    Entry("unanswered-handovers", 3, chain(overtake_request, repeat(hand_over, 2, 4))),
 )
 #: The episode that hits the quorum while the cluster starts, and one in how many general seeds has it.
 FIRST_START = Entry(
@@ -205,7 +206,7 @@ GROUPS: tuple[tuple[GroupOf, int], ...] = (
     (groups.quorum, 5), (groups.controller, 3), (groups.replicas, 4), (groups.consumers, 2))
 #: The additional groups of a run with transactions.
 TRANSACTION_GROUPS: tuple[tuple[GroupOf, int], ...] = (
-    (groups.producers, 9), (groups.markers, 12), (groups.consumers, 2))
+    (groups.producers, 9), (groups.markers, 10), (groups.consumers, 5))
 MIGRATION_GROUPS: tuple[tuple[GroupOf, int], ...] = (*GROUPS, (groups.migration, 13))
 
 #: The weight of each kind, by its effect. All other kinds have the effect `OTHER` and the weight 1.
