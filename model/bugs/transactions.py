@@ -164,7 +164,7 @@ class IgnoresRejectedSend(TransactionalProducer):
 _bug = partial(KnownBug, workload="transactions")
 _ATOMICITY, _ENDS, _HANGING = "TxnAtomicity", "TxnEventuallyEnds", "NoHangingTransaction"
 _SPURIOUS, _STABLE, _ONCE = "NoSpuriousFatalError", "StableOffsetFetch", "ExactlyOnceTransform"
-_STATE = "TxnStateMatchesLog"
+_STATE, _INDEX = "TxnStateMatchesLog", "IndexMatchesSource"
 _VERSION_1 = ((TRANSACTION_VERSION, "1"),)
 _FEW_EPOCHS = (("fencepost.producer.epoch.max", "4"),)
 
@@ -194,19 +194,19 @@ BUGS: tuple[KnownBug, ...] = (
         "KAFKA-9749", "any",
         "A marker that meets a failed disk is never sent again. The id stays blocked until its coordinator moves.",
         "commit 4c96b7deba5",
-        (_ENDS, _HANGING), (StorageErrorIsFinal,),
+        (_ENDS, _HANGING, _INDEX), (StorageErrorIsFinal,),
     ),
     _bug(
         "KAFKA-5351", "any",
         "A failed append blocks a transactional id. Its change stays pending until the coordinator moves.",
         "commit 049abe7efa1",
-        (_ENDS, _HANGING), (PendingAfterFailedAppend,),
+        (_ENDS, _HANGING), (PendingAfterFailedAppend,), (_INDEX,),
     ),
     _bug(
         "KAFKA-7519", "any",
         "A failed expiry blocks a transactional id. Its tombstone stays pending until the coordinator moves.",
         "commit ed94cf4d314",
-        (_ENDS,), (PendingAfterFailedExpiry,), kafka_config=(
+        (_ENDS,), (PendingAfterFailedExpiry,), (_INDEX,), kafka_config=(
             ("transactional.id.expiration.ms", "500"),
             ("transaction.remove.expired.transaction.cleanup.interval.ms", "200")),
     ),
@@ -221,7 +221,7 @@ BUGS: tuple[KnownBug, ...] = (
         "KAFKA-16352", "any",
         "A late response to a marker cancels a newer epoch's markers. The transaction is never completed.",
         "commit 1d6e0b87275",
-        (_ENDS, _HANGING), (CancelsMarkersById,),
+        (_ENDS, _HANGING, _INDEX), (CancelsMarkersById,),
     ),
     _bug(
         "KAFKA-9279", "any",
@@ -246,7 +246,7 @@ BUGS: tuple[KnownBug, ...] = (
         "KAFKA-14505", "any",
         "A transaction's offset overwrites a later plain commit. After compaction, a load would give the other offset.",
         "commit 4d6a422e860",
-        (_STABLE, "CommittedOffsetReadable"), (TransactionWins,), ("GroupStateMatchesLog",),
+        ("CommittedOffsetReadable", "GroupStateMatchesLog"), (TransactionWins,), (_STABLE,),
     ),
     _bug(
         "KAFKA-17507", "any",

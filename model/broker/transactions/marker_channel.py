@@ -17,6 +17,7 @@ from fencepost.model.protocol.transaction import TxnMarker, WriteTxnMarkersReque
 
 #: A backoff doubles at most this many times.
 _DOUBLINGS = 3
+_FENCED = (errors.INVALID_PRODUCER_EPOCH, errors.TRANSACTION_COORDINATOR_FENCED)
 
 
 class Completion:
@@ -52,7 +53,7 @@ class MarkerChannel(TransactionStateManager):
 
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
-        #: transactional id -> its completion, while markers are missing
+        #: transactional id -> its completion, until Complete* is committed
         self.completions: dict[str, Completion] = {}
         #: leader -> the markers that wait for the request in flight to it. A leader without one has no entry.
         self._queues: dict[int, _Queue] = {}
@@ -61,7 +62,7 @@ class MarkerChannel(TransactionStateManager):
 
     def is_marker_retriable(self, error: str) -> bool:
         """Return whether to send a marker again: always, unless a newer epoch has fenced it (KAFKA-9749)."""
-        return error not in (errors.INVALID_PRODUCER_EPOCH, errors.TRANSACTION_COORDINATOR_FENCED)
+        return error not in _FENCED
 
     def cancel(self, completion: Completion) -> None:
         """Stop sending its markers, but not those of a later coordinator epoch for the same id (KAFKA-16352)."""
@@ -85,6 +86,10 @@ class MarkerChannel(TransactionStateManager):
         transaction.pending = completion.completed.state
         self._route(completion, list(completion.remaining))
         return completion
+
+    def is_in_progress(self, transaction: Transaction) -> bool:
+        return (super().is_in_progress(transaction) or transaction.is_marker_fenced
+                or transaction.transactional_id in self.completions)
 
     def _is_current(self, completion: Completion) -> bool:
         return self.completions.get(completion.transaction.transactional_id) is completion
@@ -134,7 +139,8 @@ class MarkerChannel(TransactionStateManager):
 
     def _take_results(self, completion: Completion, results: dict[TopicPartition, str | None]) -> None:
         if not all(error is None or self.is_marker_retriable(error) for error in results.values()):
-            self.cancel(completion)  # The id stays in Prepare* until the next load.
+            completion.transaction.is_marker_fenced = any(error in _FENCED for error in results.values())
+            self.cancel(completion)
             return
         completion.remaining = [one for one in completion.remaining if results.get(one, "") is not None]
         failed = [partition for partition, error in results.items() if error is not None]
@@ -146,7 +152,6 @@ class MarkerChannel(TransactionStateManager):
 
     def _write_if_done(self, completion: Completion) -> None:
         if not completion.remaining:
-            del self.completions[completion.transaction.transactional_id]
             self._write(completion)
 
     def _write(self, completion: Completion) -> None:
@@ -155,6 +160,8 @@ class MarkerChannel(TransactionStateManager):
 
     def _on_written(self, error: str | None, transaction: Transaction, completion: Completion) -> None:
         """Retry a failed append. Complete* stays pending, and it is the only append that the coordinator retries."""
-        if error is not None:
+        if error is None:
+            self.cancel(completion)
+        else:
             transaction.pending = completion.completed.state
             self._retry(completion, self._write)

@@ -104,16 +104,20 @@ class Transaction:
     pending: the state of the change in progress. There is at most one, and others get CONCURRENT_TRANSACTIONS.
     has_failed_fence: `value` has a raised epoch, but the abort with that epoch could not be written.
     is_last_record: `value` is the id's last record in the log. A failed append may leave a later one there.
+    is_appending: an append has not ended yet.
+    is_marker_fenced: a partition has refused a marker because of a newer epoch. The id waits for the next load.
     """
 
-    __slots__ = ("has_failed_fence", "is_last_record", "pending", "shard", "transactional_id", "value")
+    __slots__ = (
+        "has_failed_fence", "is_appending", "is_last_record", "is_marker_fenced", "pending", "shard",
+        "transactional_id", "value")
 
     def __init__(self, shard: "TransactionShard", transactional_id: str, value: TxnValue, is_last_record: bool) -> None:
         self.shard = shard
         self.transactional_id = transactional_id
         self.value = value
         self.pending: str | None = None
-        self.has_failed_fence = False
+        self.has_failed_fence = self.is_appending = self.is_marker_fenced = False
         self.is_last_record = is_last_record
 
 

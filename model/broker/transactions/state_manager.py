@@ -175,7 +175,7 @@ class TransactionStateManager:
         why: the cause, for the history.
         """
         shard, is_tombstone = transaction.shard, value.state == DEAD
-        transaction.pending = value.state
+        transaction.pending, transaction.is_appending = value.state, True
         offset = self._log.append_records(
             TRANSACTIONS_TOPIC, shard.index,
             [(TxnKey(transaction.transactional_id), None if is_tombstone else self.stored(value))], shard.epoch,
@@ -200,7 +200,7 @@ class TransactionStateManager:
         self, error: str | None, transaction: Transaction, value: TxnValue, callback: Callable[..., None],
         context: tuple[Any, ...],
     ) -> None:
-        shard = transaction.shard
+        shard, transaction.is_appending = transaction.shard, False
         if error is not None:
             error = _coordinator_error(error)
             self.on_failed_append(transaction)
@@ -242,6 +242,14 @@ class TransactionStateManager:
             self._observe("derived-state", shard, {
                 "what": "transactions", "unsettled": [name for name, one in ids if not one.is_last_record],
                 "rows": {f"transaction/{name}": str(one.value) for name, one in ids if one.is_last_record}})
+            self._observe("derived-state", shard, {
+                "what": "pending changes",
+                "rows": {f"pending/{name}": True for name, one in ids if one.pending is not None},
+                "source": {f"pending/{name}": True for name, one in ids if self.is_in_progress(one)}})
+
+    def is_in_progress(self, transaction: Transaction) -> bool:
+        """Return whether some work will end the id's pending change. Otherwise that would block the id."""
+        return transaction.is_appending
 
     def _observe(self, f: str, shard: TransactionShard, value: dict[str, Any] | None = None) -> None:
         self._node.observe(f, key=f"{TRANSACTIONS_TOPIC}-{shard.index}", value=value, coordinator_epoch=shard.epoch)
