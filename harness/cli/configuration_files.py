@@ -13,10 +13,18 @@ from fencepost.harness.cluster_files.description import Description, Node
 from fencepost.harness.cluster_files.fitted import given_cluster
 from fencepost.harness.cluster_files.forms import Form, recognize
 from fencepost.histories.errors import InputError
+from fencepost.histories.suggestions import nearest
 from fencepost.model.configuration.checked import GivenProperties, read_old_consumer_properties, read_topic_properties
 from fencepost.model.configuration.checked_zookeeper import GivenZooKeeper, read_zookeeper_properties
+from fencepost.model.configuration.client import read_client_file
 from fencepost.model.configuration.cluster import GivenCluster
-from fencepost.model.configuration.known import RELEASE_OF_MODE
+from fencepost.model.configuration.known import (
+    OLD_CONSUMER,
+    RELEASE_OF_MODE,
+    known_names,
+    old_consumer_fields,
+    unknown_name,
+)
 from fencepost.model.configuration.node import mode_of
 from fencepost.model.configuration.properties_file import Property, PropertyError
 
@@ -137,14 +145,38 @@ def read_configuration(options: dict[str, Any], description: Description, mode: 
         read(read_ensemble, GivenZooKeeper()),
         read(lambda: read_topic_properties(
             named(options["topic_config"], "--topic-config", "min.insync.replicas=2")), GivenProperties()),
-        read(lambda: read_old_consumer_properties(
-            named(options["consumer_property"], "--consumer-property", "offsets.storage=zookeeper")),
-            GivenProperties()),
-        client("producer_properties", "producer"), client("consumer_properties", "consumer"),
+        read(lambda: read_old_consumer_properties(consumer_options(options)[0]), GivenProperties()),
+        client("producer_properties", "producer"),
+        read(lambda: _with_options(client("consumer_properties", "consumer"), consumer_options(options)[1], release),
+             GivenProperties()),
         nodes[0][0] if nodes else "options")
     if wrong:
         raise PropertyError(*dict.fromkeys(wrong))
     return configuration
+
+
+def consumer_options(options: dict[str, Any]) -> tuple[list[Property], list[Property]]:
+    """Return the `--consumer-property` options of the consumer before 0.9, and those of the current one.
+
+    They are all of the old one if one of them is a setting that only it has.
+    """
+    given = named(options.get("consumer_property", ()), "--consumer-property", "group.protocol=consumer")
+    current, old = known_names("consumer"), sorted({*known_names(OLD_CONSUMER), *old_consumer_fields()})
+    names = [nearest(item.name, [*sorted(current), *old])[:1] for item in given if item.name not in current]
+    return (given, []) if any(near and near[0] not in current for near in names) else ([], given)
+
+
+def _with_options(of_file: GivenProperties, given: list[Property], release: str) -> GivenProperties:
+    """Return the consumers' properties with those of the command line, which must be known and replace the file's."""
+    unknown = [unknown_name(item, "consumer") for item in given if item.name not in known_names("consumer")]
+    if unknown:
+        raise PropertyError(*unknown)
+    if not given:
+        return of_file
+    both = read_client_file([*of_file.items.values(), *given], "consumer", release)
+    both.not_modelled = list(dict.fromkeys((*of_file.not_modelled, *both.not_modelled)))
+    both.remarks = list(dict.fromkeys((*of_file.remarks, *both.remarks)))
+    return both
 
 
 def named(texts: tuple[str, ...], option: str, example: str) -> list[Property]:

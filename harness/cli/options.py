@@ -88,8 +88,8 @@ _SPEC_OPTIONS = (
     click.option("--topic-config", type=Name("name=value", completion.topic_properties, "min.insync.replicas=2"),
                  multiple=True, help="Set a property of all topics."),
     click.option("--consumer-property", multiple=True, metavar="NAME=VALUE",
-                 help="Set a property of the consumers of Kafka before 0.9, with --mode zk "
-                 "(offsets.storage=zookeeper)."),
+                 help="Set a consumer property, such as group.protocol=consumer; or, with --mode zk, one from before "
+                 "Kafka 0.9 (offsets.storage=zookeeper)."),
     click.option("--strict", "--no-excuses", "no_excuses", is_flag=True,
                  help="Report every loss as a violation, even one that is expected with this configuration."),
     click.option("--store", type=path_type(), default="store", show_default=True, help="Directory for stored runs."),
@@ -284,9 +284,11 @@ def _with_stored(
 
 def _describes_cluster(options: dict[str, Any]) -> bool:
     """Return whether any option describes the cluster. If so, the seed does not generate one."""
-    return any(options.get(name) for name in (
+    from fencepost.harness.cli.configuration_files import consumer_options
+
+    return bool(consumer_options(options)[0]) or any(options.get(name) for name in (
         "controllers", "zookeepers", "brokers", "combined", "profile", *CLUSTER_FILES, "bootstrap_server",
-        "zookeeper_properties", "producer_properties", "consumer_properties", "topic_config", "consumer_property"))
+        "zookeeper_properties", "producer_properties", "consumer_properties", "topic_config"))
 
 
 def _mode(options: dict[str, Any], nodes: list[Any]) -> str | None:

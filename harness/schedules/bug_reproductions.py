@@ -36,7 +36,9 @@ class BugReproduction:
         (bug_id,) = self.run.bugs
         bug = all_bugs()[bug_id]
         needed = dict(bug.kafka_config) if bug.patches else {}
-        return replace(self.run, bugs=(), properties={**needed, **self.run.properties})
+        return replace(
+            self.run, bugs=(), properties={**needed, **self.run.properties},
+            consumer_properties={**dict(bug.consumer_properties), **self.run.consumer_properties})
 
 
 def bug_reproduction(bug_id: str) -> BugReproduction:

@@ -24,7 +24,7 @@ _REQUIRED = {
     "create-acl": ("key", "principal", "operation", "permission"),
     "delete-acl": ("key", "principal", "operation", "permission"),
     "elect-leader": ("key", "election_type"), "reassign": ("key", "replicas"),
-    "subscribe": ("group", "topics"), "poll": ("group", "topics")}
+    "subscribe": ("group", "topics"), "poll": ("group", "topics"), "create-partitions": ("key", "count")}
 
 
 def read_schedule(data: Any, where: str) -> Any:

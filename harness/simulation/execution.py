@@ -8,9 +8,10 @@ from typing import Any, Self
 
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.client_settings import generate_client_settings
-from fencepost.harness.simulation.generated_cluster import with_generated_cluster
+from fencepost.harness.simulation.generated_cluster import GENERATED, with_generated_cluster
+from fencepost.harness.simulation.group_workload import with_member_lives
 from fencepost.harness.simulation.life_workload import with_life_cycles
-from fencepost.harness.simulation.recovered import has_recovered
+from fencepost.harness.simulation.recovered import has_recovered, have_converged
 from fencepost.harness.simulation.spec import (
     ON_ZOOKEEPER,
     TRANSACTIONS,
@@ -20,6 +21,7 @@ from fencepost.harness.simulation.spec import (
     uses_transactions,
     with_required_quorum,
 )
+from fencepost.harness.simulation.spec_groups import reports_rebalances
 from fencepost.harness.simulation.timing import Phases, phases, physics, recovery_us
 from fencepost.harness.simulation.transactions_workload import with_transactions
 from fencepost.harness.simulation.workload import (
@@ -75,6 +77,9 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
         if spec.faults is None or spec.draws_cluster:  # a stored schedule keeps the workload of its seed
             workload = with_life_cycles(
                 workload, Stream(spec.seed, "lives"), spec.shape.clients, factor, not config.consumer.is_used, times)
+            if config.client.configures_groups:
+                workload = with_member_lives(
+                    workload, Stream(spec.seed, "members"), spec.shape.clients, config, times, _may_mix(spec, config))
         if uses_transactions(spec):
             workload = with_transactions(
                 workload, Stream(spec.seed, "transactions"), spec.shape.clients, factor, config, times,
@@ -83,6 +88,12 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
         if spec.producer_properties:
             workload = sent_as_configured(workload, config.producer)
     return replace(spec, faults=faults, workload=workload, draws_cluster=False, workload_kind="")
+
+
+def _may_mix(spec: RunSpec, config: EffectiveConfig) -> bool:
+    """Return whether groups may be upgraded, downgraded or change their assignor: not in the user's own cluster."""
+    is_generated = spec.sources.get("partition.assignment.strategy") == GENERATED
+    return spec.draws_cluster and (config.client.uses_consumer_protocol or is_generated)
 
 
 def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> FaultTiming:
@@ -104,6 +115,7 @@ def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Fa
         is_migration=spec.mode == "migration",
         request_timeout_us=kafka.request_timeout_us if on_zookeeper else kafka.controller_socket_timeout_us,
         sync_limit_us=config.zookeeper.tick_time_us * config.zookeeper.sync_limit_ticks,
+        group_protocol=config.client.group_protocol.lower() if config.client.configures_groups else "",
     )
 
 
@@ -194,7 +206,11 @@ class Execution:
         """If the cluster has recovered, bring the remaining operations forward so that the run ends early."""
         cluster, clients, now_us = self.cluster, self.cluster.clients, self.cluster.now_us
         self._next_check_us = now_us + _RECOVERY_CHECK_US
-        if not has_recovered(cluster.describe(), self.injector.outside()):
+        state = cluster.describe()
+        if not has_recovered(state, self.injector.outside()):
+            return
+        members = [member for client in clients for member in client.listening_members()]
+        if members and not have_converged(members, state, cluster.partitions()):
             return
         remaining = brought_forward(
             [without_load(client.remaining, self._stale_us) for client in clients], now_us, self._pause_us)
@@ -251,6 +267,7 @@ class Execution:
             **({"producer_properties": {"acks": config.producer.acks}} if spec.producer_properties else {}),
             **({"retries_without_idempotence": True} if any(map(_retries, spec.workload or ())) else {}),
             **({"transactions": True} if uses_transactions(spec) else {}),
+            **({"reports_rebalances": True} if reports_rebalances(config, self.spec.workload) else {}),
             "api_timeout_us": config.client.default_api_timeout_us,
             **({"zookeeper_properties": config.zookeeper_properties} if spec.mode in ON_ZOOKEEPER else {}),
             **asked_in_header(spec.faults or ()),

@@ -8,6 +8,7 @@ the cluster, and never to a setting that an enabled bug needs. The chosen values
 
 from dataclasses import replace
 
+from fencepost.harness.simulation.generated_groups import with_group_settings
 from fencepost.harness.simulation.setting_ranges import (
     COMPACTION_RANGES,
     CONSUMER_RANGES,
@@ -18,7 +19,7 @@ from fencepost.harness.simulation.setting_ranges import (
     random_settings,
 )
 from fencepost.harness.simulation.spec import ON_ZOOKEEPER, RunSpec, uses_transactions
-from fencepost.model.bugs.catalogue import kafka_config_with
+from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
 from fencepost.model.configuration.known import RELEASE_OF_MODE
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
@@ -101,8 +102,13 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
         servers |= _transaction_settings(Stream(spec.seed, "transaction settings"), needed)
     consumers = random_settings(rng, CONSUMER_RANGES, one_in)
     ensemble = random_settings(rng, ENSEMBLE_RANGES, one_in) if spec.mode in ON_ZOOKEEPER else {}
-    return replace(spec, properties=servers, consumer_properties=consumers, zookeeper_properties=ensemble,
-                   sources=dict.fromkeys((*servers, *consumers, *ensemble), GENERATED))
+    if not consumer_config_with(spec.bugs, spec.mode, spec.consumer_config):
+        fixed = consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties)
+        consumers, coordinators = with_group_settings(spec.seed, spec.mode, consumers, fixed)
+        servers |= coordinators
+    return replace(
+        spec, properties=servers, consumer_properties=consumers | spec.consumer_properties,
+        zookeeper_properties=ensemble, sources=dict.fromkeys((*servers, *consumers, *ensemble), GENERATED))
 
 
 def _transaction_settings(rng: Stream, needed: dict[str, str]) -> dict[str, str]:

@@ -48,7 +48,7 @@ def with_life_cycles(
     for operation in plain if "reads" in parts else ():
         if _is_load(operation, times) and rng.chance(1, _READ_ONE_IN):
             reads += _reads_during(operation, rng, clients)
-    plain = _thinned(plain, len(writes) + len(reads) // 2, rng, times)
+    plain = thinned(plain, len(writes) + len(reads) // 2, rng, times)
     operations = [*plain, *writes, *reads, *_late_recreation(plain), *_final_reads(writes, rng, times)]
     return sorted(operations, key=lambda operation: operation["at_us"])
 
@@ -80,7 +80,7 @@ def _busy_partitions(plain: Operations) -> list[list[Any]]:
     return busy or partitions_of(TOPICS)
 
 
-def _thinned(plain: Operations, number: int, rng: Stream, times: Phases) -> Operations:
+def thinned(plain: Operations, number: int, rng: Stream, times: Phases) -> Operations:
     """Return the operations without `number` of those in `_THINNED`, but with at least three quarters of them."""
     places = [
         place for place, operation in enumerate(plain) if _is_load(operation, times)

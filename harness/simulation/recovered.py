@@ -8,6 +8,9 @@ clients test it afterwards.
 from collections.abc import Collection, Mapping
 from typing import Any
 
+from fencepost.model.client.groups.listening_member import ListeningMember
+from fencepost.model.protocol.group import partition_name
+
 #: The states of a group that is not rebalancing.
 _SETTLED = ("Stable", "Empty", "Dead")
 
@@ -32,6 +35,21 @@ def has_recovered(state: Mapping[str, Any], outside: Collection[int] = ()) -> bo
         and all(broker["state"] == "RUNNING" and not broker.get("fenced") for broker in brokers)
         and _have_same_metadata(brokers) and _are_in_sync(brokers, outside)
         and all(group["state"] in _SETTLED for broker in brokers for group in broker["groups"].values()))
+
+
+def have_converged(members: Collection[ListeningMember], state: Mapping[str, Any], partitions: Collection[str]) -> bool:
+    """Return whether these consumers are the members of their groups, and own each subscribed partition once."""
+    groups = {name: group for node in state["nodes"].values() for name, group in
+              node.get("broker", {}).get("groups", {}).items()}
+    for name in {member.group for member in members}:
+        own = [member for member in members if member.group == name]
+        topics = {topic for member in own for topic in member.topics}
+        owned = sorted(partition_name(partition) for member in own for partition in member.assignment)
+        if (not all(member.joined for member in own) or name not in groups
+                or sorted(groups[name]["members"]) != sorted(member.member_id for member in own)
+                or owned != sorted(one for one in partitions if one.rpartition("-")[0] in topics)):
+            return False
+    return True
 
 
 def _has_leader(servers: Collection[dict[str, Any]]) -> bool:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from fencepost.harness.simulation.spec_groups import check_groups, check_member
 from fencepost.harness.simulation.spec_placement import RACK_FIELDS, check_assignments, check_racks
 from fencepost.harness.simulation.spec_transactions import TRANSACTIONAL, check_transaction
 from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS
@@ -17,7 +18,7 @@ from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.histories.vocabulary import OPERATIONS
-from fencepost.model.bugs.catalogue import consumer_config_with, kafka_config_with
+from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
 from fencepost.model.configuration.checked import (
     read_old_consumer_properties,
     read_server_properties,
@@ -233,6 +234,7 @@ def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_writ
         _check_schedule(spec, config, schedule or where, hand_written)
     if spec.workload is not None:
         check_workload(spec.workload, spec.shape.clients, where)
+        check_groups(config, spec.mode, spec.workload)
 
 
 def config_of(spec: RunSpec) -> EffectiveConfig:
@@ -247,9 +249,11 @@ def config_of(spec: RunSpec) -> EffectiveConfig:
                          "ZooKeeper; use it with --mode kraft")
     if spec.mode in ON_ZOOKEEPER:
         servers[GROUP_PROTOCOLS] = CLASSIC  # Kafka 3.9 has the other protocol only as a preview in KRaft mode
-    return effective_config(
+    config = effective_config(
         spec.profile, servers, spec.shape.brokers, consumer, spec.zookeeper_properties, spec.producer_properties,
-        spec.consumer_properties)
+        consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties))
+    check_groups(config, spec.mode, None)
+    return config
 
 
 def with_required_quorum(spec: RunSpec) -> RunSpec:
@@ -344,6 +348,7 @@ def check_workload(workload: list[dict[str, Any]], clients: int, where: str) -> 
                              f"it must be a whole number from 0 to {clients - 1}")
         if not isinstance(operation.get("at_us"), int) or operation["at_us"] < 0:
             raise InputError(f"{where}: operation {index}: at_us must be a whole number of microseconds")
+        check_member(operation, f"{where}: operation {index}")
         if operation["f"] in TRANSACTIONAL:
             check_transaction(operation, f"{where}: operation {index}")
         for name, low in (("batches", 1), ("linger_us", 0)):

@@ -278,7 +278,8 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             epochs="member_epoch, current_member_epoch, coordinator_epoch", key="group"),
         "consumer-state": Observation(
             "A consumer's membership changed.",
-            value="consumer, member, protocol, topics, state: subscribed/joining/joined/leaving/left/closed", key="group"),
+            value="consumer, member, protocol, topics, state: subscribed/joining/joined/leaving/left/closed",
+            key="group"),
         "consumer-rebalanced": Observation(
             "A consumer gained or gave up partitions.",
             value="consumer, member, how: assigned/revoked/lost, partitions, topic_ids, committed",

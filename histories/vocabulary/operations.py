@@ -5,7 +5,9 @@ OPERATIONS: dict[str, str] = {
     "produce": (
         "Key: partition. {records, acks: 0/1/-1, idempotent}, and `retries` if retried without idempotence. "
         "`ok` adds {base_offset} (leader_epoch); for several batches also {offsets, leader_epochs}, one per record."),
-    "poll": "{group, isolation_level}, and `instance` for real clients. `ok` {records: partition→[[offset,id]]}.",
+    "poll": (
+        "{group, isolation_level}, and `instance` for real clients. "
+        "`ok` {records: partition→[[offset,id]], consumer, partitions}."),
     "commit-offsets": (
         "Key: group. {offsets: partition→offset, member, generation}. `ok` adds {record_offset, partition} "
         "(coordinator_epoch); failed topics move to {refused: topic→error}. In ZooKeeper: no generation, `ok` adds "
@@ -20,6 +22,7 @@ OPERATIONS: dict[str, str] = {
     "delete-group": "Key: group.",
     "list-offsets": "Key: partition. `ok` {offset} (leader_epoch).",
     "create-topic": "Key: topic. {partitions, replication_factor, configs}. `ok` {topic_id}.",
+    "create-partitions": "Key: topic. {count}.",
     "delete-topic": "Key: topic. `ok` {topic_id}.",
     "alter-config": "Key: topic. {name, value}. `ok` {repeated} if an earlier attempt may still take effect.",
     "alter-client": (

@@ -13,7 +13,7 @@ from fencepost.model.kernel.composition import Composer
 AREAS = (
     "raft", "controller", "kraft_broker", "zk_controller", "replication", "groups", "zookeeper", "zk_broker",
     "zk_client", "metadata_log", "eligible_leaders", "voter_changes", "migration", "migration_flaws",
-    "transactional_log", "transactions",
+    "transactional_log", "transactions", "consumer_groups",
 )
 
 
@@ -44,6 +44,11 @@ def consumer_config_with(bug_ids: Sequence[str], mode: str, given: Mapping[str, 
     return _config_with({bug_id: find_bug(bug_id, mode).consumer_config for bug_id in bug_ids}, given)
 
 
+def consumer_properties_with(bug_ids: Sequence[str], mode: str, given: Mapping[str, str]) -> dict[str, str]:
+    """Like `consumer_config_with`, for current consumers."""
+    return _config_with({bug_id: find_bug(bug_id, mode).consumer_properties for bug_id in bug_ids}, given)
+
+
 def kafka_config_with(bug_ids: Sequence[str], mode: str, given: Mapping[str, str]) -> dict[str, str]:
     """Return the `given` properties of brokers and controllers, plus those that these bugs need.
 
@@ -56,7 +61,7 @@ def _config_with(needed: Mapping[str, tuple[tuple[str, str], ...]], given: Mappi
     config = dict(given)
     for bug_id, settings in needed.items():
         for name, value in settings:
-            if config.setdefault(name, value).lower() != value:
+            if config.setdefault(name, value).lower() != value.lower():
                 raise InputError(f"--bug {bug_id}: this bug needs {name}={value}, not {config[name]}")
     return config
 

@@ -18,6 +18,7 @@ class KnownBug:
     kafka_config: (property, value) pairs of brokers and controllers: the bug itself, or what its patches need.
     faults: kinds of fault that it needs and that campaigns do not use by default.
     workload: the `--workload` that it needs, if only some seeds of the default campaign have that.
+    consumer_properties: (property, value) pairs of current consumers that its patches need.
     """
 
     bug_id: str
@@ -31,9 +32,11 @@ class KnownBug:
     kafka_config: tuple[tuple[str, str], ...] = ()
     faults: tuple[str, ...] = ()
     workload: str = ""
+    consumer_properties: tuple[tuple[str, str], ...] = ()
 
     @property
     def needs(self) -> tuple[str, ...]:
         """What a hunt adds to the default campaign: each setting as `name=value`, the kinds of fault, the workload."""
-        settings = [f"{name}={value}" for name, value in self.consumer_config + self.kafka_config]
+        settings = [
+            f"{name}={value}" for name, value in self.consumer_config + self.consumer_properties + self.kafka_config]
         return (*settings, *self.faults, *([self.workload] if self.workload else []))

@@ -37,7 +37,7 @@ class Administrator:
     OPERATIONS = (
         "create-topic", "delete-topic", "alter-config", "describe-config", "create-acl", "delete-acl",
         "alter-client", "describe-topics", "elect-leader", "reassign", "unregister-broker", *_VOTER_CHANGES,
-        *_DESCRIBED,
+        *_DESCRIBED, "create-partitions",
     )
 
     def __init__(self, client: "ClientNode") -> None:
@@ -135,6 +135,8 @@ def _arguments(data: dict[str, Any]) -> dict[str, Any]:
             "configs": data["configs"], **({"assignments": data["assignments"]} if "assignments" in data else {})}
     if name == "delete-topic":
         return {"name": key}
+    if name == "create-partitions":
+        return {"name": key, "count": data["count"]}
     if name == "alter-config":
         return {"resource_type": "topic", "resource_name": key, "key": data["name"], "value": data["value"]}
     resource_type, _, resource_name = key.partition(":")

@@ -15,11 +15,13 @@ from typing import Any
 from fencepost.histories.event import INFO, INVOKE
 from fencepost.histories.recorder import Recorder
 from fencepost.model.client.administrator import Administrator
+from fencepost.model.client.background import BackgroundOperations
 from fencepost.model.client.classification import READS, is_definite, outcome, outcome_without_answer
 from fencepost.model.client.connections import Connections
 from fencepost.model.client.consumer import Consumer
 from fencepost.model.client.coordinators import Coordinators
-from fencepost.model.client.group_administrator import GroupAdministrator
+from fencepost.model.client.groups.administrator import GroupAdministrator
+from fencepost.model.client.groups.listening_member import ListeningMember
 from fencepost.model.client.log_reader import LogReader
 from fencepost.model.client.metadata import Metadata
 from fencepost.model.client.operation import Operation
@@ -48,7 +50,7 @@ class ClientNode(Node):
     principal, administrator: the principals for reads and writes, and for admin requests.
     producer_config: the settings of its producer.
     composer: adds the run's known bugs to its components.
-    transactional_producers: how many it has made.
+    transactional_producers, consumers_made: how many it has made.
     busy_until_us: the application starts no operation before this time.
     """
 
@@ -73,7 +75,9 @@ class ClientNode(Node):
         self._open: Operation | None = None
         self._alarm: Timer | None = None
         self._produced = 0
-        self.transactional_producers = 0
+        self.transactional_producers = self.consumers_made = 0
+        self.background = BackgroundOperations(self, recorder, clients)
+        self._when_polling: list[Callable[[], None]] = []
 
     def load(self, operations: Sequence[dict[str, Any]]) -> None:
         """Set the operations to run, sorted by time."""
@@ -114,11 +118,29 @@ class ClientNode(Node):
         """Whether the application has no other work, and so is in its poll loop."""
         return self._open is None and self.now_us >= self.busy_until_us
 
+    @property
+    def is_polling(self) -> bool:
+        """Whether the application is free, and no operation is due."""
+        return self.is_free and (self.idle or self._operations[self._next]["at_us"] > self.now_us)
+
+    def when_polling(self, callback: Callable[[], None]) -> None:
+        """Call back once, when `is_polling` next becomes true."""
+        self._when_polling.append(callback)
+        if self._open is None:
+            self.schedule(max(0, self.busy_until_us - self.now_us), self._resume_polling)
+
+    def _resume_polling(self) -> None:
+        if self.is_polling:
+            callbacks, self._when_polling = self._when_polling, []
+            for callback in callbacks:
+                callback()
+
     # --- life -----------------------------------------------------------------------------------------------------
 
     def on_start(self) -> None:
         """Start with empty caches, at the first operation that has not been invoked."""
         self.connections = Connections(self)
+        self._when_polling = []
         self.metadata = Metadata(self.config.metadata_max_age_us)
         self.coordinators = Coordinators(self)
         self.producer = Producer(self)
@@ -139,7 +161,7 @@ class ClientNode(Node):
         self._schedule_next()
 
     def make_consumer(self) -> Consumer:
-        return Consumer(self)
+        return self.composer(Consumer)(self)
 
     def transactional_producer(self, transactional_id: str, timeout_us: int | None = None) -> TransactionalProducer:
         """Return a new producer with connections of its own. The default timeout is transaction.timeout.ms."""
@@ -149,11 +171,18 @@ class ClientNode(Node):
             timeout_us or self.producer_config.transaction_timeout_us)
 
     def on_stop(self, how: str) -> None:
-        """Abandon the open operation."""
+        """Abandon the open operations."""
+        self.background.abandon(errors.DISCONNECTED)
         if self._open is not None:
             self.abandon(self._open, errors.DISCONNECTED)
 
     # --- the consumers --------------------------------------------------------------------------------------------
+
+    def listening_members(self) -> list[ListeningMember]:
+        """Return the subscribed consumers that record their partitions."""
+        consumers = (self.consumer, self._second_consumer, self._transactions.worker) if self.running else ()
+        return [one.member for one in consumers if one is not None and isinstance(one.member, ListeningMember)
+                and one.member.topics and not one.member.is_closed]
 
     def _consumer_of(self, operation: Operation) -> Consumer:
         return self._second_consumer if operation.data.get("second_consumer") else self.consumer
@@ -173,6 +202,8 @@ class ClientNode(Node):
     # --- one operation after the other ----------------------------------------------------------------------------
 
     def _schedule_next(self) -> None:
+        if self._when_polling:
+            self.schedule(max(0, self.busy_until_us - self.now_us), self._resume_polling)
         if self._next < len(self._operations):
             begin_us = max(self._operations[self._next]["at_us"], self.busy_until_us)
             self._alarm = self.schedule(max(0, begin_us - self.now_us), self.begin_next)

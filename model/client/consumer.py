@@ -1,50 +1,35 @@
-"""The consumer (KafkaConsumer with the classic group protocol).
+"""The consumer (KafkaConsumer). The package `groups` has its membership.
 
 A consumer that is not a member joins its group when it polls. It reads from the committed offsets, or else from the
 start of the log. It commits its current positions with the member id and generation that it has, and sends each commit
 once. A poll waits for a bounded time, and advances the positions only over the records that it returns. After
 OFFSET_OUT_OF_RANGE the consumer restarts at the start of the log (auto.offset.reset=earliest).
 
-Not modelled: fetching from followers (KIP-392), and automatic commits.
+Not modelled: fetching from followers (KIP-392).
 """
 
-from collections.abc import Callable
 from dataclasses import replace
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Any
 
 from fencepost.histories.event import FAIL, OK
 from fencepost.model.client.classification import AUTHORISATION_FAILED, COMMIT
 from fencepost.model.client.fetched_records import MAX_FETCH_BYTES, visible_records
-from fencepost.model.client.group_member import NO_GENERATION, GroupMember
+from fencepost.model.client.groups.classic_member import ClassicMember
+from fencepost.model.client.groups.heartbeat_member import HeartbeatMember
+from fencepost.model.client.groups.listening_member import ListeningMember
+from fencepost.model.client.groups.membership import NO_GENERATION, Membership
+from fencepost.model.client.groups.rebalancing_member import RebalancingMember
+from fencepost.model.client.groups.settings import member_settings
 from fencepost.model.client.operation import Operation
 from fencepost.model.client.read_epochs import ReadEpochs
 from fencepost.model.protocol import errors
 from fencepost.model.protocol import group as messages
+from fencepost.model.protocol.consumer_group import CONSUMER
 from fencepost.model.protocol.data import FetchRequest, FetchResponse, OffsetsForLeaderEpochResponse
 from fencepost.model.protocol.group import TopicPartition, partition_name
 
 if TYPE_CHECKING:
     from fencepost.model.client.client_node import ClientNode
-
-
-class Membership(Protocol):
-    """A consumer's membership in its group. generation is `NO_GENERATION` if it has none."""
-
-    group: str
-    instance_id: str | None
-    member_id: str
-    generation: int
-    assignment: tuple[TopicPartition, ...]
-    positions: dict[TopicPartition, int]
-
-    def close(self, leave: bool) -> None:
-        """Close the consumer: cleanly if `leave`, else as in a crash."""
-
-    def when_joined(self, operation: Operation, then: Callable[..., None]) -> None:
-        """Call `then(operation, member)` when the member has its partitions, if the operation is still open."""
-
-    def note_answer(self, coordinator: int, error: str | None) -> None:
-        """Update the cached coordinator and the membership from the error of a response."""
 
 
 class PollFetches:
@@ -72,17 +57,27 @@ class Consumer:
     and `fetch-offsets` and `final-offsets` {group, partitions, require_stable}.
 
     Options of a poll: `restart` ("leave" or "crash") first replaces the consumer with a new one; `busy_us` keeps the
-    application busy afterwards. A commit may have a `retention_us`.
+    application busy afterwards. A commit may have a `retention_us`. The operation that creates the consumer may have
+    `protocol`, `assignor` and `auto_commit`. With any such setting, `subscribe` changes the topics of an open consumer,
+    and `unsubscribe` with `keep` leaves it open.
     """
 
     def __init__(self, client: "ClientNode") -> None:
         self._client = client
         self.member: Membership | None = None
         self.read_epochs = ReadEpochs()
+        #: The last membership, which may still be leaving.
+        self._closed: Membership | None = None
 
-    def make_member(self, group: str, topics: tuple[str, ...], instance_id: str | None) -> Membership:
-        """Create a membership. It joins on the first call of `when_joined`."""
-        return GroupMember(self._client, group, topics, instance_id)
+    def make_member(self, data: dict[str, Any]) -> Membership:
+        """Create the membership that an operation describes. It joins on the first call of `when_joined`."""
+        client, settings = self._client, member_settings(self._client.config, data)
+        identity = client, data["group"], tuple(data["topics"]), data.get("instance"), settings
+        if not settings.has_listener:
+            return ClassicMember(*identity)
+        if settings.protocol == CONSUMER:
+            return client.composer(HeartbeatMember)(*identity, self.read_epochs)
+        return client.composer(RebalancingMember)(*identity, self.read_epochs)
 
     def forget(self) -> None:
         """Drop the membership without leaving the group, as in a crash."""
@@ -93,11 +88,15 @@ class Consumer:
     def _member_for(self, operation: Operation) -> Membership:
         data, member = operation.data, self.member
         restart, wanted = data.get("restart"), (data["group"], data.get("instance"))
-        if member is not None and (restart or (member.group, member.instance_id) != wanted):
+        if member is not None and (restart or member.is_closed or (member.group, member.instance_id) != wanted):
             member.close(leave=restart != "crash")
-            member = None
+            self._closed, member = member, None
         if member is None:
-            member = self.make_member(wanted[0], tuple(data["topics"]), wanted[1])
+            member = self.make_member(data)
+            if isinstance(member, ListeningMember) and isinstance(self._closed, ListeningMember):
+                member.follow(self._closed)
+        elif isinstance(member, ListeningMember) and (operation.f == "subscribe" or not member.topics):
+            member.subscribe(tuple(data["topics"]))
         self.member = member
         return member
 
@@ -113,7 +112,10 @@ class Consumer:
     def _on_subscribed(self, operation: Operation, member: Membership) -> None:
         names = [partition_name(tp) for tp in member.assignment]
         epochs = {} if member.generation == NO_GENERATION else {"generation": member.generation}
-        self._client.complete(operation, OK, {"assignment": names, "member": member.member_id}, None, **epochs)
+        value = {"assignment": names, "member": member.member_id}
+        if isinstance(member, ListeningMember):
+            value["consumer"] = member.name
+        self._client.complete(operation, OK, value, None, **epochs)
 
     def unsubscribe(self, operation: Operation) -> None:
         """Close the consumer without waiting for the coordinator. A static member leaves its group too (KIP-1092)."""
@@ -122,9 +124,12 @@ class Consumer:
             client.skip()
             return
         client.invoke(operation, member.group, {}, client.config.default_api_timeout_us)
-        member.instance_id = None
-        member.close(leave=True)
-        self.member = None
+        if operation.data.get("keep") and isinstance(member, ListeningMember) and not member.is_closed:
+            member.unsubscribe()
+        else:
+            member.instance_id = None
+            member.close(leave=True)
+            self._closed, self.member = member, None
         client.complete(operation, OK)
 
     # --- reading --------------------------------------------------------------------------------------------------
@@ -134,12 +139,19 @@ class Consumer:
         client = self._client
         value = {"group": operation.data["group"], **operation.isolation(client.config.isolation_level)}
         client.invoke(operation, None, value, client.config.request_timeout_us // 3)
-        self._member_for(operation).when_joined(operation, self._find_positions)
+        member = self._member_for(operation)
+        self.commit_before_poll(member)
+        member.when_joined(operation, self._find_positions)
+
+    def commit_before_poll(self, member: Membership) -> None:
+        """Commit automatically before the poll moves the positions (KAFKA-2942, KAFKA-18641)."""
+        if isinstance(member, ListeningMember) and member.auto_commit is not None:
+            member.auto_commit.commit_if_due()
 
     def _find_positions(self, operation: Operation, member: Membership) -> None:
         if not operation.is_open:
             return
-        missing = tuple(tp for tp in member.assignment if tp not in member.positions)
+        missing = tuple(tp for tp in member.readable if tp not in member.positions)
         if missing:
             self._client.coordinators.find(member.group, operation, self._ask_positions, operation, member, missing)
         else:
@@ -154,6 +166,8 @@ class Consumer:
             return
         request = messages.OffsetFetchRequest(
             member.group, missing, True, client.principal, confirm_leadership=operation.data.get("transform", False))
+        if member.settings.protocol == CONSUMER and member.generation != NO_GENERATION:
+            request.member_id, request.member_epoch = member.member_id, member.generation
         client.request(
             coordinator, "group", request, client.config.request_timeout_us // 3, self._on_positions, coordinator,
             operation, member)
@@ -164,6 +178,8 @@ class Consumer:
         client = self._client
         error = errors.DISCONNECTED if response is None else response.error
         member.note_answer(coordinator, error)
+        if member.settings.has_listener and not operation.is_open:
+            return  # The partitions may have had another owner since.
         if response is not None and error is None:
             for (tp, offset), epoch in zip(response.offsets, response.leader_epochs, strict=True):
                 member.positions[tp] = max(0, offset)
@@ -179,7 +195,7 @@ class Consumer:
         client = self._client
         if not operation.is_open:
             return
-        leaders = [(tp, *client.metadata.leader_of(*tp, client.now_us)) for tp in member.assignment]
+        leaders = [(tp, *client.metadata.leader_of(*tp, client.now_us)) for tp in member.readable]
         known = [(tp, leader, epoch) for tp, leader, epoch in leaders if leader >= 0]
         if may_ask and len(known) < len(leaders):
             client.ask_metadata(self._fetch, operation, member, False)
@@ -206,6 +222,8 @@ class Consumer:
             if not fetches.left:
                 self.finish(fetches)
             return
+        if fetches.member.settings.has_listener and not fetches.operation.is_open:
+            return
         positions = fetches.member.positions
         positions[tp] = self.read_epochs.apply_validation(tp, epoch, response, positions.get(tp, 0))
         self._fetch_from(leader, epoch, fetches, tp)
@@ -231,12 +249,16 @@ class Consumer:
         elif error is not None:
             fetches.positions[tp] = response.log_start_offset
         elif response.batches:
-            records, fetches.positions[tp], fetches.epochs[tp] = visible_records(
-                response, position, fetches.operation.is_read_committed, self._client.config.max_poll_records)
-            if records:
-                fetches.records[partition_name(tp)] = [[record.offset, record.value] for record in records]
+            self.take_records(response, fetches, tp, position)
         if not fetches.left:
             self.finish(fetches)
+
+    def take_records(self, response: FetchResponse, fetches: PollFetches, tp: TopicPartition, position: int) -> None:
+        """Add the records to the poll's result. The member's position moves only when the poll returns."""
+        records, fetches.positions[tp], fetches.epochs[tp] = visible_records(
+            response, position, fetches.operation.is_read_committed, self._client.config.max_poll_records)
+        if records:
+            fetches.records[partition_name(tp)] = [[record.offset, record.value] for record in records]
 
     def finish(self, fetches: PollFetches) -> None:
         """Complete the poll when every fetch is answered."""
@@ -247,28 +269,23 @@ class Consumer:
         for tp, epoch in fetches.epochs.items():
             self.read_epochs.note_read(tp, epoch)
         client.busy_until_us = client.now_us + operation.data.get("busy_us", 0)
-        client.complete(operation, OK, {"records": fetches.records})
+        value: dict[str, Any] = {"records": fetches.records}
+        if isinstance(member := fetches.member, ListeningMember):
+            value |= {"consumer": member.name, "partitions": list(map(partition_name, member.readable))}
+            value |= {"busy_us": operation.data["busy_us"]} if "busy_us" in operation.data else {}
+        client.complete(operation, OK, value)
 
     # --- committed offsets ----------------------------------------------------------------------------------------
 
     def commit(self, operation: Operation) -> None:
         """Commit the current positions with this consumer's member id and generation, even if these are stale."""
         client, member = self._client, self.member
-        if member is None or member.group != operation.data["group"] or member.generation == NO_GENERATION:
+        offsets = {} if member is None or member.group != operation.data["group"] else member.offsets_to_commit()
+        if member is None or not offsets:
             client.skip()
             return
-        offsets = {tp: offset for tp, offset in member.positions.items() if offset > 0}
-        if not offsets:
-            client.skip()
-            return
-        value = {
-            "offsets": {partition_name(tp): offset for tp, offset in offsets.items()},
-            "member": member.member_id, "generation": member.generation,
-        }
-        request = messages.OffsetCommitRequest(
-            member.group, member.generation, member.member_id, member.instance_id,
-            tuple((tp, offset, self.read_epochs.read_in(tp)) for tp, offset in offsets.items()),
-            client.principal, operation.data.get("retention_us"))
+        request, value = member.commit_of(offsets, self.read_epochs, client.principal)
+        request.retention_us = operation.data.get("retention_us")
         client.invoke(operation, member.group, value, client.config.default_api_timeout_us)
         client.coordinators.find(member.group, operation, self.send_commit, operation, member, request)
 

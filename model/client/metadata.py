@@ -62,10 +62,17 @@ class Metadata:
         """The topic's id, None when it is not known."""
         return self._topic_ids.get(topic)
 
+    def topic_name(self, topic_id: str) -> str | None:
+        """The name of the topic with that id, None when it is not known."""
+        return next((topic for topic, known in self._topic_ids.items() if known == topic_id), None)
+
+    def is_expired(self, now_us: int) -> bool:
+        return now_us - self._updated_us > self._max_age_us
+
     def leader_of(self, topic: str, partition: int, now_us: int) -> tuple[int, int]:
         """Return (leader, leader epoch), or `UNKNOWN` if the entry is missing, expired or invalidated."""
         leaders = self._leaders.get(topic, ())
-        if partition >= len(leaders) or now_us - self._updated_us > self._max_age_us:
+        if partition >= len(leaders) or self.is_expired(now_us):
             return UNKNOWN
         return leaders[partition]
 

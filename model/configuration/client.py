@@ -4,15 +4,16 @@ from collections.abc import Iterable
 
 from fencepost.model.configuration.checked import GivenProperties, classify_file
 from fencepost.model.configuration.known import KAFKA_DEFAULT_ORIGIN, RELEASE_OF_MODE, definitions, reading_release
+from fencepost.model.configuration.modelled import CLIENT_ASSIGNORS, assignor_names
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.settings import Settings
 from fencepost.model.configuration.startup import Refusals, refusals
 
-_IDEMPOTENCE = "enable.idempotence"
+_IDEMPOTENCE, _STRATEGY = "enable.idempotence", "partition.assignment.strategy"
 #: The maximum number of requests in flight per connection for an idempotent producer.
 _MAX_IN_FLIGHT = 5
 #: With the new consumer protocol (KIP-848), the broker sets these, and the client must not.
-_CLASSIC_GROUP_PROPERTIES = ("heartbeat.interval.ms", "session.timeout.ms", "partition.assignment.strategy")
+CLASSIC_GROUP_PROPERTIES = ("heartbeat.interval.ms", "session.timeout.ms", "partition.assignment.strategy")
 
 
 def read_client_file(properties: Iterable[Property], scope: str, release: str) -> GivenProperties:
@@ -28,6 +29,10 @@ def read_client_file(properties: Iterable[Property], scope: str, release: str) -
     given.errors += refusals(given, Settings(given, release, scope), (check,))
     if given.errors:
         raise PropertyError(*given.errors)
+    for name in assignor_names(given.modelled.get(_STRATEGY, "")):
+        if name not in CLIENT_ASSIGNORS:
+            given.remarks.append(f"{given.items[_STRATEGY].origin}: {_STRATEGY}: the assignor {name} is not modelled; "
+                                 "the run assigns ranges in its place")
     if scope == "producer" and "acks" not in given.modelled:
         # Make the default explicit. Otherwise the workload would also send with acks=0 and acks=1.
         default = Property("acks", definitions(scope, release)["acks"].default, KAFKA_DEFAULT_ORIGIN)
@@ -58,10 +63,12 @@ def _producer(settings: Settings) -> Refusals:
 def _consumer(settings: Settings) -> Refusals:
     """Check like ConsumerConfig and the consumer's Heartbeat class."""
     if settings.text("group.protocol").lower() == "consumer":
-        for name in _CLASSIC_GROUP_PROPERTIES:
+        for name in CLASSIC_GROUP_PROPERTIES:
             if settings.is_given(name) and settings.release != "3.9":
                 yield name, "cannot be set with group.protocol=consumer; the brokers decide it"
         return
+    if settings.is_given("group.remote.assignor") and settings.release != "3.9":
+        yield "group.remote.assignor", "needs group.protocol=consumer"
     heartbeat, session = settings.number("heartbeat.interval.ms"), settings.number("session.timeout.ms")
     if heartbeat is not None and session is not None and heartbeat >= session:
         yield "heartbeat.interval.ms" if settings.is_given("heartbeat.interval.ms") else "session.timeout.ms", (

@@ -15,6 +15,8 @@ from typing import Any
 BYTES_PER_RECORD = 64
 #: Kafka's value for "never": Long.MAX_VALUE.
 NEVER = 2**63 - 1
+#: The assignors of Kafka's classic consumer, by the names of their protocols.
+CLIENT_ASSIGNORS = ("range", "roundrobin", "sticky", "cooperative-sticky")
 
 
 def _ms(name: str, default: int | float | None, campaign: int | float | None = None, low: int = 0) -> Any:
@@ -226,7 +228,22 @@ class ClientConfig:
     max_poll_interval_us: int = _ms("max.poll.interval.ms", 300_000, 30_000, low=1)
     fetch_max_wait_us: int = _ms("fetch.max.wait.ms", 500, 50)
     max_poll_records: int = _number("max.poll.records", 500, 50, low=1)
+    group_protocol: str = _text("group.protocol", "classic")
+    group_remote_assignor: str = _text("group.remote.assignor", "")
+    # The workload's application has its own defaults for these two: it commits itself, and assigns round robin.
+    partition_assignment_strategy: str = _text("partition.assignment.strategy", "")
+    enable_auto_commit: bool = _flag("enable.auto.commit", False)
+    auto_commit_interval_us: int = _ms("auto.commit.interval.ms", 5000, 500)
     isolation_level: str = _text("isolation.level", "read_uncommitted")
+
+    @property
+    def uses_consumer_protocol(self) -> bool:
+        return self.group_protocol.lower() == "consumer"
+
+    @property
+    def configures_groups(self) -> bool:
+        """Whether consumers have another protocol, assignor or way to commit than the application's default."""
+        return self.uses_consumer_protocol or self.enable_auto_commit or bool(self.partition_assignment_strategy)
 
     @property
     def required_acks(self) -> int:

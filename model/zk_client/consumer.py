@@ -31,8 +31,8 @@ class ZkConsumer(Consumer):
     def __init__(self, client: "ZkClientNode") -> None:
         super().__init__(client)
 
-    def make_member(self, group: str, topics: tuple[str, ...], instance_id: str | None) -> ZkGroupMember:
-        return ZkGroupMember(self._client, group, topics, instance_id)
+    def make_member(self, data: dict[str, Any]) -> ZkGroupMember:
+        return ZkGroupMember(self._client, data["group"], tuple(data["topics"]), data.get("instance"))
 
     def finish(self, fetches: PollFetches) -> None:
         """Complete a poll. Records fetched before a rebalance are dropped, and leader epochs are not used."""

@@ -16,7 +16,7 @@ that is resent in a new session and deletes another consumer's claim (here an at
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from fencepost.model.client.group_member import NO_GENERATION
+from fencepost.model.client.groups.membership import NO_GENERATION, Membership
 from fencepost.model.client.operation import Operation
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.group import TopicPartition
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from fencepost.model.zk_client.client_node import ZkClientNode
 
 
-class ZkGroupMember:
+class ZkGroupMember(Membership):
     """A consumer, from its registration until it closes.
 
     assignment: the partitions that it owns.

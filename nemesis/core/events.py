@@ -50,13 +50,14 @@ RECORD_MESSAGES = _with_responses("Produce", "Fetch", "ListOffsets", "InitProduc
 GROUP_MESSAGES = (
     *_with_responses("FindCoordinator", "JoinGroup", "SyncGroup", "OffsetCommit", "OffsetFetch"),
     "GroupHeartbeatRequest", "LeaveGroupRequest", "GroupResponse")
+CONSUMER_GROUP_MESSAGES = _with_responses("ConsumerGroupHeartbeat")
 #: What a transactional producer exchanges with coordinators, and what brokers exchange for it.
 TRANSACTION_MESSAGES = _with_responses("AddOffsetsToTxn", "TxnOffsetCommit", "EndTxn")
 MARKER_MESSAGES = _with_responses("AddPartitionsToTxn", "WriteTxnMarkers")
 
 _IN_EVERY_MODE = (
     *ADMIN_MESSAGES, *REPLICATION_MESSAGES, *RECORD_MESSAGES, *GROUP_MESSAGES, *TRANSACTION_MESSAGES, *MARKER_MESSAGES)
-_KRAFT = (*RAFT_MESSAGES, *VOTER_MESSAGES, *KRAFT_CONTROLLER_MESSAGES)
+_KRAFT = (*RAFT_MESSAGES, *VOTER_MESSAGES, *KRAFT_CONTROLLER_MESSAGES, *CONSUMER_GROUP_MESSAGES)
 _ZK = (*ZAB_MESSAGES, *ZAB_HOUSEKEEPING, *SESSION_MESSAGES, *ZK_CONTROLLER_MESSAGES)
 #: The types of message of each mode.
 MESSAGES = {

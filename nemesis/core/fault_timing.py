@@ -16,6 +16,7 @@ class FaultTiming:
     quorum: the nodes that store the metadata, "controllers" or "zookeepers". In a migration, the side to target.
     request_timeout_us: after this time, brokers and controllers retry a request to each other.
     sync_limit_us: after this time, ZooKeeper servers give up a silent leader or follower.
+    group_protocol: `classic` or `consumer` if the run sets how its consumers rebalance or commit, otherwise empty.
     """
 
     begin_us: int
@@ -29,6 +30,7 @@ class FaultTiming:
     is_migration: bool = False
     request_timeout_us: int = 3_000_000
     sync_limit_us: int = 1_000_000
+    group_protocol: str = ""
 
     @property
     def side(self) -> str:

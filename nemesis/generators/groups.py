@@ -4,7 +4,7 @@ The general generators know only this shape, so each of them applies to every gr
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.nemesis.core import events
@@ -125,6 +125,17 @@ def consumers(timing: FaultTiming, partition: str) -> Group:
         "coordinator.rebalanced",
         _steps(timing, "coordinator.", "group-assignment", "group-member-removed", "offset-commit-accepted"),
         events.GROUP_MESSAGES, ("elect-leader", "reassign-partition"))
+
+
+def members(timing: FaultTiming, partition: str) -> Group:
+    """A group coordinator and consumers that revoke their partitions, in the protocol of the run."""
+    group, steps = consumers(timing, partition), _steps(timing, "coordinator.", "consumer-state", "consumer-rebalanced")
+    if timing.group_protocol != "consumer":
+        return replace(group, steps=(*steps, "observed:group-generation"))
+    return replace(
+        group, election=("coordinator.loading", "observed:consumer-state", "observed:consumer-group-changed"),
+        steps=(*steps, "observed:consumer-group-changed", "observed:member-epoch-sent"),
+        messages=(*events.CONSUMER_GROUP_MESSAGES * 3, "OffsetCommitRequest", "OffsetCommitResponse"))
 
 
 def producers(timing: FaultTiming, partition: str) -> Group:

@@ -207,6 +207,8 @@ GROUPS: tuple[tuple[GroupOf, int], ...] = (
 #: The additional groups of a run with transactions.
 TRANSACTION_GROUPS: tuple[tuple[GroupOf, int], ...] = (
     (groups.producers, 9), (groups.markers, 10), (groups.consumers, 5))
+#: The additional group of a run that sets how its consumers rebalance or commit.
+MEMBER_GROUPS: tuple[tuple[GroupOf, int], ...] = ((groups.members, 7),)
 MIGRATION_GROUPS: tuple[tuple[GroupOf, int], ...] = (*GROUPS, (groups.migration, 13))
 
 #: The weight of each kind, by its effect. All other kinds have the effect `OTHER` and the weight 1.

@@ -14,6 +14,7 @@ from fencepost.nemesis.generators.registry import (
     FIRST_START,
     GROUPS,
     KIND_WEIGHTS,
+    MEMBER_GROUPS,
     MIGRATION_GROUPS,
     TRANSACTION_GROUPS,
     Entry,
@@ -56,6 +57,8 @@ class Swarm:
         chosen = MIGRATION_GROUPS if timing.is_migration else GROUPS
         if timing.has_transactions:
             chosen += TRANSACTION_GROUPS
+        if timing.group_protocol:
+            chosen += MEMBER_GROUPS
         return cls(
             rng, timing.normalized(), [(entry, entry.weight or 1) for entry in entries if timing.side in entry.modes],
             chosen, by_effect(kinds), rng.choice(timing.partitions))

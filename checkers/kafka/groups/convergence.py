@@ -31,16 +31,20 @@ class _Group:
 
     changed: the last event of its coordinators or consumers. busy_until_us: when all its applications poll again.
     snapshot: that of the newest coordinator, if it is a consumer group.
+    unled_since_us: its last snapshot, until a classic generation has a leader that watches the topics.
+    is_replaced: a static member of the classic group was replaced without a rebalance.
     is_exempt: it is not checked, because it has consumers that report nothing, or because it was reported.
     """
 
     __slots__ = (
-        "busy_until_us", "changed", "coordinator_epoch", "has_converged", "is_exempt", "is_replaced", "snapshot")
+        "busy_until_us", "changed", "coordinator_epoch", "has_converged", "is_exempt", "is_replaced", "snapshot",
+        "unled_since_us")
 
     def __init__(self, event: Event) -> None:
         self.changed = event
         self.busy_until_us = 0
         self.coordinator_epoch = -1
+        self.unled_since_us: int | None = None
         self.snapshot: GroupSnapshot | None = None
         self.has_converged = self.is_exempt = self.is_replaced = False
 
@@ -60,7 +64,7 @@ class Convergence(ConsumerChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._bound_us: int = header["recovery_us"]["groups"] + header["recovery_us"]["clients"]
+        self._bound_us: int = sum(header.get("recovery_us", {}).get(part, 0) for part in ("groups", "clients"))
         self._join_timeout_us = _us(header, "max.poll.interval.ms") + self._bound_us
         self._metadata_age_us = _us(header, "metadata.max.age.ms") + self._bound_us
         self._groups: dict[str, _Group] = {}
@@ -110,8 +114,9 @@ class Convergence(ConsumerChecker):
         elif event.f == GROUP_CHANGED:
             snapshot = GroupSnapshot(event)
             group.snapshot, group.is_replaced = None if snapshot.is_dropped else snapshot, False
+            group.unled_since_us = event.time_us
         elif event.f == "group-generation":
-            group.snapshot, group.is_replaced = None, False
+            group.snapshot, group.unled_since_us, group.is_replaced = None, None, False
         elif event.value["why"] == "replaced" and group.snapshot is None:
             group.is_replaced |= group.changed.f != GROUP_CHANGED
         group.changed, group.coordinator_epoch = event, max(epoch, group.coordinator_epoch)
@@ -165,10 +170,11 @@ class Convergence(ConsumerChecker):
     def _is_noticed(self, partition: str, group: _Group, consumers: list[Consumer], now_us: int) -> bool:
         """Return whether the group must know the partition. A coordinator looks for it in the consumer protocol."""
         topic, _, index = partition.rpartition("-")
-        return (
-            int(index) < self._fewest[topic] or now_us - self._topic_changed_us[topic] > self._metadata_age_us
-            or (group.snapshot is not None
-                and any(one.state and one.state.value["protocol"] == "consumer" for one in consumers)))
+        changed_us = self._topic_changed_us[topic]
+        if group.unled_since_us is None:
+            return int(index) < self._fewest[topic] or now_us - changed_us > self._metadata_age_us
+        return changed_us + self._bound_us < group.unled_since_us or any(
+            one.state and one.state.value["protocol"] == "consumer" for one in consumers)
 
     @staticmethod
     def _target_problem(snapshot: GroupSnapshot, consumers: list[Consumer]) -> str | None:
@@ -194,4 +200,4 @@ class Convergence(ConsumerChecker):
 
 
 def _us(header: dict[str, Any], name: str) -> int:
-    return round(float(header["properties"][name]) * 1000)
+    return round(float(header.get("properties", {}).get(name, 0)) * 1000)

@@ -100,6 +100,8 @@ class ConsumerGroupStates(BaseChecker):
         key = group.event.node, group.event.key
         if group.is_dropped:
             self._groups.pop(key, None)
+            if group.state == "Stable":  # A downgraded group that does not rebalance keeps the target.
+                self._check_target(group)
             return
         if group.why in _NEW_STATE or before is None:
             before, self._owners[key] = None, {}
@@ -119,7 +121,7 @@ class ConsumerGroupStates(BaseChecker):
 
     def _check_target(self, group: GroupSnapshot) -> None:
         """A target that is out of date need not fit the subscriptions."""
-        expected = group.subscribers() if group.assignment_epoch == group.epoch else None
+        expected = group.subscribers() if group.assignment_epoch == group.epoch or group.is_dropped else None
         given = group.members_by_partition("target")
         for partition in sorted({*given, *(expected or ())}):
             owners = given.get(partition, [])

@@ -79,7 +79,7 @@ class Delivery(ConsumerChecker):
             self._on_operation(event, event.process)
         elif event.f == "offset-expired":
             self._partition(event.key or "", event.value["of"]).handed = None
-        else:
+        elif event.f in self.CONSUMES:
             self.follow(event)
             if event.f == REBALANCED:
                 self._on_rebalanced(event)

@@ -22,6 +22,7 @@ from fencepost.histories.event import Event
 
 #: (group, member id)
 _Member = tuple[str, str]
+_FENCED = ("FENCED_MEMBER_EPOCH", "UNKNOWN_MEMBER_ID")
 
 
 class Ownership(ConsumerChecker):
@@ -37,7 +38,6 @@ class Ownership(ConsumerChecker):
         #: The highest epoch whose claims are void: of a member, and of all members of a group.
         self._void: dict[_Member, int] = {}
         self._void_in_group: dict[str, int] = {}
-        self._group_epochs: dict[str, int] = {}
         #: member -> epoch -> the last event in which a consumer group sent it
         self._sent: dict[_Member, dict[int, Event]] = {}
         #: consumer of a classic group -> the gains of its partitions by others in a later generation
@@ -51,6 +51,7 @@ class Ownership(ConsumerChecker):
         if event.f == REBALANCED:
             self._on_rebalanced(event)
         elif event.f == CONSUMER_STATE:
+            self._check_join(event)
             self.follow(event)
             self._on_state(event, (group, event.value["member"]))
         elif event.f == "node-stopped":
@@ -74,13 +75,12 @@ class Ownership(ConsumerChecker):
         if snapshot.why == "upgrade":
             self._void_in_group[group] = snapshot.epoch - 1
         elif snapshot.why == "downgrade":
-            self._void_in_group[group] = self._group_epochs.get(group, 0)
+            self._void_in_group[group] = snapshot.epoch
         elif snapshot.why in ("creation", "deletion"):
             self._void_in_group.pop(group, None)
         elif snapshot.why == "static leave":
             member = group, snapshot.event.value["member"]
             self._void[member], self._removed[member] = snapshot.epoch, snapshot.event
-        self._group_epochs[group] = snapshot.epoch
 
     def _is_void(self, consumer: Consumer) -> bool:
         return consumer.generation <= max(
@@ -136,6 +136,16 @@ class Ownership(ConsumerChecker):
                     SPURIOUS, f"At {seconds(event.time_us)} coordinator {event.node} removed {consumer} from group "
                     f"{event.key} because of a late request to leave. The member had joined again at "
                     f"{seconds(consumer.state.time_us)}", event, (consumer.state.index, sent.index))
+
+    def _check_join(self, event: Event) -> None:
+        """In the consumer protocol, a join has no epoch that could be wrong, and makes the member known."""
+        consumer = self.consumers.get(event.value["consumer"])
+        if event.error in _FENCED and event.value["state"] == "subscribed" and consumer is not None and (
+                consumer.state is not None and consumer.status == "joining"):
+            self.report(
+                SPURIOUS, f"At {seconds(event.time_us)} the join of {consumer} to group {event.key} ended with "
+                f"{event.error}. A join must have epoch 0, and a coordinator must accept that from any member", event,
+                (consumer.state.index,))
 
     def _on_state(self, event: Event, member: _Member) -> None:
         if event.value["state"] == "leaving":

@@ -45,7 +45,7 @@ CONSUMED = Rule(
 FINAL_ERRORS = (
     "AUTHORIZATION_FAILED", "UNKNOWN_TOPIC_OR_PARTITION", "UNKNOWN_TOPIC_ID", "INVALID_TOPIC_EXCEPTION",
     "INVALID_REQUEST", "INVALID_PRODUCER_EPOCH", "OUT_OF_ORDER_SEQUENCE_NUMBER", "INVALID_GROUP_ID",
-    "TOPIC_ALREADY_EXISTS", "SECURITY_DISABLED", "INVALID_PARTITIONS", "INVALID_CONFIG",
+    "TOPIC_ALREADY_EXISTS", "SECURITY_DISABLED", "INVALID_PARTITIONS", "INVALID_CONFIG", "GROUP_MAX_SIZE_REACHED",
 )
 #: Errors for a stale leader, a stale group generation, or a connection to a host that lost power. The client then
 #: refreshes its metadata, rejoins or reconnects.
@@ -141,6 +141,8 @@ class LateOperations:
         self._written: dict[str, Event] = {}
         #: partition -> client -> the number of its successful polls that began after that write
         self._polled: dict[str, dict[int, int]] = {}
+        #: partition -> the number of those polls that fetched it, if consumers report their partitions
+        self._read_by_owners: dict[str, int] = {}
         #: The clients that poll late, and the partitions from which these polls returned records.
         self._consumers: dict[int, None] = {}
         self._consumed: dict[str, None] = {}
@@ -195,7 +197,10 @@ class LateOperations:
 
     def _take_poll(self, poll: Event, answer: Event) -> None:
         self._consumed.update(dict.fromkeys(answer.value["records"]))
+        owned = answer.value.get("partitions")
         for key, written in self._written.items():
+            if written.index < poll.index and owned is not None:
+                self._read_by_owners[key] = self._read_by_owners.get(key, 0) + (key in owned)
             if written.index < poll.index:
                 polled, client = self._polled.setdefault(key, {}), (answer.process or 0) % self._clients
                 polled[client] = polled.get(client, 0) + 1
@@ -210,11 +215,11 @@ class LateOperations:
         """Yield (partition, late write, number of later polls) for subscribed partitions that no poll returned.
 
         Every consumer must have polled twice since the write, because a poll that does not find the leader is empty
-        too.
+        too. So must its owner, if that is known; `GroupEventuallyConverges` checks that there is one.
         """
         for key, written in sorted(self._written.items()):
             topic = key.rpartition("-")[0]
-            if topic not in self._subscribed or topic in self._denied:
+            if topic not in self._subscribed or topic in self._denied or self._read_by_owners.get(key, 2) < 2:
                 continue
             polled = self._polled.get(key, {})
             if key not in self._consumed and all(polled.get(client, 0) >= 2 for client in self._consumers):

@@ -84,7 +84,7 @@ class TransactionalApplication:
     def __init__(self, client: "ClientNode") -> None:
         self._client = client
         self._producers: dict[str, _Producer] = {}
-        self._worker: Consumer | None = None
+        self.worker: Consumer | None = None
         self._initialising: TransactionalProducer | None = None
         self._open: _Transaction | None = None
         self._failures = 0
@@ -149,8 +149,8 @@ class TransactionalApplication:
             value |= {"group": data["group"], **operation.isolation(client.config.isolation_level)}
         if "output" in data:
             value["transform"] = True
-            self._worker = self._worker or client.make_consumer()
-        consumer = self._worker if self._worker is not None and "output" in data else client.consumer
+            self.worker = self.worker or client.make_consumer()
+        consumer = self.worker if self.worker is not None and "output" in data else client.consumer
         transaction = self._open = _Transaction(operation, producer.api, consumer)
         pauses_us = sum(step[1] for step in transaction.steps if step[0] == "pause")
         client.invoke(operation, data["key"], value, pauses_us + _CALLS * client.producer_config.max_block_us)
@@ -258,7 +258,7 @@ class TransactionalApplication:
                 (output, [partition_name(tp), offset]) for output, offset in zip(outputs, inputs, strict=True))
             self._send(transaction, (data["output"], tp[1]), outputs)
         transaction.inputs = []
-        return self._commit_offsets(transaction, offsets, self._group_metadata(transaction))
+        return self._commit_offsets(transaction, offsets, self._group_metadata(transaction, set(offsets)))
 
     def _commit_offsets(
         self, transaction: _Transaction, offsets: dict[TopicPartition, tuple[int, int]], member: _Membership
@@ -272,10 +272,13 @@ class TransactionalApplication:
             self._continue, transaction)
         return True
 
-    def _group_metadata(self, transaction: _Transaction) -> _Membership:
-        """Return what `groupMetadata()` returns. In the consumer protocol, the epoch can rise between two polls."""
+    def _group_metadata(self, transaction: _Transaction, partitions: set[TopicPartition]) -> _Membership:
+        """Return what `groupMetadata()` returns. In the consumer protocol, the epoch can rise between two polls.
+
+        An application that has lost one of the partitions keeps the old epoch, so that its commit is refused.
+        """
         member, (generation, member_id, instance_id) = transaction.consumer.member, transaction.membership
-        if member is not None and member.member_id == member_id:
+        if member is not None and member.member_id == member_id and member.positions.keys() >= partitions:
             generation = max(generation, member.generation)
         return generation, member_id, instance_id
 

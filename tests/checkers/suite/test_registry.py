@@ -18,8 +18,6 @@ from fencepost.nemesis.kinds import KINDS
 DEFINED = [
     value for module in pkgutil.walk_packages(kafka.__path__, f"{kafka.__name__}.")
     for value in vars(import_module(module.name)).values()]
-REPORTING = {"reports_rebalances": True, "recovery_us": {"groups": 1, "clients": 1},
-             "properties": {"max.poll.interval.ms": "1", "metadata.max.age.ms": "1"}}
 NODES = {"voters": [101], "controllers": [101], "zookeepers": [201], "brokers": [1], "principals": ["User:a"]}
 
 
@@ -46,7 +44,7 @@ def test_only_the_rules_of_both_kinds_of_log_share_a_name():
 
 @pytest.mark.parametrize("mode", [*KAFKA_MODES, ENSEMBLE])
 def test_each_rule_of_a_mode_has_a_checker_in_that_mode(mode):
-    suites = [CheckerSet({**NODES, "mode": mode, "transactions": True, **target})
+    suites = [CheckerSet({**NODES, "mode": mode, "transactions": True, "reports_rebalances": True, **target})
               for target in ({}, {"target": "kafka"})]
     checked = {rule for suite in suites for checker in suite.checkers for rule in checker.rules}
     assert [rule.name for rule in RULES if mode in rule.modes and rule not in checked] == []

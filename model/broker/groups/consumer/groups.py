@@ -8,7 +8,15 @@ join, and sync, each within its rebalance timeout.
 from fencepost.model.broker.groups.classic.state import common_protocols
 from fencepost.model.broker.groups.consumer.conversion import by_id, by_name
 from fencepost.model.broker.groups.consumer.heartbeats import ConsumerHeartbeats
-from fencepost.model.broker.groups.consumer.records import UNRELEASED, UNREVOKED, ClassicMetadata, MemberMetadata
+from fencepost.model.broker.groups.consumer.reconciliation import reconciled
+from fencepost.model.broker.groups.consumer.records import (
+    CURRENT,
+    MEMBER,
+    UNRELEASED,
+    UNREVOKED,
+    ClassicMetadata,
+    MemberMetadata,
+)
 from fencepost.model.broker.groups.consumer.state import ConsumerGroup
 from fencepost.model.broker.groups.consumer.store import GroupChange
 from fencepost.model.broker.groups.partition import GroupPartition, Write
@@ -69,19 +77,19 @@ class ConsumerGroups(ConsumerHeartbeats):
 
     def _join(self, change: GroupChange, member_id: str, request: JoinGroupRequest, reply: Reply) -> None:
         shard, group = change.shard, change.group
-        holder, group_epoch = group.static_members.get(request.instance_id or "", member_id), group.metadata.epoch
+        holder = group.static_members.get(request.instance_id or "", member_id)
         was_classic = holder == member_id or group.members[holder].classic is not None
         if holder != member_id:
             self.replace_static_member(change, holder, member_id)
         member = MemberMetadata(
             request.instance_id, request.rebalance_timeout_us, request.topics, client_id=request.client_id,
             classic=ClassicMetadata(request.session_timeout_us, request.protocols))
-        self.update_member(change, member_id, member, by_id(request.owned, self._image), request.sequence)
-        epoch = group.current[member_id].epoch
-        is_downgraded = not was_classic and self.can_downgrade(group)
+        is_downgraded = not was_classic and self.can_downgrade(group, member_id)
         if is_downgraded:
-            write = self.downgrade(change, self.rebalances_after_replacement(group, group_epoch))
+            epoch, write = self._downgrade_with(change, member_id, member)
         else:
+            self.update_member(change, member_id, member, by_id(request.owned, self._image), request.sequence)
+            epoch = group.current[member_id].epoch
             write = self.append(change) if change.records else self._log.await_commit(shard)
         if not write.refused and holder != member_id:
             self.on_removed(shard, group, holder, request.instance_id, "replaced")
@@ -93,12 +101,25 @@ class ConsumerGroups(ConsumerHeartbeats):
             None, epoch, member_id, "", (), shard.epoch, CONSUMER_PROTOCOL_TYPE, request.protocols[0][0])
         write.then(self._answer_join, shard, group.group_id, response, write, reply)
 
-    def rebalances_after_replacement(self, group: ConsumerGroup, epoch_before: int) -> bool:
+    def _downgrade_with(self, change: GroupChange, member_id: str, member: MemberMetadata) -> tuple[int, Write]:
+        """Downgrade the group, whose last member of the consumer protocol this one replaces. Return its generation."""
+        group = change.group
+        before = group.members[member_id]
+        self.put(change, MEMBER, member_id, member)
+        has_changed = (
+            (sorted(before.topics), before.regex) != (sorted(member.topics), "")
+            or self.existing_topics(group) != group.metadata.topics)
+        if not has_changed:
+            self.put(change, CURRENT, member_id, reconciled(group, member_id, (), False))
+        epoch = group.current[member_id].epoch
+        return epoch, self.downgrade(change, self.rebalances_after_replacement(group, has_changed))
+
+    def rebalances_after_replacement(self, group: ConsumerGroup, has_changed: bool) -> bool:
         """Return whether a downgrade by the replacement of a static member needs a rebalance (KAFKA-19546).
 
-        It does if the subscriptions have changed, or if some member does not have its target yet.
+        It does if a subscription or a topic has changed, or if some member does not have its target yet.
         """
-        return group.metadata.epoch != epoch_before or group.state != "Stable"
+        return has_changed or group.state != "Stable"
 
     def _answer_join(
         self, error: str | None, shard: GroupPartition, group_id: str, response: JoinGroupResponse, write: Write,

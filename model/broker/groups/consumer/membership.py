@@ -9,9 +9,11 @@ late request if it has a `sequence`. That is written with each full request, bec
 """
 
 from collections import Counter
+from typing import Any
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.groups.classic.membership import GroupMembership
+from fencepost.model.broker.groups.classic.state import PREPARING_REBALANCE, STABLE
 from fencepost.model.broker.groups.consumer.conversion import downgraded_value
 from fencepost.model.broker.groups.consumer.reconciliation import Owned, reconciled
 from fencepost.model.broker.groups.consumer.records import (
@@ -29,7 +31,7 @@ from fencepost.model.broker.groups.consumer.records import (
     TargetEpoch,
 )
 from fencepost.model.broker.groups.consumer.state import ConsumerGroup, Session, subscribed_topics
-from fencepost.model.broker.groups.consumer.store import ConsumerGroupLog, ConsumerGroupStore, GroupChange
+from fencepost.model.broker.groups.consumer.store import ConsumerGroupLog, ConsumerGroupStore, GroupChange, group_facts
 from fencepost.model.broker.groups.partition import GroupPartition, Write
 from fencepost.model.broker.groups.records import GroupKey
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -98,7 +100,7 @@ class ConsumerMembership(ConsumerGroupStore):
         self.put(change, MEMBER, member_id, member)
         if member_id not in group.current:
             self.put(change, CURRENT, member_id, CurrentAssignment())
-        topics = self._existing_topics(group)
+        topics = self.existing_topics(group)
         if has_new_subscription or topics != group.metadata.topics or not group.tables[GROUP]:
             self.put(change, GROUP, "", GroupEpoch(group.metadata.epoch + 1, topics))
         if group.metadata.epoch > group.target_epoch.epoch and self._is_target_due(group):
@@ -106,7 +108,7 @@ class ConsumerMembership(ConsumerGroupStore):
         current = reconciled(group, member_id, owned, has_new_subscription)
         self.put(change, CURRENT, member_id, current if sequence is None else current._replace(sequence=sequence))
 
-    def _existing_topics(self, group: ConsumerGroup) -> tuple[SubscribedTopic, ...]:
+    def existing_topics(self, group: ConsumerGroup) -> tuple[SubscribedTopic, ...]:
         ids, counts = self._image.topics, self._image.partition_counts
         names = {name: None for member in group.members.values() for name in subscribed_topics(member, ids)}
         return tuple(
@@ -143,11 +145,11 @@ class ConsumerMembership(ConsumerGroupStore):
         change, instance_id = GroupChange(shard, group), group.members[member_id].instance_id
         was_classic = group.members[member_id].classic is not None
         self._put_removal(change, member_id)
-        is_downgraded = not was_classic and self.can_downgrade(group)
+        is_downgraded = not was_classic and self.can_downgrade(group, member_id)
         if is_downgraded:
             write = self.downgrade(change, True)
         else:
-            self.put(change, GROUP, "", GroupEpoch(group.metadata.epoch + 1, self._existing_topics(group)))
+            self.put(change, GROUP, "", GroupEpoch(group.metadata.epoch + 1, self.existing_topics(group)))
             write = self.append(change)
         if not write.refused:
             self.on_removed(shard, group, member_id, instance_id, why)
@@ -171,19 +173,20 @@ class ConsumerMembership(ConsumerGroupStore):
             "group-member-removed", key=group.group_id, value=value, generation=group.metadata.epoch,
             coordinator_epoch=shard.epoch)
 
-    def can_downgrade(self, group: ConsumerGroup) -> bool:
-        """Return whether the group has members, and all use the classic protocol."""
-        members = group.members.values()
-        return bool(members) and all(member.classic for member in members) and self.may_convert("downgrade")
+    def can_downgrade(self, group: ConsumerGroup, member_id: str) -> bool:
+        """Return whether the group has members, and all but this one use the classic protocol."""
+        return bool(group.members) and self.may_convert("downgrade") and all(
+            member.classic for other, member in group.members.items() if other != member_id)
 
     def downgrade(self, change: GroupChange, rebalances: bool) -> Write:
         """Replace the group, as the change has left it, with a classic group. One batch has the records of both."""
         shard, group = change.shard, change.group
-        value = downgraded_value(group, self._image)
+        self.put(change, GROUP, "", GroupEpoch(group.metadata.epoch, self.existing_topics(group)))
+        value, facts = downgraded_value(group, self._image), group_facts(group)
         self.undo(change)
         write = self._log.append(shard, [*((key, None) for key in group.records()), (GroupKey(group.group_id), value)])
         if not write.refused:
-            self.drop(shard, group, "downgrade")
+            self.drop(shard, group, "downgrade", {**facts, "state": PREPARING_REBALANCE if rebalances else STABLE})
             classic = shard.classic_group(group.group_id)
             classic.restore(value)
             for member in classic.members.values():
@@ -192,12 +195,12 @@ class ConsumerMembership(ConsumerGroupStore):
                 self._classic.prepare_rebalance(shard, classic)
         return write
 
-    def drop(self, shard: GroupPartition, group: ConsumerGroup, why: str) -> None:
-        """Forget a group whose tombstones were appended."""
+    def drop(self, shard: GroupPartition, group: ConsumerGroup, why: str, facts: dict[str, Any] | None = None) -> None:
+        """Forget a group whose tombstones were appended. facts: those of the classic group that replaces it."""
         for session in group.sessions.values():
             session.end()
         del shard.consumer_groups[group.group_id]
-        self.observe_group(shard, ConsumerGroup(group.group_id), why, None)
+        self.observe_group(shard, group, why, None, facts)
 
     # --- timers ---------------------------------------------------------------------------------------------------
 

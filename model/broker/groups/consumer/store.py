@@ -128,14 +128,14 @@ class ConsumerGroupStore:
 
     # --- recording the history ------------------------------------------------------------------------------------
 
-    def observe_group(self, shard: GroupPartition, group: ConsumerGroup, why: str, member_id: str | None) -> None:
-        """Record the whole group. member_id: the member whose request or timer changed it."""
+    def observe_group(
+        self, shard: GroupPartition, group: ConsumerGroup, why: str, member_id: str | None,
+        facts: dict[str, Any] | None = None,
+    ) -> None:
+        """Record the whole group, or these `group_facts`. member_id: the member whose request or timer changed it."""
         value = {
-            "why": why, "member": member_id, "state": group.state, "partition": f"{OFFSETS_TOPIC}-{shard.index}",
-            "topics": {topic.name: [topic.topic_id, topic.partitions] for topic in group.metadata.topics},
-            "members": {member: _member_facts(group, member) for member in sorted(group.members)},
-            "held": {partition_name(partition): member for partition, member in sorted(group.held.items())},
-        }
+            "why": why, "member": member_id, "partition": f"{OFFSETS_TOPIC}-{shard.index}",
+            **(facts or group_facts(group))}
         self._node.observe(
             "consumer-group-changed", key=group.group_id, value=value, group_epoch=group.metadata.epoch,
             assignment_epoch=group.target_epoch.epoch, coordinator_epoch=shard.epoch)
@@ -145,6 +145,15 @@ class ConsumerGroupStore:
         value = {"member": member_id, "partition": f"{OFFSETS_TOPIC}-{shard.index}", "end_offset": write.end_offset}
         self._node.observe(
             "member-epoch-sent", key=group_id, value=value, member_epoch=epoch, coordinator_epoch=shard.epoch)
+
+
+def group_facts(group: ConsumerGroup) -> dict[str, Any]:
+    """Return the group as plain data."""
+    return {
+        "state": group.state,
+        "topics": {topic.name: [topic.topic_id, topic.partitions] for topic in group.metadata.topics},
+        "members": {member: _member_facts(group, member) for member in sorted(group.members)},
+        "held": {partition_name(partition): member for partition, member in sorted(group.held.items())}}
 
 
 def _member_facts(group: ConsumerGroup, member_id: str) -> dict[str, Any]:

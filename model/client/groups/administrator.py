@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from fencepost.histories.event import FAIL, OK
 from fencepost.model.client.classification import COMMIT, GROUP_DELETION
-from fencepost.model.client.group_member import NO_GENERATION
+from fencepost.model.client.groups.membership import NO_GENERATION
 from fencepost.model.client.operation import Operation
 from fencepost.model.protocol import errors
 from fencepost.model.protocol import group as messages

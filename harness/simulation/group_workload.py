@@ -1,0 +1,126 @@
+"""Add the lives of group members to a workload whose consumers have a protocol, an assignor or automatic commits.
+
+Each seed uses a random subset of the episodes. A consumer keeps the topics and settings that an episode gave it until
+the workload replaces it; the new one has those of the run. The episodes replace plain operations.
+
+- *subscription*: a member subscribes to other topics, also to some that come and go.
+- *absence*: it unsubscribes, and comes back at once or later.
+- *stall*: it stops polling, for less or more than max.poll.interval.ms.
+- *replacement*: it is closed or crashes. Its successor has the same instance id, and perhaps other topics.
+- *visit*: one more member joins and soon leaves, so that partitions start to move and come back.
+- *growth*: a topic gets another partition.
+- *roll*: all members of a group restart with the other protocol, or with another way to rebalance.
+"""
+
+from collections.abc import Callable
+from typing import Any
+
+from fencepost.harness.simulation.life_workload import thinned
+from fencepost.harness.simulation.timing import Phases
+from fencepost.harness.simulation.workload import EXTRA_TOPICS, GROUPS, PARTITIONS, TOPICS, Operations, membership
+from fencepost.model.client.groups.settings import COOPERATIVE_STICKY, RANGE
+from fencepost.model.configuration.effective import EffectiveConfig
+from fencepost.model.configuration.modelled import assignor_names
+from fencepost.model.kernel.randomness import Stream
+from fencepost.model.protocol.consumer_group import CLASSIC
+from fencepost.nemesis.core.distributions import log_uniform
+
+#: The mean time between two episodes, in heartbeat intervals.
+_INTERVALS = (2, 4, 8)
+#: Classic members with these assignors can share a group: the first rebalances eagerly, the second cooperatively.
+_COMPATIBLE = (f"{RANGE},{COOPERATIVE_STICKY}", COOPERATIVE_STICKY)
+
+
+def with_member_lives(
+    plain: Operations, rng: Stream, clients: int, config: EffectiveConfig, times: Phases, may_mix: bool
+) -> Operations:
+    """Return the workload with the episodes of this seed, sorted by time.
+
+    may_mix: members may have another protocol or assignor than the run. Half of these seeds have that.
+    """
+    lives = _MemberLives(rng, clients, config, times, may_mix and rng.chance(1, 2))
+    episodes = lives.episodes()
+    chosen = [episode for episode in episodes if rng.chance(2, 3)] or episodes
+    mean_us = max(lives.interval_us * rng.choice(_INTERVALS), (times.heal_us - times.faults_us) // 1000)
+    added: Operations = []
+    at_us = times.faults_us
+    while (at_us := at_us + rng.between(1, 2 * mean_us)) < times.heal_us:
+        added += [one for one in rng.choice(chosen)(at_us, rng.below(clients)) if one["at_us"] < times.heal_us]
+    return sorted([*thinned(plain, 2 * len(added), rng, times), *added], key=lambda operation: operation["at_us"])
+
+
+class _MemberLives:
+    """Each episode takes its time and its client."""
+
+    def __init__(self, rng: Stream, clients: int, config: EffectiveConfig, times: Phases, mixes: bool) -> None:
+        self._rng = rng
+        self._clients = clients
+        self._client = config.client
+        self._heal_us = times.heal_us
+        self.interval_us = config.client.heartbeat_interval_us
+        #: The settings of members other than those of the run.
+        self._others: list[dict[str, str]] = []
+        classic = [{"protocol": CLASSIC, "assignor": assignor} for assignor in _COMPATIBLE]
+        if config.client.uses_consumer_protocol:
+            self.interval_us = config.kafka.group_consumer_heartbeat_interval_us
+            if mixes and config.kafka.group_consumer_migration_policy.lower() == "bidirectional":
+                self._others = classic
+        elif mixes and assignor_names(config.client.partition_assignment_strategy) == (COOPERATIVE_STICKY,):
+            self._others = classic
+        #: The groups whose last roll was to the other settings.
+        self._rolled: dict[str, None] = {}
+
+    def episodes(self) -> list[Callable[[int, int], Operations]]:
+        rolls = [self.roll, self.roll] if self._others else []
+        return [self.subscription, self.absence, self.stall, self.replacement, self.visit, self.growth, *rolls]
+
+    def _gap_us(self) -> int:
+        """Return a time from less than a round trip to several heartbeats."""
+        return log_uniform(self._rng, 100, 4 * self.interval_us)
+
+    def _topics(self) -> list[str]:
+        return sorted(self._rng.sample((*TOPICS, *EXTRA_TOPICS), self._rng.between(1, 4)))
+
+    def _member(self, at_us: int, client: int, f: str, **fields: Any) -> dict[str, Any]:
+        return {"at_us": at_us, "client": client, "f": f, **membership(client), **fields}
+
+    def _successor(self, at_us: int, client: int, settings: dict[str, str], restart: str) -> dict[str, Any]:
+        topics = {"topics": self._topics()} if self._rng.chance(1, 2) else {}
+        return self._member(at_us, client, "poll", restart=restart, **topics, **settings)
+
+    def subscription(self, at_us: int, client: int) -> Operations:
+        return [self._member(at_us, client, "subscribe", topics=self._topics())]
+
+    def absence(self, at_us: int, client: int) -> Operations:
+        return [self._member(at_us, client, "unsubscribe", keep=True),
+                self._member(at_us + self._gap_us(), client, "poll")]
+
+    def stall(self, at_us: int, client: int) -> Operations:
+        longest_us = min(self._client.max_poll_interval_us * 3 // 2, self._heal_us - at_us)
+        busy_us = self._rng.choice((self._gap_us(), self._rng.between(longest_us * 2 // 3, longest_us)))
+        is_affordable = busy_us < min(self._heal_us - at_us, 20 * self.interval_us)
+        return [self._member(at_us, client, "poll", busy_us=busy_us)] if is_affordable else []
+
+    def replacement(self, at_us: int, client: int) -> Operations:
+        settings = self._rng.choice([{}, *self._others])
+        return [self._successor(at_us, client, settings, self._rng.weighted((("leave", 3), ("crash", 1))))]
+
+    def visit(self, at_us: int, client: int) -> Operations:
+        visitor = {"group": self._rng.choice(GROUPS), "instance": None, "second_consumer": True}
+        return [self._member(at_us, client, "subscribe", topics=self._topics(), restart="leave", **visitor),
+                self._member(at_us + self._gap_us(), client, "unsubscribe", **visitor)]
+
+    def growth(self, at_us: int, client: int) -> Operations:
+        return [{"at_us": at_us, "client": client, "f": "create-partitions", "key": self._rng.choice(EXTRA_TOPICS),
+                 "count": PARTITIONS}]
+
+    def roll(self, at_us: int, client: int) -> Operations:
+        group = membership(client)["group"]
+        is_back = self._rolled.pop(group, False) is None
+        if not is_back:
+            self._rolled[group] = None
+        restarts = []
+        for member in self._rng.shuffled([one for one in range(self._clients) if membership(one)["group"] == group]):
+            restarts.append(self._successor(at_us, member, {} if is_back else self._rng.choice(self._others), "leave"))
+            at_us += self._gap_us()
+        return restarts

@@ -1,0 +1,44 @@
+"""Checks that the consumers of a spec can use their group protocol and assignor on its cluster."""
+
+from typing import Any
+
+from fencepost.histories.errors import InputError
+from fencepost.model.client.groups.settings import SETTING_FIELDS
+from fencepost.model.configuration.effective import EffectiveConfig
+from fencepost.model.configuration.known import GROUP_PROTOCOLS
+from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
+
+
+def reports_rebalances(config: EffectiveConfig, workload: list[dict[str, Any]] | None) -> bool:
+    """Return whether some consumers record their partitions: they have a protocol, assignor or automatic commits."""
+    return config.client.configures_groups or any(
+        not operation.keys().isdisjoint(SETTING_FIELDS) for operation in workload or ())
+
+
+def check_groups(config: EffectiveConfig, mode: str, workload: list[dict[str, Any]] | None) -> None:
+    """Raise InputError if the consumers could never join."""
+    client, kafka = config.client, config.kafka
+    if client.uses_consumer_protocol or any(one.get("protocol") == CONSUMER for one in workload or ()):
+        if mode != "kraft":
+            raise InputError("group.protocol=consumer: this needs Kafka 4.0, which has no ZooKeeper; use it with "
+                             "--mode kraft")
+        if not kafka.has_consumer_protocol:
+            raise InputError(f"group.protocol=consumer: the brokers have {GROUP_PROTOCOLS}="
+                             f"{kafka.group_rebalance_protocols}; add consumer to that list")
+    if client.uses_consumer_protocol and client.group_remote_assignor not in ("", *kafka.group_consumer_assignor_names):
+        raise InputError(f"group.remote.assignor={client.group_remote_assignor}: the brokers have only "
+                         f"{' and '.join(kafka.group_consumer_assignor_names)} (group.consumer.assignors)")
+    if config.consumer.is_used and reports_rebalances(config, workload):
+        raise InputError("consumers before Kafka 0.9 have no group.protocol, partition.assignment.strategy or "
+                         "enable.auto.commit here; leave these out, or the properties of the old consumer")
+
+
+def check_member(operation: dict[str, Any], where: str) -> None:
+    """Raise InputError if an operation has a setting that no consumer could use."""
+    for name, is_valid, expected in (
+        ("protocol", operation.get("protocol", CLASSIC) in (CLASSIC, CONSUMER), f"{CLASSIC} or {CONSUMER}"),
+        ("assignor", isinstance(operation.get("assignor", ""), str), "a text such as cooperative-sticky"),
+        ("auto_commit", isinstance(operation.get("auto_commit", False), bool), "true or false"),
+    ):
+        if not is_valid:
+            raise InputError(f"{where}: {name} is {operation[name]!r:.60}; it must be {expected}")

@@ -1,0 +1,209 @@
+"""Known bugs of the consumer group protocol (KIP-848), and of how consumers rebalance and commit."""
+
+from collections.abc import Mapping
+
+from fencepost.model.broker.groups.consumer.groups import ConsumerGroups
+from fencepost.model.broker.groups.consumer.records import MEMBER, ConsumerKey, CurrentAssignment
+from fencepost.model.broker.groups.consumer.state import ConsumerGroup
+from fencepost.model.broker.groups.partition import GroupPartition, ReplayError
+from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.client.consumer import Consumer, PollFetches
+from fencepost.model.client.groups.heartbeat_member import HeartbeatMember
+from fencepost.model.client.groups.leader_assignment import Claim, LeaderAssignment
+from fencepost.model.client.groups.membership import Membership
+from fencepost.model.client.groups.rebalancing_member import RebalancingMember
+from fencepost.model.protocol.consumer_group import (
+    STATIC_LEAVE_EPOCH,
+    ConsumerGroupHeartbeatRequest,
+    ConsumerGroupHeartbeatResponse,
+    TopicIdPartition,
+)
+from fencepost.model.protocol.data import FetchResponse
+from fencepost.model.protocol.group import TopicPartition
+
+
+class HeldUpdatedPerSet(ConsumerGroups):
+    """The index of held partitions is updated for the assigned ones first, and then for those being revoked."""
+
+    def update_held(self, group: ConsumerGroup, member_id: str, old: CurrentAssignment, new: CurrentAssignment) -> None:
+        super().update_held(group, member_id, old, new)
+        for partition, _ in old.revoking:
+            if partition in new.partitions:
+                del group.held[partition]
+
+
+class StrictReplay(ConsumerGroups):
+    """A load expects the records in the order in which they were written, with none missing."""
+
+    def group_of_record(self, shard: GroupPartition, key: ConsumerKey, value: object) -> ConsumerGroup | None:
+        group = shard.consumer_groups.get(key.group)
+        if value is None and (group is None or (key.member_id and key.member_id not in group.members)):
+            raise ReplayError(f"the tombstone of {key} is for an unknown {'group' if group is None else 'member'}")
+        if group is None and (key.table != MEMBER or key.group in shard.groups):
+            raise ReplayError(f"the record {key} cannot create its group")
+        return super().group_of_record(shard, key, value)
+
+
+class EpochZeroIsChecked(ConsumerGroups):
+    """The join of a known member must have the member's epoch, like any heartbeat."""
+
+    def is_fenced_epoch(self, current: CurrentAssignment, request: ConsumerGroupHeartbeatRequest) -> bool:
+        return request.member_epoch != current.epoch and not self.has_lost_response(current, request)
+
+
+class DowngradeNeverRebalances(ConsumerGroups):
+    """The replacement of a static member leaves the downgraded group stable."""
+
+    def rebalances_after_replacement(self, group: ConsumerGroup, has_changed: bool) -> bool:
+        return False
+
+
+class OwnInstanceIdUnreleased(ConsumerGroups):
+    """The holder of an instance id also keeps itself out."""
+
+    def is_unreleased(self, group: ConsumerGroup, holder: str, member_id: str) -> bool:
+        return group.current[holder].epoch != STATIC_LEAVE_EPOCH and group.members[holder].classic is None
+
+
+class LateHeartbeatsAccepted(ConsumerGroups):
+    """A member's requests count in the order in which they arrive."""
+
+    def is_late(self, group: ConsumerGroup, member_id: str, sequence: int | None) -> bool:
+        return False
+
+
+class LateTopicsReplaceAssignment(HeartbeatMember):
+    """The partitions whose topic names come late are taken for the whole assignment."""
+
+    def target_with(self, late: tuple[TopicIdPartition, ...]) -> tuple[TopicIdPartition, ...]:
+        return late
+
+
+class HeartbeatStuckAfterError(HeartbeatMember):
+    """A heartbeat whose response has an error stays in flight."""
+
+    def ends_request(self, response: ConsumerGroupHeartbeatResponse | None) -> bool:
+        return response is None or response.error is None
+
+
+class TakesNegativeEpoch(HeartbeatMember):
+    """A member that is joining again takes the epoch of the response to its leave."""
+
+    def epoch_after_leave(self, response_epoch: int) -> int:
+        return response_epoch
+
+
+class RevokesBetweenPolls(HeartbeatMember):
+    """Without automatic commits, the background thread reconciles without waiting for the application."""
+
+    def can_change_partitions(self) -> bool:
+        return (self.auto_commit is None and self.joined) or super().can_change_partitions()
+
+
+class AutoCommitAfterFetch(Consumer):
+    """The positions move when records are fetched, and the automatic commit follows within the poll."""
+
+    def commit_before_poll(self, member: Membership) -> None:
+        pass
+
+    def take_records(self, response: FetchResponse, fetches: PollFetches, tp: TopicPartition, position: int) -> None:
+        super().take_records(response, fetches, tp, position)
+        if fetches.operation.is_open and fetches.member.settings.auto_commit:
+            fetches.member.positions.update(fetches.positions)
+            super().commit_before_poll(fetches.member)
+
+
+class FetchesWhileRevoking(RebalancingMember):
+    """Polls return records while the last commit before a rebalance is in flight."""
+
+    def pauses_while_revoking(self) -> bool:
+        return False
+
+
+class KeepsPartitionsAfterReset(RebalancingMember):
+    """A member that loses its generation during a rebalance keeps its partitions."""
+
+    def loses_partitions(self, is_joining: bool) -> bool:
+        return not is_joining
+
+
+class AssignorTrustsClaims(LeaderAssignment):
+    """Every member may keep what it claims."""
+
+    def valid_claims(self, claims: Mapping[str, Claim]) -> dict[str, list[TopicPartition]]:
+        return {member: list(claim.partitions) for member, claim in claims.items()}
+
+
+_NEW = (("group.protocol", "consumer"),)
+_AUTO_COMMIT = ("enable.auto.commit", "true")
+_STRATEGY = "partition.assignment.strategy"
+_CONVERGES, _FENCING, _DOUBLE = "GroupEventuallyConverges", "NoSpuriousMemberFencing", "NoDoubleClientAssignment"
+
+BUGS: tuple[KnownBug, ...] = (
+    KnownBug(
+        "KAFKA-16147", "kraft",
+        "A coordinator forgets who holds a partition that returns to the member that was revoking it. It can then give "
+        "the partition to a second member.",
+        "commit cf90382fb92", ("ValidPartitionEpoch", _DOUBLE), (HeldUpdatedPerSet,), consumer_properties=_NEW),
+    KnownBug(
+        "KAFKA-16198", "kraft",
+        "A consumer takes the topics whose names come late for its whole assignment. It gives up the rest, which the "
+        "coordinator never assigns again.",
+        "commit a5888aabb20", (_CONVERGES,), (LateTopicsReplaceAssignment,), consumer_properties=_NEW),
+    KnownBug(
+        "KAFKA-16215", "kraft",
+        "A consumer sends no heartbeat after one that got an error. KAFKA-16178 is the same bug.",
+        "commit 6a4078ddde7", (_CONVERGES,), (HeartbeatStuckAfterError,), consumer_properties=_NEW),
+    KnownBug(
+        "KAFKA-17306", "kraft",
+        "A coordinator cannot load a compacted consumer group. It fails on tombstones of unknown members, on another "
+        "first record, and on offsets that come before their group.",
+        "commit 31f79055ceb", ("ReplayEqualsMemory",), (StrictReplay,), consumer_properties=_NEW,
+        kafka_config=(("log.roll.ms", "50"), ("log.cleaner.backoff.ms", "200"))),
+    KnownBug(
+        "KAFKA-19233", "kraft",
+        "A coordinator fences a known member that joins again. Its partitions are idle until its session expires.",
+        "PR apache/kafka#21305", (_FENCING,), (EpochZeroIsChecked,), consumer_properties=_NEW),
+    KnownBug(
+        "KAFKA-19335", "kraft",
+        "A consumer joins with the epoch of its last leave. It takes that epoch from a response that arrives after it "
+        "has subscribed again.",
+        "PR apache/kafka#19818", (_FENCING, _CONVERGES), (TakesNegativeEpoch,), consumer_properties=_NEW),
+    KnownBug(
+        "KAFKA-19546", "kraft",
+        "A downgrade by the replacement of a static member starts no rebalance. If the replacement subscribes to other "
+        "topics, no member owns their partitions.",
+        "PR apache/kafka#20417", ("LegalTargetAssignment", _CONVERGES), (DowngradeNeverRebalances,),
+        consumer_properties=_NEW),
+    KnownBug(
+        "KAFKA-20332", "kraft",
+        "A consumer gives up a partition while a poll is returning its records. The next owner may have begun by then.",
+        "PR apache/kafka#21897", ("NoRecordAfterRevocation",), (RevokesBetweenPolls,), consumer_properties=_NEW),
+    KnownBug(
+        "STATIC-SELF-FENCE", "kraft",
+        "A static member that joins again is locked out by its own instance id. The error is fatal.",
+        "PR apache/kafka#23542", (_FENCING,), (OwnInstanceIdUnreleased,), consumer_properties=_NEW),
+    KnownBug(
+        "LATE-GROUP-HEARTBEAT", "kraft",
+        "A late heartbeat confirms a revocation, and a partition has two owners. A late leave removes a member that "
+        "has joined again.",
+        "GroupMetadataManager.consumerGroupHeartbeat", (_DOUBLE, _FENCING), (LateHeartbeatsAccepted,),
+        consumer_properties=_NEW),
+    KnownBug(
+        "KAFKA-2942", "any",
+        "A consumer commits automatically before its poll returns the records. They are lost if it stops then. "
+        "KAFKA-18641 is the same bug in the new consumer.",
+        "commit 13e483adeee", ("AutoCommitNotAhead",), (AutoCommitAfterFetch,), consumer_properties=(_AUTO_COMMIT,)),
+    KnownBug(
+        "KAFKA-14196", "any",
+        "An eager consumer returns records during its last commit before a rebalance. The next owner reads them again.",
+        "commit 536cdf692fb", ("CleanHandOver",), (FetchesWhileRevoking,),
+        consumer_properties=(_AUTO_COMMIT, (_STRATEGY, "org.apache.kafka.clients.consumer.RangeAssignor"))),
+    KnownBug(
+        "KAFKA-12983", "any",
+        "A cooperative consumer that is removed during a rebalance claims its partitions again. The assignor does not "
+        "compare the generations of claims (KAFKA-12984), so two members keep one partition.",
+        "commits 1f64df921cb, 37d086fa2aa", ("AtMostOnceOwner", _DOUBLE),
+        (KeepsPartitionsAfterReset, AssignorTrustsClaims),
+        consumer_properties=((_STRATEGY, "org.apache.kafka.clients.consumer.CooperativeStickyAssignor"),)),
+)

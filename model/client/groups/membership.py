@@ -1,0 +1,64 @@
+"""What a consumer needs from its membership, wherever the group is kept."""
+
+from collections.abc import Callable
+from typing import Any
+
+from fencepost.model.client.groups.settings import MemberSettings
+from fencepost.model.client.operation import Operation
+from fencepost.model.client.read_epochs import ReadEpochs
+from fencepost.model.protocol.consumer_group import CONSUMER
+from fencepost.model.protocol.group import OffsetCommitRequest, TopicPartition, partition_name
+
+#: The generation of a member that has not joined, or whose generation has ended.
+NO_GENERATION = -1
+
+
+class Membership:
+    """A consumer's membership in its group.
+
+    generation: that of its assignment, or its member epoch.
+    positions: the next offset to read in each partition; known after the committed offset was fetched.
+    """
+
+    group: str
+    instance_id: str | None
+    member_id: str
+    generation: int
+    assignment: tuple[TopicPartition, ...]
+    positions: dict[TopicPartition, int]
+    settings = MemberSettings()
+    is_closed = False
+
+    @property
+    def readable(self) -> tuple[TopicPartition, ...]:
+        """The partitions that a poll fetches."""
+        return self.assignment
+
+    def offsets_to_commit(self) -> dict[TopicPartition, int]:
+        """Return the positions that a commit would send now; none if the member cannot commit."""
+        if self.generation == NO_GENERATION:
+            return {}
+        return {partition: offset for partition, offset in self.positions.items() if offset > 0}
+
+    def commit_of(
+        self, offsets: dict[TopicPartition, int], read_epochs: ReadEpochs, principal: str
+    ) -> tuple[OffsetCommitRequest, dict[str, Any]]:
+        """Return the request that commits the offsets, and the value of its invocation."""
+        request = OffsetCommitRequest(
+            self.group, self.generation, self.member_id, self.instance_id,
+            tuple((partition, offset, read_epochs.read_in(partition)) for partition, offset in offsets.items()),
+            principal, knows_member_epochs=self.settings.protocol == CONSUMER, owned_only=True)
+        names = {partition_name(partition): offset for partition, offset in offsets.items()}
+        return request, {"offsets": names, "member": self.member_id, "generation": self.generation}
+
+    def close(self, leave: bool) -> None:
+        """Close the consumer: cleanly if `leave`, else as in a crash."""
+        raise NotImplementedError
+
+    def when_joined(self, operation: Operation, then: Callable[..., None]) -> None:
+        """Call `then(operation, member)` when the member has its partitions, if the operation is still open."""
+        raise NotImplementedError
+
+    def note_answer(self, coordinator: int, error: str | None) -> None:
+        """Update the cached coordinator and the membership from the error of a response."""
+        raise NotImplementedError
