@@ -5,6 +5,7 @@ never sends a heartbeat again after an error. It is removed, and goes on reading
 
 A group is reported if it stays wrong, without any change, for a session and a request timeout into the second half of
 the recovery period; or if it is never right after the heal. The workload may go on changing the group meanwhile.
+Time does not count while the application of one of its consumers is busy, or waits in a slow operation.
 
 Kafka does not promise these for a classic group, so they are not required:
 
@@ -21,9 +22,13 @@ from fencepost.checkers.kafka.groups.rules import CONVERGES
 from fencepost.checkers.kafka.groups.snapshots import GROUP_CHANGED, GroupSnapshot
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import OK, Event
+from fencepost.histories.event import FAULT, INVOKE, OK, Event
+from fencepost.histories.vocabulary import OPERATIONS
 
+_POLLS = ("poll", "subscribe")
 _SUBSCRIBED = ("subscribed", "joining", "joined")
+#: An operation that takes longer than this keeps its application from polling.
+_SLOW_US = 500_000
 
 
 class _Group:
@@ -55,8 +60,7 @@ class Convergence(ConsumerChecker):
     name = "convergence"
     rules = (CONVERGES,)
     consumes = ConsumerChecker.CONSUMES | {
-        GROUP_CHANGED, "group-generation", "group-member-removed", "metadata-applied", "poll", "subscribe", "heal",
-        "quiet-end"}
+        GROUP_CHANGED, "group-generation", "group-member-removed", "metadata-applied", "heal", "quiet-end", *OPERATIONS}
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -71,6 +75,9 @@ class Convergence(ConsumerChecker):
         #: topic -> the last creation or deletion of one of its partitions; -> the fewest partitions that it has had
         self._topic_changed_us: dict[str, int] = {}
         self._fewest: dict[str, int] = {}
+        self._clients: list[int] = header.get("clients") or []
+        #: process -> its open operation
+        self._open: dict[int, Event] = {}
         #: The heal, unless a permanent fault remains.
         self._heal: Event | None = None
 
@@ -84,6 +91,9 @@ class Convergence(ConsumerChecker):
             is_quiet = event.time_us >= max(changed_us + self._bound_us, heal.time_us + quiet_us // 2)
             if group.is_exempt or (group.has_converged and not is_quiet):
                 continue
+            if any(self._blocks(invocation, name, event.time_us) for invocation in self._open.values()):
+                group.busy_until_us, group.has_converged = max(group.busy_until_us, event.time_us), True
+                continue
             problem = self._problem(name, group, event.time_us)
             if problem is None:
                 group.has_converged = True
@@ -96,13 +106,13 @@ class Convergence(ConsumerChecker):
         elif event.f == "metadata-applied":
             self._on_applied(event)
         elif event.process is not None:
-            self._on_operation(event)
+            self._on_operation(event, event.process)
         elif event.f == "node-stopped":
             for consumer in self.consumers.values():
                 if consumer.node == event.node:
                     self._groups[consumer.group].changed = event
             self.follow(event)
-        elif event.f != "quiet-end":
+        elif event.type != FAULT:
             self._on_group_event(self._groups.setdefault(event.key or "", _Group(event)), event)
 
     def _on_group_event(self, group: _Group, event: Event) -> None:
@@ -121,12 +131,30 @@ class Convergence(ConsumerChecker):
             group.is_replaced |= group.changed.f != GROUP_CHANGED
         group.changed, group.coordinator_epoch = event, max(epoch, group.coordinator_epoch)
 
-    def _on_operation(self, event: Event) -> None:
-        if event.type == OK:
-            group = self._groups.setdefault(event.key or event.value["group"], _Group(event))
+    def _blocks(self, invocation: Event, group: str, now_us: int) -> bool:
+        """Return whether the operation has long kept a consumer of the group from polling."""
+        if now_us - invocation.time_us < _SLOW_US or "auto" in invocation.value or (
+                invocation.f in _POLLS and _group_of(invocation) == group):
+            return False
+        return any(consumer.node == self._node_of(invocation) for consumer in self.consumers_of(group))
+
+    def _node_of(self, operation: Event) -> int:
+        return self._clients[(operation.process or 0) % len(self._clients)]
+
+    def _on_operation(self, event: Event, process: int) -> None:
+        if event.type == INVOKE:
+            self._open[process] = event
+            return
+        invocation = self._open.pop(process, event)
+        for name, group in self._groups.items() if self._heal is not None else ():
+            if self._blocks(invocation, name, event.time_us):
+                group.busy_until_us = max(group.busy_until_us, event.time_us)
+        if event.type == OK and event.f in _POLLS:
+            group = self._groups.setdefault(_group_of(event), _Group(event))
             group.is_exempt |= "consumer" not in event.value
-            if "busy_us" in event.value:
-                group.busy_until_us = max(group.busy_until_us, event.time_us + event.value["busy_us"])
+            for consumer in self.consumers.values() if "busy_us" in event.value else ():
+                if consumer.node == self._node_of(event):
+                    self._groups[consumer.group].busy_until_us = event.time_us + event.value["busy_us"]
 
     def _on_applied(self, event: Event) -> None:
         changes = self.state.metadata.changes
@@ -197,6 +225,10 @@ class Convergence(ConsumerChecker):
         self.report(
             CONVERGES, f"Group {name} has not converged at {seconds(event.time_us)}: {problem}. All faults had ended "
             f"at {seconds(self._heal.time_us)}. {progress}", event, (group.changed.index, *last), key=name)
+
+
+def _group_of(operation: Event) -> str:
+    return operation.key or operation.value["group"]
 
 
 def _us(header: dict[str, Any], name: str) -> int:
