@@ -49,7 +49,7 @@ def render() -> str:
         "`--topic-config` applies " + ", ".join(f"`{name}`" for name in TOPIC_PROPERTIES) + ". Kafka's other topic "
         "properties are accepted and listed as not modelled.",
         "## Offset storage",
-        "`--consumer-property` sets the properties of consumers before Kafka 0.9, in ZooKeeper mode only. They select "
+        "`--consumer-property` also sets properties of consumers before Kafka 0.9, in ZooKeeper mode only. They select "
         "[where offsets are kept](../explanation/where-offsets-are-kept.md). Up to 0.8.2, `offsets.storage` was "
         "`zookeeper` by default, and `kafka` enabled dual commit by default.",
     )

@@ -6,6 +6,7 @@ from typing import Any
 
 from fencepost.harness.analysis import transaction_sentences
 from fencepost.harness.analysis.describer import Describer
+from fencepost.harness.analysis.group_sentences import group_sentence
 from fencepost.harness.text.fault_words import disk_loss_words
 from fencepost.harness.text.words import NodeNames, joined
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, Event
@@ -86,11 +87,8 @@ _SENTENCES = {
     "group-member-removed": "{who} removed the member {member} from group {key} ({why})",
     "group-member-expired": "{who} saw the {timer} timeout of the member {member} of group {key} expire",
     "group-heartbeats": "{who} began or ceased its heartbeats as the member {member} of group {key}",
-    "consumer-group-changed": "{who} has group {key} in epoch {group_epoch} ({why})",
     "member-epoch-sent": "{who} sent the member {member} of group {key} its assignment in epoch {member_epoch}",
     "member-refused": "{who} refused a heartbeat in epoch {member_epoch} from the member {member} of group {key}",
-    "consumer-state": "{who} changed its consumer {consumer} of group {key} to the state {state}",
-    "consumer-rebalanced": "{who} had {partitions} {how} as the member {member} of group {key}",
     "offset-commit-accepted": "{who} accepted a commit of group {key}",
     "offset-commit-refused": "{who} refused a commit of group {key}",
     "partition-owned": "group {key}: {partition} belongs to {owner}",
@@ -146,6 +144,8 @@ def event_sentence(event: Event, describer: Describer) -> str:
         return disk_loss_words(value, who, str(event.key).partition("/")[0])
     if event.f == "txn-state-written":
         return transaction_sentences.state_sentence(who, event)
+    if (sentence := group_sentence(who, event)) is not None:
+        return sentence
     if event.f == "metadata-write":
         value = {**value, "records": records_words(value["records"])}
     kind = f"{event.f} refused" if event.error else event.f

@@ -23,6 +23,7 @@ from fencepost.model.configuration.key_settings import OWN_PRODUCERS, Setting, i
 from fencepost.model.configuration.known import KAFKA_DEFAULT_ORIGIN
 from fencepost.model.configuration.modelled import NEVER
 
+_GROUP_SETTINGS = ("group.protocol", "partition.assignment.strategy", "enable.auto.commit")
 _MODE_WORDS = {"kraft": "KRaft", "zk": "ZooKeeper", "migration": "from ZooKeeper to KRaft"}
 
 
@@ -36,6 +37,7 @@ class ClusterUnderTest:
     drawn: descriptions of the parts of the cluster that the seed generated.
     varies: each seed generates its own cluster; `settings` are then the values before the seed changes any.
     racks: rack -> the ids of its nodes.
+    consumers: how the user's consumers rebalance and commit, each as `name=value`.
     """
 
     mode: str
@@ -48,6 +50,7 @@ class ClusterUnderTest:
     drawn: tuple[str, ...] = ()
     varies: bool = False
     racks: dict[str, tuple[int, ...]] = field(default_factory=dict)
+    consumers: tuple[str, ...] = ()
 
     def to_data(self) -> dict[str, Any]:
         return {**asdict(self), "settings": [setting._asdict() for setting in self.settings]}
@@ -57,6 +60,7 @@ class ClusterUnderTest:
         cluster = f"Kafka {self.release} ({_MODE_WORDS[self.mode]})"
         members = [f"{name} ({', '.join(map(str, nodes))})" for name, nodes in self.racks.items()]
         racks = [f"racks: {', '.join(members)}"] if members else []
+        racks += [f"consumers: {', '.join(self.consumers)}"] if self.consumers else []
         if not self.is_own:
             values = {setting.name: setting.value for setting in self.settings}
             min_isr = values["min.insync.replicas"]
@@ -83,7 +87,9 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
         spec.mode, release_of(spec), nodes, is_own,
         SHORTENED_BY if spec.profile == SHORTENED else 1, tuple(settings),
         tuple(interaction_warnings(config, spec.properties, spec.shape.brokers)), tuple(drawn), spec.draws_cluster,
-        spec.shape.rack_members())
+        spec.shape.rack_members(), tuple(
+            f"{name}={value}" for name, value in spec.consumer_properties.items()
+            if name in _GROUP_SETTINGS and spec.sources.get(name) != GENERATED))
 
 
 def _by_source(settings: Iterable[Setting]) -> list[str]:

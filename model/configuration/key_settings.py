@@ -25,7 +25,6 @@ _KEY_SETTINGS = (
 
 #: Unmodelled properties that can affect data loss or downtime -> their effect, unless they have Kafka's default.
 _UNMODELLED_RISKS: Mapping[str, str] = {
-    "enable.auto.commit": "offsets are committed whether or not their records were processed",
     "group.max.size": "a group that is full refuses members",
     "offsets.commit.required.acks": "offsets are acknowledged before they are replicated",
     "remote.log.storage.system.enable": "old records are moved to tiered storage",
@@ -108,5 +107,4 @@ def unmodelled_risks(properties: Iterable[Property], mode: str, scope: str = "br
     return {
         item.name: _UNMODELLED_RISKS[item.name] for item in properties
         if item.name in _UNMODELLED_RISKS and item.name in known and item.name != _MODELLED_IN.get(mode)
-        and (item.value.lower() == "true" if item.name == "enable.auto.commit" else
-             item.value.lower() != known[item.name].default)}
+        and item.value.lower() != known[item.name].default}

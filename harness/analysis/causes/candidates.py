@@ -36,7 +36,8 @@ _WEIGHTS = {
         "raft-append", "raft-fetch", "raft-high-watermark", "metadata-applied", "high-watermark", "authorised",
         "log-append", "produce-answered", "zk-append", "zk-apply", "zk-answered", "zk-session", "zk-session-attached",
         "zk-watch", "zk-snapshot", "derived-state", "promise", "group-heartbeats", "node-stopped", "node-paused",
-        "node-resumed", "request-accepted", "control-request", "controller-ready", "broker-state"), 0.0),
+        "node-resumed", "request-accepted", "control-request", "controller-ready", "broker-state",
+        "member-epoch-sent"), 0.0),
     **dict.fromkeys((
         "node-started", "log-opened", "follower-start", "isr-changed", "raft-vote-granted", "migration-state",
         "migration-written", "broker-list", "coordinator-loading", "offset-commit-accepted", "raft-voters",

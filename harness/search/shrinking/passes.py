@@ -8,6 +8,9 @@ from typing import Any
 from fencepost.harness.search.shrinking.minimise import minimise
 from fencepost.harness.search.shrinking.shrinker import Shrinker
 from fencepost.harness.simulation.generated_cluster import GENERATED
+from fencepost.harness.simulation.spec import config_of
+from fencepost.harness.simulation.spec_groups import reports_rebalances
+from fencepost.model.client.groups.settings import SETTING_FIELDS
 from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.kinds import KINDS
@@ -37,7 +40,7 @@ def shrink(shrinker: Shrinker) -> None:
             before = shrinker.spec
             for one in (drop_after_violation, fix_times, drop_the_beginning, make_steady, drop_generated_settings,
                         drop_faults, drop_operations, close_gaps, drop_nodes, simplify_faults, simplify_transactions,
-                        simplify_operations):
+                        simplify_operations, simplify_members):
                 one(shrinker)
 
 
@@ -260,6 +263,24 @@ def _simplify_transaction(shrinker: Shrinker, place: int) -> None:
     for names in (("timeout_us",), ("attempts",), ("end",), () if polls else _CONSUMER_FIELDS):
         if current().keys() & names:
             shrinker.accepts(**having({name: value for name, value in current().items() if name not in names}))
+
+
+def simplify_members(shrinker: Shrinker) -> None:
+    """Try consumers with fewer topics, and without restarts, pauses and settings of their own."""
+    if not reports_rebalances(config_of(shrinker.spec), shrinker.spec.workload):
+        return
+    for topic in sorted({topic for operation in shrinker.spec.workload or () for topic in operation.get("topics", ())}):
+        workload = [
+            {**one, "topics": [other for other in one["topics"] if other != topic] or one["topics"]}
+            if "topics" in one else one for one in shrinker.spec.workload or ()]
+        if workload != shrinker.spec.workload:
+            shrinker.accepts(workload=workload)
+    for name in (*SETTING_FIELDS, "restart", "busy_us"):
+        for place in range(len(shrinker.spec.workload or ())):
+            workload = list(shrinker.spec.workload or ())
+            if name in workload[place] and "group" in workload[place]:
+                workload[place] = {field: value for field, value in workload[place].items() if field != name}
+                shrinker.accepts(workload=workload)
 
 
 def _to_one_digit(number: int) -> int:

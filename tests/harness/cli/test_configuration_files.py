@@ -202,7 +202,7 @@ def test_clients_files_are_read_and_checked(files, capsys):
     consumer.write_text("enable.auto.commit=true\nisolation.level=read_uncommitted")
     producer.write_text("transactional.id=a")
     asked = spec_of("--producer-properties", producer, "--consumer-properties", consumer)
-    assert [*asked.may_decide] == ["enable.auto.commit"]
+    assert (asked.may_decide, asked.spec.consumer_properties["enable.auto.commit"]) == ({}, "true")
     producer.write_text("acks=2\nenable.idempotence=maybe")
     with pytest.raises(PropertyError) as caught:
         spec_of("--producer-properties", producer)
