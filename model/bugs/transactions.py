@@ -3,9 +3,8 @@
 from collections.abc import Sequence
 from functools import partial
 
-from fencepost.model.broker.groups.classic.state import Group
 from fencepost.model.broker.groups.coordinator import GroupCoordinator
-from fencepost.model.broker.groups.partition import GroupPartition
+from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
 from fencepost.model.broker.transactions.coordinator import TransactionCoordinator
 from fencepost.model.broker.transactions.endings import FENCE, TIMEOUT
 from fencepost.model.broker.transactions.marker_channel import Completion
@@ -129,7 +128,7 @@ class FetchIgnoresPending(GroupCoordinator):
 class UnfencedTransactionalCommit(GroupCoordinator):
     """A TxnOffsetCommit is accepted from any member and generation."""
 
-    def transactional_commit_error(self, group: Group | None, request: OffsetCommitRequest) -> str | None:
+    def transactional_commit_error(self, group: AnyGroup | None, request: OffsetCommitRequest) -> str | None:
         return None
 
 
