@@ -116,6 +116,7 @@ def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Fa
         request_timeout_us=kafka.request_timeout_us if on_zookeeper else kafka.controller_socket_timeout_us,
         sync_limit_us=config.zookeeper.tick_time_us * config.zookeeper.sync_limit_ticks,
         group_protocol=config.client.group_protocol.lower() if config.client.configures_groups else "",
+        broker_request_timeout_us=kafka.request_timeout_us,
     )
 
 

@@ -17,6 +17,7 @@ class FaultTiming:
     request_timeout_us: after this time, brokers and controllers retry a request to each other.
     sync_limit_us: after this time, ZooKeeper servers give up a silent leader or follower.
     group_protocol: `classic` or `consumer` if the run sets how its consumers rebalance or commit, otherwise empty.
+    broker_request_timeout_us: after this time, a broker retries a request to another broker.
     """
 
     begin_us: int
@@ -31,6 +32,7 @@ class FaultTiming:
     request_timeout_us: int = 3_000_000
     sync_limit_us: int = 1_000_000
     group_protocol: str = ""
+    broker_request_timeout_us: int = 3_000_000
 
     @property
     def side(self) -> str:

@@ -281,12 +281,21 @@ def hold_message(context: Context) -> list[Fault]:
 
 
 def overtake_request(context: Context) -> list[Fault]:
-    """Hold a request while its sender retries and goes on. Release it just before a later one of its type arrives."""
+    """Hold a request while its sender retries and goes on. Release it just before a later one of its type arrives.
+
+    A broker sends other requests of the type while it waits. So they count from a tiny pause at its timeout on.
+    """
     rng, name = context.rng, context.next_name
     point = SENT + rng.choice(_requests(context))
     duration_us = 2 * max(context.timing.request_timeout_us, *context.group.timeouts_us)
-    return [Fault(HoldMessage.name, duration_us, None, _at(context, point, _count(rng)), dict(HERE), name=name,
-                  until=Trigger(point, rng.weighted(((2, 4), (3, 2), (4, 1))), by=name))]
+    until = Trigger(point, rng.weighted(((2, 4), (3, 2), (4, 1))), by=name)
+    hold = Fault(HoldMessage.name, duration_us, None, _at(context, point, _count(rng)), dict(HERE), name=name)
+    if context.group.peers != "brokers":
+        return [replace(hold, until=until)]
+    timeout_us = context.timing.broker_request_timeout_us
+    pause = Fault("pause", 100, None, Trigger(FAULT_BEGAN, delay_us=timeout_us, after=name), hit_by(name),
+                  name=context.after(hold).next_name)
+    return [replace(hold, duration_us=2 * timeout_us, until=replace(until, after=pause.name)), pause]
 
 
 def depose(context: Context) -> list[Fault]:
