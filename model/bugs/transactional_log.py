@@ -1,8 +1,9 @@
-"""Known bugs of a partition's producer state, markers and read_committed fetches."""
+"""Known bugs of a partition's producer state, markers, read_committed fetches and compaction."""
 
 from fencepost.model.broker.consumer_requests import ConsumerRequests
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import NEVER_US, VerificationGuard
+from fencepost.model.broker.storage.compaction import Compaction
 from fencepost.model.broker.storage.producer_state import ProducerEntry
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
@@ -53,6 +54,13 @@ class RepeatedMarkerRefused(Partition):
         return False
 
 
+class CompactsEpochStart(Compaction):
+    """Compaction may remove the first batch of a leader epoch, as in Kafka."""
+
+    def marks_epoch_start(self, batch: RecordBatch, previous: RecordBatch | None) -> bool:
+        return False
+
+
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "KAFKA-5376", "any",
@@ -97,5 +105,13 @@ BUGS: tuple[KnownBug, ...] = (
         "until another coordinator loads it.",
         "pull request 21176 of apache/kafka",
         ("TxnEventuallyEnds",), (RepeatedMarkerRefused,), workload="transactions",
+    ),
+    KnownBug(
+        "COMPACTED-EPOCH-START", "any",
+        "Compaction hides the start of a leader epoch. A follower that catches up afterwards has a wrong epoch cache. "
+        "As leader it lets a returning replica keep records that were never committed.",
+        "tests/conformance/test_compacted_epoch_start.py, on real brokers of 4.4.0",
+        ("LogMatching", "LogStateMatchesLog"), (CompactsEpochStart,),
+        kafka_config=(("log.roll.ms", "20"), ("log.cleaner.backoff.ms", "100")),
     ),
 )

@@ -50,8 +50,8 @@ class ModelSide:
         keys, values = zip(*step.records, strict=True)
         time_us = self._live.cluster.now_us if step.time_ms is None else (BASE_TIME_MS + step.time_ms) * MS
         response = self._ask_leader(topic, data.ProduceRequest(
-            topic, 0, values, -1, SECOND, "User:admin", *who[1:], sequence, keys, who.transactional_id, step.version,
-            Payload("batch", bytes(100), len(values), time_us)))
+            topic, 0, values, step.acks, SECOND, "User:admin", *who[1:], sequence, keys, who.transactional_id,
+            step.version, Payload("batch", bytes(100), len(values), time_us)))
         return response.error, response.base_offset
 
     def mark(self, who: Identity, topic: str, step: Mark) -> Any:

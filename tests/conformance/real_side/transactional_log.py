@@ -32,7 +32,9 @@ _LOADING = ("NOT_COORDINATOR", "COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN
 def real_side(version: str) -> Iterator["RealSide"]:
     """Start a node of that version. It ends with the block."""
     with combined_node(version, _PROPERTIES) as ports, Connection(ports.broker) as connection:
-        yield RealSide(connection)
+        side, find = RealSide(connection), schema("find_coordinator", 3).FindCoordinatorRequest(key="any", key_type=1)
+        assert wait_until(lambda: not connection.ask(find).error_code and side.init("any")[0] not in _LOADING)
+        yield side
 
 
 def wait_until(is_done: Callable[[], object], patience_s: float = START_S) -> bool:
@@ -50,8 +52,6 @@ class RealSide:
 
     def __init__(self, connection: Connection) -> None:
         self._ask = connection.ask
-        find = schema("find_coordinator", 3).FindCoordinatorRequest(key="any", key_type=1)
-        assert wait_until(lambda: not self._ask(find).error_code and self.init("any")[0] not in _LOADING)
 
     def create_topic(self, topic: str, configs: dict[str, str]) -> None:
         api = schema("create_topics", 7)
@@ -100,7 +100,7 @@ class RealSide:
         api = schema("produce", 12 if step.version == 2 else 11)
         partition = api.PartitionProduceData(index=0, records=batch.getvalue())
         answer = self._ask(api.ProduceRequest(
-            transactional_id=who.transactional_id, acks=-1, timeout=_TIMEOUT,
+            transactional_id=who.transactional_id, acks=step.acks, timeout=_TIMEOUT,
             topic_data=(api.TopicProduceData(name=topic, partition_data=(partition,)),),
         )).responses[0].partition_responses[0]
         return error_name(answer.error_code), answer.base_offset

@@ -28,6 +28,7 @@ class Send(NamedTuple):
     sequence: int = 0
     records: Pairs = (("k", "v"), ("k", "v"))
     time_ms: int | None = 0
+    acks: int = -1
 
 
 class End(NamedTuple):

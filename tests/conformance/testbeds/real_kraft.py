@@ -146,12 +146,13 @@ class RealTestbed:
         return int(answer.topics[0].partitions[0].committed_offset)
 
 
-def create_topic_request(topic: str, replicas: tuple[int, ...]) -> Any:
+def create_topic_request(topic: str, replicas: tuple[int, ...], configs: dict[str, str] | None = None) -> Any:
     """CreateTopics for one partition with these replicas."""
     api = schema("create_topics", 7)
     assignment = api.CreatableReplicaAssignment(partition_index=0, broker_ids=replicas)
     return api.CreateTopicsRequest(timeout=_TIMEOUT, topics=(api.CreatableTopic(
-        name=topic, num_partitions=-1, replication_factor=-1, assignments=(assignment,), configs=()),))
+        name=topic, num_partitions=-1, replication_factor=-1, assignments=(assignment,),
+        configs=tuple(api.CreatableTopicConfig(name=name, value=value) for name, value in (configs or {}).items())),))
 
 
 def _join(group: str, request: Join) -> Any:
