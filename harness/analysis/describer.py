@@ -99,7 +99,8 @@ class Describer:
 
     def _peers(self, nodes: list[int], value: dict[str, Any]) -> str:
         """Name the nodes at the other end of the fault's links."""
-        return self.names.all(sorted({end for link in value.get("links") or [] for end in link} - set(nodes)))
+        ends = {end for link in value.get("links") or [] for end in link}
+        return "itself" if len(ends) == 1 and ends == set(nodes) else self.names.all(sorted(ends - set(nodes)))
 
     def _directed_words(self, kind: str, nodes: list[int], value: dict[str, Any]) -> str:
         """Describe a fault whose sentence depends on the direction of its links, or a kind without a description."""

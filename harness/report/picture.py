@@ -115,4 +115,5 @@ def _operations(header: dict[str, Any], events: Sequence[Event]) -> dict[str, An
             operations.append(pending[event.process])
         elif event.type in COMPLETIONS and event.process in pending:
             pending.pop(event.process)[2] = position
-    return {"clients": [[client, names[client]] for client in sorted(names)], "operations": operations}
+    return {"client_nodes": header.get("clients") or [],
+            "clients": [[client, names[client]] for client in sorted(names)], "operations": operations}

@@ -149,7 +149,7 @@ class HoldMessage(Kind):
     plane = "network"
     default_target: ClassVar[Mapping[str, Any]] = {"role": "here"}
     heal_rank = 0
-    description = "a {message} of {nodes} to {others} was held"
+    description = "one {message} of {nodes} to {others} was held"
 
     def trigger_refusal(self, trigger: Trigger | None) -> str | None:
         if trigger is not None and trigger.point.startswith(SENT) and not trigger.delay_us:

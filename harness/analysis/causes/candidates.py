@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 from itertools import islice
 
 from fencepost.harness.analysis.causes.contrast import PassingRun, repetitions, unmatched
-from fencepost.harness.analysis.causes.exchanges import (
-    Exchanges,
+from fencepost.harness.analysis.causes.exchanges import Exchanges
+from fencepost.harness.analysis.causes.messages import (
     error_of,
     is_control,
     is_for_zookeeper,
@@ -19,11 +19,13 @@ from fencepost.harness.analysis.causes.exchanges import (
     is_steady,
     mentions,
     name_of,
+    producers_of,
 )
 from fencepost.harness.analysis.causes.subject import Subject
 from fencepost.harness.analysis.causes.trace import Message, Trace
 from fencepost.harness.analysis.facts.past import CONTRARY, UNUSUAL, Past, Remark, fields_of, records_of
 from fencepost.harness.analysis.facts.remarks import remarks_on
+from fencepost.harness.analysis.facts.transactions import producer_of
 from fencepost.harness.analysis.sentences import record_partition
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
@@ -36,23 +38,32 @@ _WEIGHTS = {
         "raft-append", "raft-fetch", "raft-high-watermark", "metadata-applied", "high-watermark", "authorised",
         "log-append", "produce-answered", "zk-append", "zk-apply", "zk-answered", "zk-session", "zk-session-attached",
         "zk-watch", "zk-snapshot", "derived-state", "promise", "group-heartbeats", "node-stopped", "node-paused",
-        "node-resumed", "request-accepted", "control-request", "controller-ready", "broker-state",
+        "node-resumed", "request-accepted", "control-request", "controller-ready", "broker-state", "stable-read",
         "member-epoch-sent"), 0.0),
     **dict.fromkeys((
         "node-started", "log-opened", "follower-start", "isr-changed", "raft-vote-granted", "migration-state",
         "migration-written", "broker-list", "coordinator-loading", "offset-commit-accepted", "raft-voters",
-        "broker-changed", "group-member-expired", "broker-registered", "raft-snapshot-created", "raft-log-start"), 1.0),
+        "broker-changed", "group-member-expired", "broker-registered", "raft-snapshot-created", "raft-log-start",
+        "consumer-state"), 1.0),
     **dict.fromkeys((
         "controller-claimed", "migration-claimed", "disk-lost", "log-truncate", "leader-start", "leader-seen"), 3.0),
 }
 #: Routine events that only repeat what others say.
 _UNREMARKABLE = frozenset(("raft-append", "raft-fetch", "metadata-applied", "authorised", "zk-append", "zk-apply"))
+#: Clients get these errors all the time, and retry.
+_PASSING_ERRORS = (
+    "NOT_COORDINATOR", "COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS", "MEMBER_ID_REQUIRED",
+    "CONCURRENT_TRANSACTIONS")
 #: The operations of administrators begin with these words.
 _ADMINISTRATION = ("delete-", "alter-", "reassign", "elect-", "add-", "remove-", "unregister-", "create-acl")
+#: The operations that change a group or a transaction.
+_MEMBERSHIP = ("txn", "init-transactions", "subscribe", "unsubscribe")
 #: The number of routine events and of others that are examined, counted back from the violation.
 _EXAMINED = 300
 #: A request that fails this often is being retried.
 _RETRIES = 4
+#: Retries for this long are not normal, whatever ends them.
+_LONG_US = 3_000_000
 #: The maximum number of messages that are followed backwards.
 _HOPS = 14
 
@@ -80,12 +91,24 @@ class Candidate:
 def weight_of(event: Event) -> float:
     """Return how much an event says by its kind and its error; 0 for a routine event."""
     if event.type != OBSERVE:
-        return 2.0 if event.type != INVOKE and event.f.startswith(_ADMINISTRATION) else 0.0
+        if event.type == INVOKE:
+            return 0.0
+        return 2.0 if event.f.startswith(_ADMINISTRATION) else 1.0 if event.f in _MEMBERSHIP else 0.0
+    if producer_of(event) is not None:
+        return 2.0 if event.value.get("marker") else 1.5
     if event.f == "raft-state" and fields_of(event).get("voter") is False:
         return 0.5
     is_refusal = event.error not in (None, "NONODE", "NODEEXISTS")
     is_deletion = event.f == "metadata-write" and any(kind.startswith("Remove") for kind, _ in records_of(event))
     return _WEIGHTS.get(event.f, _CHANGE) + 1.5 * is_refusal + 3 * is_deletion
+
+
+def _is_setup(event: Event) -> bool:
+    """Return whether an event only prepares a coordinator: a controller, a broker, a topic or its first leader."""
+    if event.f == "metadata-write":
+        return not any(kind in ("PartitionChangeRecord", "RemoveTopicRecord") for kind, _ in records_of(event))
+    return event.f in ("controller-claimed", "broker-registration", "broker-changed") or (
+        event.f.endswith(("-start", "-loaded", "-loading")) and not any((event.epochs or {}).values()))
 
 
 def notable(subject: Subject, events: Sequence[Event]) -> list[Event]:
@@ -112,11 +135,15 @@ class Candidates:
             self._add_requests(traced[1])
         elif subject.is_overdue:
             self._add_repeated_errors()
-        for event in subject.evidence:
-            is_last = event is subject.evidence[-1] and not subject.is_overdue
+        self._followed: dict[int, float] = {}
+        # A final read only shows what went wrong earlier.
+        evidence = [event for event in subject.evidence if not event.f.startswith("final-")]
+        for event in evidence:
+            is_last = event is evidence[-1] and not subject.is_overdue
             if event.f != "metadata-applied" or self._origin(event) is None:
-                self._of_event(event).score += 5 if is_last else 3
-            self._follow(event, 4 if is_last else 2.5)
+                self._of_event(event).score += 1 if event.type == INVOKE else 5 if is_last else 3
+            if event.type != INVOKE:
+                self._follow(event, 4 if is_last else 2.5)
         # What is wrong spreads, so the first node that contradicts the cluster's state is the likeliest origin.
         contrary = [one for one in self._found.values() if one.closeness == 1 and _strength(one.remarks) >= CONTRARY]
         if contrary:
@@ -148,8 +175,9 @@ class Candidates:
                 remarks += self._traced[1].remarks(message) if message is not None else ()
             closeness = self._subject.closeness(event)
             self._found[event.index] = Candidate(
-                event.time_us, event.node, event.index, (weight_of(event) + _strength(remarks)) * closeness, event,
-                message, remarks=remarks, closeness=closeness)
+                event.time_us, self._past.node_of(event), event.index,
+                (weight_of(event) + _strength(remarks)) * closeness, event, message,
+                remarks=remarks, closeness=closeness)
         return self._found[event.index]
 
     def _add_events(self) -> None:
@@ -162,7 +190,9 @@ class Candidates:
         repeated = set(repetitions(changes[-_EXAMINED:]))
         for event in changes[-_EXAMINED:]:
             candidate = self._of_event(event)
-            if event.index in repeated:
+            if subject.has_coordinator and _is_setup(event) and not candidate.remarks:
+                candidate.score *= 0.3
+            elif event.index in repeated:
                 candidate.score *= 0.5
             elif any(abs(event.time_us - one) <= 500 for one in subject.times_us):
                 candidate.score += 1.5
@@ -207,14 +237,18 @@ class Candidates:
     def _of_answer(self, response: Message) -> Candidate:
         """Return the candidate for the sending of a response to a client."""
         assert self._traced is not None
-        answer = self._of_message(response, is_sent=True)
-        answer.remarks = list(self._traced[1].answer_remarks(response, self._subject.partitions))
-        answer.score += _strength(answer.remarks)
-        return answer
+        if (response, True) not in self._found:
+            answer = self._of_message(response, is_sent=True)
+            answer.remarks = list(self._traced[1].answer_remarks(response, self._subject.partitions))
+            answer.score, answer.error = _strength(answer.remarks), error_of(response)
+        return self._found[response, True]
 
     def _closeness(self, request: Message, topics: Collection[str]) -> float:
         subject = self._subject
-        if mentions(request, subject.topics):
+        if getattr(request.content, "group", None) not in (None, *subject.keys) and not hasattr(
+                request.content, "transactional_id"):
+            return 0.2
+        if mentions(request, subject.topics) or subject.producers & producers_of(request):
             return 1
         if request.source in (self._past.header.get("clients") or ()) or mentions(request, topics):
             return 0.2
@@ -233,6 +267,8 @@ class Candidates:
             error, closeness = error_of(exchanges.response(request)), self._closeness(request, topics)
             if error == "STALE_CONTROLLER_EPOCH" and exchanges.is_resent_state(request):
                 error, closeness = None, closeness * 0.8
+            elif error in _PASSING_ERRORS:
+                closeness *= 0.5
             elif error == "NODEEXISTS" and closeness < 1:
                 error, closeness = None, 0.2
             is_order = is_control(request) and type(request.content).__name__ != "UpdateMetadataRequest"
@@ -240,6 +276,10 @@ class Candidates:
             candidate = self._of_message(request, is_sent=is_for_zookeeper(request))
             candidate.closeness = closeness
             candidate.score += (weight + _strength(candidate.remarks)) * closeness
+            if closeness >= 0.5:
+                self._add_response(request, closeness)
+            if error in subject.errors and closeness >= 0.5:
+                self._add_named_error(request, series)
             if subject.is_overdue:
                 self._add_stuck(request, series, error, closeness)
             if is_control(request) and request.destination in subject.nodes and closeness >= 0.8:
@@ -248,18 +288,43 @@ class Candidates:
             self._of_message(request).score += bonus
             self._of_message(request, is_sent=True).score += bonus + 1.5
 
+    def _add_response(self, request: Message, closeness: float) -> None:
+        """Add a response that was read late, or that a deposed coordinator sent."""
+        assert self._traced is not None
+        exchanges, response = self._traced[1], self._traced[1].response(request)
+        if response is None or response.sent_us > self._subject.last_us:
+            return
+        if is_late(response) and not is_steady(request) and (response.read_us or 0) <= self._subject.last_us:
+            self._of_message(response).score += 4 * closeness
+        if closeness == 1 and any(exchanges.coordinator_remarks(response, self._subject.partitions)):
+            self._of_answer(response)
+
+    def _add_named_error(self, request: Message, series: list[Message]) -> None:
+        """Prefer the first and the last response with an error that the violation names."""
+        assert self._traced is not None
+        response = self._traced[1].response(request)
+        if response is not None and request in (series[0], series[-1]) and response.sent_us <= self._subject.last_us:
+            is_at_once = response.sent_step == request.read_step
+            (self._of_message(request) if is_at_once else self._of_answer(response)).score += 5 if is_at_once else 7
+
     def _add_stuck(self, request: Message, series: list[Message], error: str | None, closeness: float) -> None:
         """If something is overdue, look for a request that keeps failing, that was given up, or that gets nowhere."""
         assert self._traced is not None
         subject, exchanges = self._subject, self._traced[1]
         times_us = [one.sent_us for one in series] if request is series[0] else []
         until_us = min(subject.time_us, self._traced[0].end_us)
+        if closeness >= 0.5 and subject.has_coordinator and times_us and times_us[-1] - times_us[0] > _LONG_US:
+            until_us = min(until_us, times_us[-1])  # the client may go on with another request that fails alike
         for remark in _retries(times_us, error, until_us):
+            previous = exchanges.previous_failure(request)
+            if previous is not None and closeness >= 0.5:
+                self._of_answer(previous).score += 6
             retried = self._of_message(request, is_sent=True)
             retried.remarks.append(remark)
             retried.score += remark.weight * max(closeness, 0.6) + 1
-        if error and closeness == 1 and request is series[-1] and exchanges.is_last(request) and (
-                self._traced[0].event_count >= subject.end) and not (
+        is_final = (exchanges.is_last(request) and self._traced[0].event_count >= subject.end
+                    and subject.time_us - request.sent_us > _LONG_US / 3)
+        if error and closeness >= (0.5 if error in _PASSING_ERRORS else 1) and is_final and not (
                 len(series) >= _RETRIES or is_control(request) or hasattr(request.content, "request")):
             abandoned = self._of_message(request, is_sent=True)
             abandoned.remarks.append(Remark(UNUSUAL, "it never sent that request again"))
@@ -288,11 +353,17 @@ class Candidates:
             self._of_event(first).remarks += remarks
             self._of_event(first).score += _strength(remarks)
 
+    def _on_path(self, candidate: Candidate, bonus: float) -> None:
+        """Prefer a candidate on a path to the violation. Of several paths, only the best counts."""
+        before = self._followed.get(id(candidate), 0)
+        self._followed[id(candidate)] = max(before, bonus)
+        candidate.score += max(0, bonus - before)
+
     def _follow(self, event: Event, bonus: float) -> None:
         """Follow a fact backwards: to the write that stated it, and along the messages that led to that write."""
         origin = self._origin(event)
         if origin is not None:
-            self._of_event(origin).score += bonus
+            self._on_path(self._of_event(origin), bonus)
             event = origin
         if self._traced is None or event.index >= self._traced[0].event_count:
             return
@@ -303,22 +374,23 @@ class Candidates:
             for index in trace.events_of(step):
                 other = self._past.events[index]
                 if index != event.index and index < self._subject.end and weight_of(other):
-                    self._of_event(other).score += bonus * 0.6 * self._subject.closeness(other)
+                    self._on_path(self._of_event(other), bonus * 0.6 * self._subject.closeness(other))
             if message is None:
                 return
             outside = (*(self._past.header.get("zookeepers") or ()), *(self._past.header.get("clients") or ()))
             if not is_steady(message) and message.answers is None and message.source not in outside:
                 if not is_for_zookeeper(message):
-                    self._of_message(message).score += bonus * 0.6
+                    self._on_path(self._of_message(message), bonus * 0.6)
                 if not hasattr(message.content, "request"):  # a broker only forwards those
-                    self._of_message(message, is_sent=True).score += bonus * 0.8
+                    self._on_path(self._of_message(message, is_sent=True), bonus * 0.8)
                 bonus *= 0.8
-            elif message.answers is not None and not hop and event.type != OBSERVE:
-                self._of_answer(message).score += bonus + 2
+            elif message.answers is not None and not hop and event.type != OBSERVE and (
+                    message.destination == self._past.node_of(event)):
+                self._on_path(self._of_answer(message), bonus + 2)
             elif message.answers is not None and not (
                     is_steady(message) or is_control(message.answers) or is_for_zookeeper(message)
                     or message.destination in outside or hasattr(message.answers.content, "request")):
-                self._of_message(message).score += bonus * 0.8
+                self._on_path(self._of_message(message), bonus * 0.8)
             step, position = message.sent_step, trace.events_of(message.sent_step).stop
 
     def _origin(self, event: Event) -> Event | None:

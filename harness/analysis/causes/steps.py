@@ -1,11 +1,12 @@
 """Chooses at most six steps that lead to a violation, and puts them into sentences."""
 
+import re
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from fencepost.harness.analysis.causes.candidates import Candidate, notable
-from fencepost.harness.analysis.causes.exchanges import (
-    Exchanges,
+from fencepost.harness.analysis.causes.candidates import Candidate, notable, weight_of
+from fencepost.harness.analysis.causes.exchanges import Exchanges
+from fencepost.harness.analysis.causes.messages import (
     error_of,
     is_late,
     is_steady,
@@ -20,8 +21,8 @@ from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import FAULT, Event
 
 MAX_STEPS = 6
-#: What one node does within this time is one step.
-_BURST_US = 5_000
+#: What one node does within this time is one step. Two things that are both important must be closer to be one.
+_BURST_US, _INSTANT_US = 5_000, 100
 #: The maximum number of events in a step (one more if that one is unusual), and of remarks about it.
 _MAX_CLAUSES, _MAX_REMARKS = 2, 3
 #: A candidate with a lower score is no step, and is not added to one.
@@ -69,6 +70,14 @@ def _kind(candidate: Candidate) -> tuple[Any, ...]:
             *(kind for kind, _ in records_of(event)[:1]))
 
 
+def _belongs(other: Candidate, best: Candidate, share: float) -> bool:
+    """Return whether a candidate is part of a better one's step. share: the ratio of their scores."""
+    if _is_fault(other) or _is_fault(best) or other.node != best.node:
+        return False
+    apart_us = abs(other.time_us - best.time_us)
+    return apart_us <= _INSTANT_US or (share <= 0.7 and apart_us <= _BURST_US)
+
+
 def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]]:
     """Group the best candidates into steps, in time order. A repetition counts less; one step is a fault."""
     steps: list[list[Candidate]] = []
@@ -85,9 +94,10 @@ def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]
             continue
         step = [best]
         for other in list(left.values()):
-            if not _is_fault(other) and not _is_fault(best) and other.node == best.node and (
-                    abs(other.time_us - best.time_us) <= _BURST_US):
+            if _belongs(other, best, scores[id(other)] / scores[id(best)]):
                 step.append(left.pop(id(other)))
+            elif other.message is best.message is not None:
+                scores[id(other)] *= 0.85
             elif _kind(other) == _kind(best) and not _is_fault(other):
                 is_retry = any("retried" in remark.words for remark in best.remarks)
                 scores[id(other)] *= 0.3 if is_retry else 0.6 if other.node == best.node else 0.75
@@ -96,8 +106,6 @@ def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]
                 scores[id(other)] *= 0.3
             elif {one.words for one in best.remarks if one.weight} & {one.words for one in other.remarks}:
                 scores[id(other)] *= 0.6
-            elif other.message is best.message is not None:
-                scores[id(other)] *= 0.75
         steps.append(step)
     return sorted(steps, key=lambda step: (step[0].time_us, step[0].position))
 
@@ -118,9 +126,12 @@ def _clauses(candidates: Sequence[Candidate]) -> list[Candidate]:
     best, *others = [one for one in sorted(candidates, key=lambda one: -one.score) if not _is_implied(one, candidates)]
     shown = {_kind(best): best}
     for one in others:
-        is_unusual = one.closeness >= 0.7 and any(remark.weight >= UNUSUAL for remark in one.remarks)
-        is_strong = one.score >= top / 4 if is_unusual else one.score >= top / 2 and one.event is not None
-        is_related = one.closeness >= closest or one.message is best.message
+        is_unusual = one.closeness >= 0.7 and any(
+            remark.weight >= UNUSUAL and remark not in best.remarks for remark in one.remarks)
+        is_strong = one.score >= top / 4 if is_unusual else (
+            one.score >= top / 2 and one.event is not None and weight_of(one.event) > 0)
+        is_related = (one.closeness >= closest or one.message is best.message) and (
+            is_unusual or abs(one.time_us - best.time_us) <= _BURST_US / 4)
         if is_strong and is_related and len(shown) < _MAX_CLAUSES + is_unusual:
             shown.setdefault(_kind(one), one)
     return sorted(shown.values(), key=lambda one: (one.position, one.event is not None))
@@ -144,7 +155,7 @@ class Wording:
     def steps(self, chosen: Sequence[Sequence[Candidate]]) -> list[Step]:
         """Return the steps. If something is overdue, the last one says for how long nothing followed."""
         sent = [step[0].message for step in chosen if step[0].is_sent]
-        steps = [self._step(candidates, sent) for candidates in chosen]
+        steps = [self._step(candidates, sent, [step[0].time_us for step in chosen]) for candidates in chosen]
         subject = self._subject
         if subject.is_overdue and subject.keys and steps and not any("retried" in step.line for step in steps):
             changes = [one for one in notable(subject, self._past.events)
@@ -155,15 +166,17 @@ class Wording:
                                          f"{subject.keys[0]} for {rounded_duration(subject.time_us - last_us)}")
         return steps
 
-    def _step(self, candidates: Sequence[Candidate], sent: Sequence[Message | None]) -> Step:
-        """sent: the messages that other steps describe."""
+    def _step(self, candidates: Sequence[Candidate], sent: Sequence[Message | None], times_us: Sequence[int]) -> Step:
+        """sent: the messages that other steps describe. times_us: the times of all steps."""
         best = candidates[0]
         if best.event is not None and best.event.type == FAULT:
             return Step(best.time_us, best.node, "fault", self.sentence(best.event), [], [best.position],
                         best.position, None)
-        clauses = _clauses(candidates)
+        # A clause must not jump over another step.
+        clauses = _clauses([one for one in candidates if not any(
+            min(one.time_us, best.time_us) < time_us < max(one.time_us, best.time_us) for time_us in times_us)])
         first, *others = dict.fromkeys(map(self._clause, clauses))
-        who = "" if best.node is None else f"{self._past.names(best.node)} "
+        who = re.match(r"\D*\d+ |", first)[0]  # type: ignore[index]  # the pattern always matches
         words = ", then ".join([first, *(other.removeprefix(who) for other in others)])
         remarks = _strongest_remarks(clauses, candidates)
         is_contrary = any(remark.weight >= CONTRARY - 1 for remark in remarks)
@@ -202,10 +215,9 @@ class Wording:
         words, response = words_of(message, self._subject.topics), self._exchanges.response(message)
         error = error_of(response)
         if candidate.is_sent and message.answers is not None:
+            outcome = error_of(message) or words.replace(name_of(message), "success", 1)
             return (f"{names(message.source)} answered {words_of(message.answers, self._subject.topics)} from "
-                    f"{names(message.destination)} with {words.replace(name_of(message), 'success', 1)}"
-                    if error_of(message) is None else f"{names(message.source)} answered {name_of(message.answers)} "
-                    f"from {names(message.destination)} with {error_of(message)}")
+                    f"{names(message.destination)} with {outcome}")
         if candidate.is_sent:
             got = f" and got {error}" if error and response and response.read_us is not None else ""
             return f"{names(message.source)} sent {words} to {names(message.destination)}{got}"

@@ -7,7 +7,8 @@ from typing import Any
 
 from fencepost.harness.analysis.causes.cause import is_partition
 from fencepost.harness.analysis.describer import fault_nodes
-from fencepost.harness.analysis.facts.past import Fields, Past, fields_of, records_of
+from fencepost.harness.analysis.facts.past import Fields, Past, epoch_of, fields_of, records_of
+from fencepost.harness.analysis.facts.transactions import producer_of
 from fencepost.harness.analysis.sentences import record_partition, record_topic
 from fencepost.histories.event import FAULT, OBSERVE, Event
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -20,7 +21,14 @@ _NODE = re.compile(r"(?i)\b(?:node|broker|replica|controller|voter|leader|server
 _TIME = re.compile(r"(\d+\.\d{3,6}) s\b")
 _SINCE = re.compile(r"(?i)(?:been|had|moved|has) [^.]*?since (\d+\.\d+) s\b")
 _OFFSET = re.compile(r"(?i)\boffset (\d+)")
+_ERROR = re.compile(r"\b[A-Z]+(?:_[A-Z]+)+\b")
+_ROW = re.compile("`([^`]+/[^`]+)`")
+_PRODUCER = re.compile(r"\bproducer (\d+)")
+_GROUP = re.compile(r"(?i)\bgroup ([\w-]+)")
+#: The partitions of this many of a transactional id's last states belong to the subject.
+_LAST_STATES = 8
 _PARTITION = re.compile(r"[\w.-]+-\d+")
+_COORDINATED = ("init-transactions", "txn", "group-generation", "consumer-state")
 _CONTROL = ("controller-claimed", "migration-claimed", "migration-step", "broker-list")
 
 
@@ -34,8 +42,10 @@ class Subject:
     """The partitions, groups and nodes of one violation.
 
     violation: as in `results.json`. is_overdue: something did not happen in time. evidence: the events that show it.
+    has_coordinator: one of its keys is a group or a transactional id.
     last_us, end: the time of the last event that can be a cause, and the index after it. onset_us: since when it has
-    been wrong. keys: its partitions, groups and transactional ids. times_us, offsets: those in its message.
+    been wrong. keys: its partitions, groups and transactional ids. producers: the ids' producers.
+    times_us, offsets, errors: those in its message.
     """
 
     def __init__(self, past: Past, violation: Mapping[str, Any], evidence: Sequence[Event]) -> None:
@@ -49,10 +59,14 @@ class Subject:
         since = _SINCE.search(message) if self.is_overdue else None
         self.onset_us = self.time_us if since is None else round(float(since[1]) * 1_000_000)
         self.offsets = [int(offset) for offset in _OFFSET.findall(message)]
-        self._only_named: set[str] = set()
+        self.errors = set(_ERROR.findall(message))
+        self.producers: set[int] = set()
+        #: The keys that are involved, but are not the subject itself.
+        self._further: set[str | None] = set()
         self.keys = self._keys(past, violation.get("key"), message)
         self.partitions = [key for key in self.keys if _has_replicas(past, key)]
-        self.topics = {key.rpartition("-")[0] if is_partition(key) and not past.all("txn", key=key) else key
+        self.has_coordinator = any(past.all(*_COORDINATED, key=key) for key in self.keys)
+        self.topics = {key.rpartition("-")[0] if is_partition(key) and not past.all(*_COORDINATED, key=key) else key
                        for key in self.keys}
         message = re.split("Faults elsewhere|No fault|All faults", message)[0]
         named = [violation.get("node"), *map(int, _NODE.findall(message)), *(one.node for one in self.evidence)]
@@ -64,15 +78,25 @@ class Subject:
 
     def _keys(self, past: Past, key: str | None, message: str) -> list[str]:
         keys = [key, *(one.key for one in self.evidence if one.f != "disk-lost")]
-        for owner in [one for one in keys if one is not None and not _has_replicas(past, one)]:
+        # A row of derived state is named like `transaction/app`.
+        names = [name for row in _ROW.findall(message)[:1] for name in row.split("/")]
+        keys += [name for name in names if past.all(*_COORDINATED, key=name)]
+        writers = {producer_of(one) for one in self.evidence} | set(map(int, _PRODUCER.findall(message)))
+        states = [one for one in past.all("txn-state-written") if one.index < self.end
+                  and (one.key in keys or epoch_of(one, "producer_id") in writers)]
+        self.producers = {epoch_of(one, "producer_id") for one in states}
+        keys += [one.key for one in states]
+        keys += [partition for one in states[-_LAST_STATES:] for partition in one.value["partitions"]]
+        further: list[str | None] = []
+        if any(keys) or not any(one.type == OBSERVE for one in self.evidence):
+            further += [name for name in _PARTITION.findall(message) if _has_replicas(past, name)]
+        further += [name for name in _GROUP.findall(message) if any(one.key == name for one in past.events)]
+        for owner in dict.fromkeys(one for one in (*keys, *further) if one and not _has_replicas(past, one)):
             # A group or a transactional id is stored in a partition of an internal topic.
             stored = (fields_of(one).get("partition") for one in past.events if one.key == owner)
-            keys.append(next((name for name in stored if str(name).startswith("__")), None))
-        if any(keys) or not any(one.type == OBSERVE for one in self.evidence):
-            named = [name for name in _PARTITION.findall(message) if _has_replicas(past, name)]
-            self._only_named = set(named).difference(keys) if any(keys) else set()
-            keys += named
-        return [one for one in dict.fromkeys(keys) if one is not None]
+            further.append(next((name for name in stored if str(name).startswith("__")), None))
+        self._further = set(further).difference(keys) if any(keys) else set()
+        return [one for one in dict.fromkeys((*keys, *further)) if one is not None]
 
     def has_record(self, record: Fields) -> bool:
         """Return whether a metadata record is about one of the keys."""
@@ -99,7 +123,7 @@ class Subject:
         key = None if event.key is None else event.key.partition("/")[0]
         about = [record_partition(one) for _, one in records_of(event) if self.has_record(one)]
         if about or key in self.keys or key in self.topics:
-            return 0.7 if self._only_named.issuperset(about or [key]) else 1
+            return 0.7 if self._further.issuperset(about or [key]) else 1
         if not self.keys:
             if event.type != OBSERVE or (key is not None and _SECTION.get(event.f) != "Processes and disks"):
                 return 0.3 if event.type != OBSERVE or event.node in self.nodes else 0

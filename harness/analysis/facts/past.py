@@ -103,6 +103,11 @@ class Past:
                 event for event in self.all(*sorted(CHANGES)) if str(event.key).partition("/")[0] == partition)
         return self._logs[partition]
 
+    def node_of(self, event: Event) -> int | None:
+        """Return the node of an event; for an operation, that of its client."""
+        clients = self.header.get("clients")
+        return clients[event.process % len(clients)] if clients and event.process is not None else event.node
+
     def stopped(self, node: int, before: int) -> Event | None:
         """Return the event that stopped a node, if it was down."""
         last = self.last(before, "node-started", "node-stopped", node=node)

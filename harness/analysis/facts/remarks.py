@@ -2,9 +2,9 @@
 
 from collections.abc import Callable, Collection, Iterator
 
-from fencepost.harness.analysis.facts import controllers, groups, partitions
+from fencepost.harness.analysis.facts import controllers, groups, partitions, transactions
 from fencepost.harness.analysis.facts.past import CONTEXT, CONTRARY, UNUSUAL, Past, Remark, at, epoch_of, fields_of
-from fencepost.histories.event import OBSERVE, Event
+from fencepost.histories.event import FAULT, OBSERVE, Event
 
 #: What reading an event raises if it lacks a field. A history from another version may.
 MALFORMED: tuple[type[Exception], ...] = (AttributeError, KeyError, IndexError, TypeError, ValueError)
@@ -14,7 +14,12 @@ _REMARKERS: dict[str, tuple[_Remarker, ...]] = {
     "high-watermark": (partitions.high_watermark,),
     "follower-start": (partitions.follower_start, partitions.topic_identity),
     "leader-start": (partitions.leader_start, partitions.topic_identity),
-    "log-append": (partitions.log_append,),
+    "log-append": (partitions.log_append, transactions.append),
+    "txn-state-written": (transactions.state_written,),
+    "txn": (transactions.completion,),
+    "producers-expired": (transactions.producers_expired,),
+    "consumer-rebalanced": (groups.rebalanced,),
+    "consumer-group-changed": (groups.group_changed,),
     "log-truncate": (partitions.log_shortened,),
     "disk-lost": (partitions.log_shortened,),
     "log-opened": (partitions.log_shortened, partitions.topic_identity),
@@ -50,11 +55,11 @@ _REMARKERS: dict[str, tuple[_Remarker, ...]] = {
 
 def remarks_on(past: Past, event: Event, about: Collection[str]) -> list[Remark]:
     """Return the remarks about an event. about: the partitions that matter in an event that concerns several."""
-    if event.type != OBSERVE:
+    if event.type == FAULT:
         return []
     try:
-        found = [remark for remarker in (_other_epochs, _superseded, *_REMARKERS.get(event.f, ()))
-                 for remark in remarker(past, event)]
+        general = (_other_epochs, _superseded) if event.type == OBSERVE else ()
+        found = [remark for remarker in (*general, *_REMARKERS.get(event.f, ())) for remark in remarker(past, event)]
         return [*found, *partitions.metadata_write(past, event, about)] if event.f == "metadata-write" else found
     except MALFORMED:
         return []

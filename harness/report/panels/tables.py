@@ -5,6 +5,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from fencepost.harness.analysis.causes.subject import Subject
+from fencepost.harness.analysis.facts.groups import owned
 from fencepost.harness.analysis.facts.past import Past, epoch_of
 from fencepost.harness.report.panels.moments import Moment, distinct
 
@@ -39,7 +40,7 @@ def _assigned(past: Past, group: str, before: int) -> Cells:
         return {}
     if last.f == "group-assignment":
         epoch = f"generation {epoch_of(last, 'generation')}"
-        members = {member: f"assigned {_listed(owned)}" for member, owned in last.value["assignment"].items()}
+        members = {member: f"assigned {_listed(own)}" for member, own in last.value["assignment"].items()}
     else:
         epoch = f"group epoch {epoch_of(last, 'group_epoch')}"
         members = {member: f"epoch {one['epoch']}, assigned {_listed(one['assigned'])}"
@@ -57,26 +58,18 @@ def _assigned(past: Past, group: str, before: int) -> Cells:
 
 
 def _believed(past: Past, group: str, before: int) -> Cells:
-    owned: dict[str, dict[str, None]] = {}
-    epochs: dict[str, str] = {}
-    for event in past.all("consumer-rebalanced", "partition-owned", key=group):
-        if event.index >= before:
-            break
-        if event.f == "partition-owned":
-            for partitions in owned.values():
-                partitions.pop(event.value["partition"], None)
-            if event.value["owner"] is not None:
-                owned.setdefault(event.value["owner"], {})[event.value["partition"]] = None
-            continue
-        consumer, changed = str(event.value["consumer"]), dict.fromkeys(event.value["partitions"])
-        held = owned.get(consumer, {})
-        owned[consumer] = held | changed if event.value["how"] == "assigned" else {
-            one: None for one in held if one not in changed}
-        epochs[consumer] = f" in epoch {epoch_of(event, 'generation')}, as {event.value['member']}"
-    owners = Counter(partition for partitions in owned.values() for partition in partitions)
-    return {f"consumer {name}": (f"believes it owns {_listed(list(partitions))}{epochs.get(name, '')}",
+    held = {consumer: list(partitions) for consumer, partitions in owned(past, group, before).items()}
+    claims = {one.value["partition"]: one.value["owner"] for one in past.all("partition-owned", key=group)
+              if one.index < before}
+    for partition, owner in claims.items():
+        if owner is not None:
+            held.setdefault(owner, []).append(partition)
+    last = {str(one.value["consumer"]): f" in epoch {epoch_of(one, 'generation')}, as {one.value['member']}"
+            for one in past.all("consumer-rebalanced", key=group) if one.index < before}
+    owners = Counter(partition for partitions in held.values() for partition in partitions)
+    return {f"consumer {name}": (f"believes it owns {_listed(partitions)}{last.get(name, '')}",
                                  "wrong" if any(owners[one] > 1 for one in partitions) else "")
-            for name, partitions in owned.items()}
+            for name, partitions in held.items()}
 
 
 def _offsets(past: Past, group: str, before: int) -> Cells:

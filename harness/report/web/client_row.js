@@ -2,11 +2,12 @@
 /* The row of a client: its operations with their outcome. */
 
 class ClientRow {
-  constructor(name, operations, events, tall) {
+  constructor(name, operations, events, picture, client) {
+    this.node = picture.client_nodes?.[client];
     this.label = name;
     this.operations = operations;
     // A history without servers has room to show arguments and results.
-    this.height = tall ? 26 : 16;
+    this.height = picture.nodes.length ? 19 : 26;
     this.events = events;
     // Where several operations share a pixel, the outcome with the highest rank is shown.
     this.spans = operations.map(([, begin, end]) => [

@@ -60,7 +60,7 @@ function legend(place, {paint, rows}) {
     elects: ["candidate", paint.follows, ["paused", paint.leads]],
     outside: ["follower outside the ISR", paint.line],
     paused: ["paused", paint.paper, ["paused", paint.fault]],
-    cut: ["cut off", paint.paper, ["cut", paint.fault]],
+    cut: ["cut off, or messages held", paint.paper, ["cut", paint.fault]],
     slow: ["slow", paint.paper, ["slow", paint.fault]],
     ok: ["operation: ok", paint.outcomes.ok],
     fail: ["failed", paint.outcomes.fail],

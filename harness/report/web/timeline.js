@@ -74,7 +74,8 @@ class Timeline {
     for (const each of operations) byClient.get(each[0]).push(each);
     const clients = picture.clients.filter(([client]) => {
       const own = byClient.get(client);
-      return own.length && (!isFolded || own.some(each => marked.includes(each[1]) || marked.includes(each[2])));
+      const acts = involved.includes(picture.client_nodes?.[client] ?? NaN);
+      return own.length && (!isFolded || acts || own.some(each => marked.includes(each[1]) || marked.includes(each[2])));
     });
     const partitions = picture.partitions.filter(lane => kept("partition", lane.key, isAbout(lane)));
     const rowsOf = lanes => lanes.map(lane => partitionRows(lane, picture.nodes));
@@ -86,7 +87,7 @@ class Timeline {
         ...(isFolded && replicas.length ? [] : outageRows(picture.no_controller || [], "unavailable")),
       ],
       ...rowsOf(partitions.filter(lane => !isAbout(lane))),
-      clients.map(([client, name]) => new ClientRow(name, byClient.get(client), this.events, !picture.nodes.length)),
+      clients.map(([client, name]) => new ClientRow(name, byClient.get(client), this.events, picture, client)),
       isFolded || operations.length < CHARTED
         ? []
         : [new RateRow(operations, this.events), new LatencyRow(operations, this.events)],
@@ -101,6 +102,7 @@ class Timeline {
     for (const row of this.rows) {
       if (row instanceof NodeRow) this.places.set(`node ${row.lane.node}`, row);
       if (row instanceof ReplicaRow) this.places.set(`replica ${row.node} ${row.lane.key}`, row);
+      if (row instanceof ClientRow && row.node !== undefined) this.places.set(`node ${row.node}`, row);
       if (row instanceof ClientRow)
         for (const position of row.operations.flatMap(each => each.slice(1))) this.places.set(position, row);
       if (row instanceof SpanRow) for (const each of row.spans) this.places.set(each[3], row);
