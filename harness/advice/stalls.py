@@ -73,6 +73,8 @@ class _Run:
     def __init__(self, spec: RunSpec) -> None:
         config = config_of(spec)
         self._waits = waits_of(spec, config)
+        self._heartbeat_us = (config.kafka.group_consumer_heartbeat_interval_us if config.client.uses_consumer_protocol
+                              else config.client.heartbeat_interval_us)
         self._driver = driver = Driver(spec, self._waits.step_us)
         #: The members that poll, and for each partition the time and the member of its last record.
         self._members: list[int] = []
@@ -128,7 +130,9 @@ class _Run:
             self._driver.cluster.clients[_NEW].consumer.member = None
             times_us[case] = max(self._settle().values())
             if case == LEAVE:
-                self._join()
+                # A member that joins just before the others' heartbeats waits longest for its own next one.
+                self._driver.sleep(self._heartbeat_us * 9 // 10)
+                times_us[JOIN] = max(times_us[JOIN], *self._join().values())
         own = [partition for partition, (_, member) in self._read.items() if member == _STEADY]
         self._members.remove(_OTHER)
         self._call(_OTHER, {**self._poll(), "busy_us": 2 * LIMIT_US})

@@ -123,10 +123,11 @@ def read_configuration(options: dict[str, Any], description: Description, mode: 
             wrong.extend(error.args)
             return nothing
 
-    def client(option: str, scope: str) -> GivenProperties:
-        path = options[option]
-        return GivenProperties() if path is None else read(lambda: read_client(
+    def client(scope: str, given: list[Property]) -> GivenProperties:
+        path = options[f"{scope}_properties"]
+        of_file = GivenProperties() if path is None else read(lambda: read_client(
             path, scope, release, options["client_library"], options["spring_profile"]), GivenProperties())
+        return read(lambda: _with_options(of_file, given, scope, release), GivenProperties())
 
     def read_ensemble() -> GivenZooKeeper:
         path, given = options["zookeeper_properties"], description.zookeeper_properties
@@ -146,9 +147,8 @@ def read_configuration(options: dict[str, Any], description: Description, mode: 
         read(lambda: read_topic_properties(
             named(options["topic_config"], "--topic-config", "min.insync.replicas=2")), GivenProperties()),
         read(lambda: read_old_consumer_properties(consumer_options(options)[0]), GivenProperties()),
-        client("producer_properties", "producer"),
-        read(lambda: _with_options(client("consumer_properties", "consumer"), consumer_options(options)[1], release),
-             GivenProperties()),
+        client("producer", named(options.get("producer_property", ()), "--producer-property", "transactional.id=app")),
+        client("consumer", consumer_options(options)[1]),
         nodes[0][0] if nodes else "options")
     if wrong:
         raise PropertyError(*dict.fromkeys(wrong))
@@ -166,14 +166,14 @@ def consumer_options(options: dict[str, Any]) -> tuple[list[Property], list[Prop
     return (given, []) if any(near and near[0] not in current for near in names) else ([], given)
 
 
-def _with_options(of_file: GivenProperties, given: list[Property], release: str) -> GivenProperties:
-    """Return the consumers' properties with those of the command line, which must be known and replace the file's."""
-    unknown = [unknown_name(item, "consumer") for item in given if item.name not in known_names("consumer")]
+def _with_options(of_file: GivenProperties, given: list[Property], scope: str, release: str) -> GivenProperties:
+    """Return a client's properties with those of the command line, which must be known and replace the file's."""
+    unknown = [unknown_name(item, scope) for item in given if item.name not in known_names(scope)]
     if unknown:
         raise PropertyError(*unknown)
     if not given:
         return of_file
-    both = read_client_file([*of_file.items.values(), *given], "consumer", release)
+    both = read_client_file([*of_file.items.values(), *given], scope, release)
     both.not_modelled = list(dict.fromkeys((*of_file.not_modelled, *both.not_modelled)))
     both.remarks = list(dict.fromkeys((*of_file.remarks, *both.remarks)))
     return both

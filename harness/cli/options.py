@@ -87,6 +87,8 @@ _SPEC_OPTIONS = (
                  help="An active Spring profile.  [default: spring.profiles.active]"),
     click.option("--topic-config", type=Name("name=value", completion.topic_properties, "min.insync.replicas=2"),
                  multiple=True, help="Set a property of all topics."),
+    click.option("--producer-property", multiple=True, metavar="NAME=VALUE",
+                 help="Set a producer property, such as transactional.id=app."),
     click.option("--consumer-property", multiple=True, metavar="NAME=VALUE",
                  help="Set a consumer property, such as group.protocol=consumer; or, with --mode zk, one from before "
                  "Kafka 0.9 (offsets.storage=zookeeper)."),
@@ -288,7 +290,7 @@ def _describes_cluster(options: dict[str, Any]) -> bool:
 
     return bool(consumer_options(options)[0]) or any(options.get(name) for name in (
         "controllers", "zookeepers", "brokers", "combined", "profile", *CLUSTER_FILES, "bootstrap_server",
-        "zookeeper_properties", "producer_properties", "consumer_properties", "topic_config"))
+        "zookeeper_properties", "producer_properties", "producer_property", "consumer_properties", "topic_config"))
 
 
 def _mode(options: dict[str, Any], nodes: list[Any]) -> str | None:

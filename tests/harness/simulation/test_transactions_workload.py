@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 import pytest
+from command_line import spec_of
 from transactional_run import TO_0, TO_1, WORKER, spec_with, txn
 
 from fencepost.harness.runs.run import run
@@ -78,3 +79,11 @@ def test_a_zombie_worker_cannot_commit_and_its_input_is_processed_once():
         txn(1000, TO_0), txn(1500, ["lose-group", "leave"], ["pause", 1_500_000], **WORKER),
         txn(2200, client=1, **{**WORKER, "key": "successor"}),
     ) == [("ok", None), ("ok", None), ("fail", "UNKNOWN_MEMBER_ID")]
+
+
+def test_the_options_choose_the_workload():
+    assert uses_transactions(spec_of("--workload", "transactions", "--mode", "zk").spec)
+    assert uses_transactions(spec_of("--producer-property", "transactional.id=pay").spec)
+    assert not uses_transactions(spec_of("--producer-property", "transactional.id=pay", "--workload", "plain").spec)
+    with pytest.raises(InputError, match=r"did you mean transactional\.id"):
+        spec_of("--producer-property", "transaction.id=pay")
