@@ -10,6 +10,7 @@ from typing import Any
 
 from fencepost.harness.simulation.spec import RunSpec, check_spec, spec_from_data
 from fencepost.histories.errors import InputError
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.configuration.checked import read_server_properties, read_topic_properties
 from fencepost.model.configuration.known import server_fields
 from fencepost.model.configuration.properties_file import Property
@@ -96,7 +97,7 @@ def wire_spec(
     given = dict(properties or {})
     read_server_properties(Property(name, value, "properties") for name, value in given.items())
     own = {name: given.pop(name) for name in WIRE_PROPERTIES if name in given}
-    for name in given.keys() - server_fields().keys():
+    for name in sorted(given.keys() - server_fields().keys()):
         raise InputError(f"{name}: the simulated cluster does not use this property; remove it")
     factor = min(brokers, int(given.get("default.replication.factor", 3)))
     replication = {"default.replication.factor": str(factor), "min.insync.replicas": str(min(2, factor))}
@@ -111,12 +112,16 @@ def wire_spec(
 
 def check_wire_spec(spec: WireSpec, where: str) -> None:
     """Raise InputError if the cluster cannot start with these topics. Faults are checked when they are injected."""
+    if spec.run.mode not in ("kraft", "zk"):
+        raise InputError(f"{where}: mode {spec.run.mode!r:.60}: real clients can use kraft or zk")
     check_spec(replace(spec.run, faults=[]), where)
     read_server_properties(Property(name, value, where) for name, value in spec.properties.items())
     names = [topic.name for topic in spec.topics]
     for topic in spec.topics:
         if not is_topic(topic.name):
             raise InputError(f"topic {topic.name!r:.60}: a name has 1 to 249 letters, digits, '.', '_' and '-'")
+        if topic.name in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC):
+            raise InputError(f"topic {topic.name}: the cluster creates this internal topic itself; remove it")
         if names.count(topic.name) > 1:
             raise InputError(f"topic {topic.name}: it is given twice")
         for what, number, most in (("partitions", topic.partitions, spec.limits.partitions),

@@ -65,7 +65,7 @@ class Call:
         self._respond_at(offset if self.context.mode == "kraft" else -1, self.node.now_us + _METADATA_WAIT_US, values)
 
     def _respond_at(self, offset: int, deadline_us: int, values: Values) -> None:
-        if self.broker.metadata_offset() + 1 >= offset or self.node.now_us >= deadline_us:
+        if self.broker.metadata_offset() >= offset or self.node.now_us >= deadline_us:
             self.respond(**values)
         else:
             self.node.schedule(_METADATA_CHECK_US, self._respond_at, offset, deadline_us, values)

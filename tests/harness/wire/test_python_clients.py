@@ -59,6 +59,10 @@ def with_confluent_kafka(servers: str, protocol: str = "classic") -> list[Sent]:
     return read
 
 
+def with_the_consumer_protocol(servers: str) -> list[Sent]:
+    return with_confluent_kafka(servers, "consumer")
+
+
 def as_sent(polled: dict[Any, list[Any]]) -> list[Sent]:
     return [(one.key, one.value, list(one.headers), one.timestamp) for records in polled.values() for one in records]
 
@@ -102,7 +106,8 @@ def with_aiokafka(servers: str) -> list[Sent]:
     return asyncio.run(asyncio.wait_for(run(), TIMEOUT_S))
 
 
-@pytest.mark.parametrize("client", [with_confluent_kafka, with_kafka_python, with_aiokafka])
+@pytest.mark.parametrize("client", [
+    with_confluent_kafka, with_the_consumer_protocol, with_kafka_python, with_aiokafka])
 def test_a_client_writes_and_reads_through_failovers(client: Callable[[str], list[Sent]]) -> None:
     with WireServer(wire_spec(1, topics=[Topic("orders", 1)], faults=FAULTS)) as server:
         assert client(server.bootstrap_servers()) == RECORDS

@@ -1,0 +1,28 @@
+"""The simulated broker as the peer of an exchange."""
+
+from wire_cluster import WireCluster
+from wire_exchanges import PROPERTIES
+from wire_exchanges.peer import Peer
+
+from fencepost.harness.wire.spec import wire_spec
+
+
+class SimulatedPeer(Peer):
+    """sent: all bytes so far, by request."""
+
+    def __init__(self, name: str, mode: str = "kraft") -> None:
+        super().__init__(name)
+        self.cluster = WireCluster(wire_spec(1, brokers=1, properties=PROPERTIES, mode=mode))
+        self.sent: list[bytes] = []
+        self._connection = self.cluster.connect(1)
+
+    def exchange(self, frames: bytes) -> bytes | None:
+        self.sent.append(frames)
+        self._connection.send(frames)
+        frame = self._connection.receive()
+        if frame is None:
+            self._connection = self.cluster.connect(1)
+        return frame
+
+    def wait(self) -> None:
+        self.cluster.run_for(100_000)
