@@ -1,0 +1,95 @@
+"""Unmodified clients in Go and Java work through failovers of the simulated cluster."""
+
+import json
+import shutil
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+pytest.importorskip("kio", reason="kio is not installed, so there is no wire protocol")
+
+from real_side.node import java
+from sequences.settings import jars_or_skip
+from wire_cluster import assert_valid
+from wire_exchanges import VERSION
+
+from fencepost.harness.real.java.distributions import java_command
+from fencepost.harness.wire.server import WireServer
+from fencepost.harness.wire.spec import Topic, wire_spec
+
+pytestmark = pytest.mark.conformance
+
+SOURCES = Path(__file__).with_name("wire_clients")
+TIMEOUT_S = 600
+
+
+def kill_at(point: str, count: int = 1) -> dict[str, Any]:
+    return {"kind": "kill", "at_point": {"point": f"application:{point}", "count": count}, "target": "here",
+            "duration": "1s"}
+
+
+@contextmanager
+def cluster(*faults: dict[str, Any]) -> Iterator[str]:
+    """Yield the servers. Afterwards every fault must have killed a broker, and no connection been refused."""
+    with WireServer(wire_spec(1, topics=[Topic("input", 2), Topic("output", 2)], faults=faults)) as server:
+        yield server.bootstrap_servers()
+    assert_valid(server.execution)
+    assert sum(event.f == "node-stopped" for event in server.execution.recorder.events) == len(faults)
+    assert not server.execution.gateway.refused
+
+
+def output_of(command: list[str], text: str = "", folder: Path | None = None) -> str:
+    done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=TIMEOUT_S, cwd=folder)
+    assert done.returncode == 0, done.stdout[-2000:] + done.stderr[-4000:]
+    return done.stdout
+
+
+def test_franz_go_copies_each_record_once(tmp_path: Path) -> None:
+    if shutil.which("go") is None:
+        pytest.skip("go was not found, so franz-go cannot be tested")
+    output_of(["go", "build", "-buildvcs=false", "-o", str(tmp_path / "copy"), "."], folder=SOURCES / "franz")
+    faults = kill_at("producing:input", 50), kill_at("ending-transaction", 3), kill_at("fetched:output")
+    with cluster(*faults) as servers:
+        copies = output_of([str(tmp_path / "copy"), servers]).split()
+    assert sorted(map(int, copies)) == list(range(200))
+
+
+def test_kafka_streams_counts_each_word_once(tmp_path: Path) -> None:
+    jars_or_skip(VERSION)
+    if shutil.which("mvn") is None or shutil.which("javac") is None:
+        pytest.skip("Maven or a JDK was not found, so Kafka Streams cannot be tested")
+    output_of(["mvn", "-q", "-B", "--strict-checksums", "-f", str(SOURCES / "streams.xml"),
+               f"-Dkafka.version={VERSION}", f"-DoutputDirectory={tmp_path}", "dependency:copy-dependencies"])
+    with cluster(kill_at("acknowledged-in-transaction:output", 2), kill_at("ending-transaction", 10)) as servers:
+        lines = output_of(java_command(
+            f"{tmp_path}/*", str(SOURCES / "WordCount.java"), servers, str(tmp_path / "state"))).splitlines()
+    for word in ("fence", "post", "wire"):
+        assert [int(line.split()[1]) for line in lines if line.startswith(word)] == list(range(1, 201))
+
+
+def test_the_console_tools_write_read_and_administer(tmp_path: Path) -> None:
+    jars_or_skip(VERSION)
+    numbers = [str(number) for number in range(30)]
+    with cluster(kill_at("producing", 5), kill_at("fetched")) as servers:
+
+        def tool(name: str, arguments: str, text: str = "") -> str:
+            main = name if name.startswith("kafka.") else f"org.apache.kafka.tools.{name}"
+            return output_of(java(VERSION, main, "--bootstrap-server", servers, *arguments.split()), text)
+
+        assert "Created topic" in tool("TopicCommand", "--create --topic orders --config retention.ms=5000000")
+        tool("ConsoleProducer", "--topic orders --sync --compression-codec lz4 --message-send-max-retries 100",
+             "\n".join(numbers))
+        read = tool("consumer.ConsoleConsumer", "--topic orders --group g --from-beginning --max-messages 30")
+        assert [line for line in read.splitlines() if line.isdecimal()] == numbers
+        group = tool("consumer.group.ConsumerGroupCommand", "--describe --group g")
+        assert group.splitlines()[-1].split()[:6] == ["g", "orders", "0", "30", "30", "0"]
+        tool("kafka.admin.ConfigCommand", "--alter --topic orders --add-config max.message.bytes=5000")
+        assert "max.message.bytes=5000" in tool("TopicCommand", "--describe --topic orders")
+        (tmp_path / "offsets.json").write_text(
+            json.dumps({"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": 7}]}))
+        assert "low_watermark: 7" in tool("DeleteRecordsCommand", f"--offset-json-file {tmp_path}/offsets.json")
+        assert "orders:0:7" in tool("GetOffsetShell", "--topic orders --time earliest")
