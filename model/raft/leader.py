@@ -119,6 +119,11 @@ class LeaderRole(ElectionRole):
         return self.state == LEADER
 
     @property
+    def voter_end_offsets(self) -> dict[int, int]:
+        """The log end offset of each voter as this leader knows it, or -1. It is empty on other replicas."""
+        return dict(self._leader.end_offsets) if self.is_leader else {}
+
+    @property
     def next_offset(self) -> int:
         """The offset that the next appended record gets. Only meaningful on the leader."""
         if self.state == LEADER and self._leader.pending:

@@ -77,7 +77,7 @@ def test_the_console_tools_write_read_and_administer(tmp_path: Path) -> None:
     with cluster(kill_at("producing", 5), kill_at("fetched")) as servers:
 
         def tool(name: str, arguments: str, text: str = "") -> str:
-            main = name if name.startswith("kafka.") else f"org.apache.kafka.tools.{name}"
+            main = f"org.apache.kafka.tools.{name}"
             return output_of(java(VERSION, main, "--bootstrap-server", servers, *arguments.split()), text)
 
         assert "Created topic" in tool("TopicCommand", "--create --topic orders --config retention.ms=5000000")
@@ -87,9 +87,10 @@ def test_the_console_tools_write_read_and_administer(tmp_path: Path) -> None:
         assert [line for line in read.splitlines() if line.isdecimal()] == numbers
         group = tool("consumer.group.ConsumerGroupCommand", "--describe --group g")
         assert group.splitlines()[-1].split()[:6] == ["g", "orders", "0", "30", "30", "0"]
-        tool("kafka.admin.ConfigCommand", "--alter --topic orders --add-config max.message.bytes=5000")
+        tool("ConfigCommand", "--alter --topic orders --add-config max.message.bytes=5000")
         assert "max.message.bytes=5000" in tool("TopicCommand", "--describe --topic orders")
         (tmp_path / "offsets.json").write_text(
             json.dumps({"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": 7}]}))
         assert "low_watermark: 7" in tool("DeleteRecordsCommand", f"--offset-json-file {tmp_path}/offsets.json")
         assert "orders:0:7" in tool("GetOffsetShell", "--topic orders --time earliest")
+        assert "LeaderId:" in tool("MetadataQuorumCommand", "describe --status")

@@ -30,6 +30,9 @@ _BROKER_DEFAULTS = {
     **TOPIC_PROPERTIES, "max.message.bytes": "message.max.bytes", "cleanup.policy": "log.cleanup.policy",
     **{f"message.timestamp.{name}": f"log.message.timestamp.{name}"
        for name in ("type", "before.max.ms", "after.max.ms")}}
+#: The properties that describe a broker, from the fields of its endpoint.
+_OF_NODE = {"node.id": "{node_id}", "broker.id": "{node_id}",
+            **dict.fromkeys(("listeners", "advertised.listeners"), "PLAINTEXT://{host}:{port}")}
 #: The broker properties that can change while a broker runs, by their beginning (DynamicBrokerConfig).
 _DYNAMIC = (
     "log.", "message.max.bytes", "min.insync.replicas", "unclean.leader.election.enable", "compression.", "num.io.",
@@ -57,12 +60,13 @@ def _topic_synonyms(call: Call, name: str, own: str | None) -> _Synonyms:
 
 def _broker_synonyms(call: Call, name: str) -> _Synonyms:
     context, definition = call.context, definitions("broker", _RELEASE).get(name)
-    static = {"node.id": str(call.node.node_id), "broker.id": str(call.node.node_id),
-              "broker.rack": call.listener.racks.get(call.node.node_id)}
+    static = None if name not in _OF_NODE else _OF_NODE[name].format(**call.endpoint(call.node.node_id))
+    if name == "broker.rack":
+        static = call.listener.racks.get(call.node.node_id)
     places = (
         (call.image.config("broker", str(call.node.node_id), name), _OF_BROKER),
         (call.image.config("broker", "", name), _OF_CLUSTER),
-        (context.properties.get(name) if name in context.given else static.get(name), _STATIC))
+        (context.properties.get(name) if name in context.given else static, _STATIC))
     return [*((name, value, source) for value, source in places if value is not None),
             (name, None if definition is None else _default(definition), _DEFAULT)]
 

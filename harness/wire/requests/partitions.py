@@ -9,6 +9,7 @@ from fencepost.harness.wire.codec.writer import Values
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.protocol import errors
 
+METADATA_TOPIC = "__cluster_metadata"
 INTERNAL_TOPICS = (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)
 
 

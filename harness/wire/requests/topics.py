@@ -9,13 +9,12 @@ from fencepost.harness.wire.broker.listener import WireListener
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
 from fencepost.harness.wire.requests.configs import described_topic_configs, topic_config_error
-from fencepost.harness.wire.requests.partitions import INTERNAL_TOPICS
+from fencepost.harness.wire.requests.partitions import INTERNAL_TOPICS, METADATA_TOPIC
 from fencepost.model.controller.configuration_control import is_legal_topic_name
 from fencepost.model.metadata.records import CLUSTER_NAME
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest, AdminResponse
 
-_METADATA_TOPIC = "__cluster_metadata"
 _TWICE = Refusal(errors.INVALID_REQUEST, "Duplicate topic name.")
 #: Kafka's words, because applications search for them.
 _EXISTS = "Topic '{}' already exists."
@@ -27,7 +26,7 @@ def create_on_first_use(call: Call, name: str) -> str:
         return errors.TOPIC_AUTHORIZATION_FAILED
     creating = call.listener.creating
     partitions = call.context.config.num_partitions * (len(creating) + 1)
-    if name not in creating and name != _METADATA_TOPIC and _limit_error(call, partitions) is None:
+    if name not in creating and name != METADATA_TOPIC and _limit_error(call, partitions) is None:
         creating.add(name)
         request = AdminRequest("create-topic", {"name": name})
         process = call.listener.changes.invoke(call.reply.peer, request)
@@ -80,7 +79,7 @@ def _partition_count(call: Call, topic: Message) -> int:
 
 def _creation_error(call: Call, topic: Message) -> Refusal | None:
     name = topic.name
-    if name == _METADATA_TOPIC:
+    if name == METADATA_TOPIC:
         return Refusal(errors.INVALID_REQUEST, f"{name} is reserved for the metadata log")
     if not is_legal_topic_name(name):
         return Refusal(errors.INVALID_TOPIC_EXCEPTION, "a name has 1 to 249 letters, digits, '.', '_' and '-'")

@@ -144,6 +144,14 @@ def replicas(peer: Peer) -> None:
         peer.ask("describe_log_dirs", version, topics=[{"topic": topic[0], "partitions": [0, 1]}])
 
 
+def quorum(peer: Peer) -> None:
+    for version, name in enumerate(("__cluster_metadata", "__cluster_metadata", "other")):
+        peer.ask("describe_quorum", version, topics=[{"topic_name": name, "partitions": [{}]}], only=lambda response: [
+            response["error_code"], *((one["error_code"], one["leader_id"] in [
+                voter["replica_id"] for voter in one["current_voters"]])
+                for one in response["topics"][0]["partitions"])])
+
+
 def acls_without_an_authorizer(peer: Peer) -> None:
     anything = {"resource_type_filter": 1, "pattern_type_filter": 1, "operation": 1, "permission_type": 1}
     peer.ask("describe_acls", 3, **anything)
@@ -153,4 +161,4 @@ def acls_without_an_authorizer(peer: Peer) -> None:
         "permission_type": 3}])
 
 
-EXCHANGES = (metadata, topic_creation, topic_changes, configs, replicas, acls_without_an_authorizer)
+EXCHANGES = (metadata, topic_creation, topic_changes, configs, replicas, quorum, acls_without_an_authorizer)
