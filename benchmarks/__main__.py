@@ -3,7 +3,7 @@
 import os
 import platform
 
-from benchmarks import advise, explanations, kernel, linearizability, simulation
+from benchmarks import advise, explanations, kernel, linearizability, simulation, wire
 
 print(f"{platform.python_implementation()} {platform.python_version()} on {platform.system()} {platform.machine()}, "
       f"{os.cpu_count()} cores")
@@ -11,4 +11,5 @@ kernel.main()
 simulation.main([])
 advise.main([])
 explanations.main([])
+wire.main([])
 linearizability.main(["--timeout", "10"])

@@ -85,10 +85,11 @@ def _cpu_s(pid: int) -> float:
 
 
 def _write(producer: Producer, records: int) -> None:
-    failures = []
+    failures: list[object] = []
     for number in range(records):
         producer.produce(_TOPIC, b"%100d" % number, partition=0, on_delivery=lambda error, _: failures.append(error))
-    assert producer.flush(120) == 0 and not failures, failures[:1]
+    assert producer.flush(120) == 0
+    assert not failures, failures[0]
 
 
 def _read(consumer: Consumer, records: int) -> None:
@@ -102,7 +103,7 @@ def measure(start: Callable[[], contextlib.AbstractContextManager[Started]], rou
     """Return the wall and CPU seconds until ready, the share of a core when idle, and records a CPU-second."""
     with start() as (pid, servers, began):
         common = {"bootstrap.servers": servers, "log_level": 0, "reconnect.backoff.max.ms": 100}
-        first = Producer(common)
+        first = Producer({**common, "delivery.report.only.error": True})
         _write(first, 1)
         ready_s, ready_cpu_s = time.monotonic() - began, _cpu_s(pid)
         time.sleep(idle_s)
