@@ -77,7 +77,9 @@ TRANSACTION_RANGES: Ranges = {
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": (20, 1000),
     "transaction.state.log.num.partitions": (1, 3),
     "transaction.state.log.load.buffer.size": (BYTES_PER_RECORD, 64 * BYTES_PER_RECORD),
-    "add.partitions.to.txn.retry.backoff.max.ms": (1, 200), "fencepost.producer.epoch.max": (3, 24)}
+    "add.partitions.to.txn.retry.backoff.max.ms": (1, 200), "fencepost.producer.epoch.max": (3, 24),
+    # A retry must often come before the transaction or the consumer's session times out.
+    "request.timeout.ms": (500, 1000)}
 #: An id expires only if both are short.
 ID_EXPIRY_RANGES: Ranges = {
     "transactional.id.expiration.ms": (500, 6000),
