@@ -101,3 +101,38 @@ def test_a_replica_whose_log_has_diverged_knows_the_producers_of_later_records()
     producers = {"producer/7": [0, -1, [[0, 0], [2, 2]]]}
     history.about("derived-state", 2, {"what": "log", "epochs": [[0, 0], [1, 2]], "producers": producers})
     assert broken_rules(history.header, history.events, DerivedFromLogs) == []
+
+
+@pytest.mark.parametrize(("rows", "unsettled", "is_wrong"), [
+    ({"transaction/a": "Ongoing"}, [], False), ({}, ["a"], False),
+    ({"transaction/a": "Empty"}, [], True), ({}, [], True),
+    ({"transaction/a": "Ongoing", "transaction/b": "Empty"}, [], True)])
+def test_a_transaction_coordinator_has_the_last_record_of_each_settled_id(
+    rows: dict[str, Any], unsettled: list[str], is_wrong: bool
+) -> None:
+    history = PartitionHistory()
+    history.about("log-opened", 1, {"log_start_offset": 0, "end_offset": 0, "high_watermark": 0})
+    history.about("log-append", 1, {
+        "base_offset": 0, "records": ["a=Empty", "b=Empty", "a=Ongoing", "b=None"], "role": "leader"}, leader_epoch=0)
+    assert broken(history, what="transactions", rows=rows, unsettled=unsettled) == ["TxnStateMatchesLog"] * is_wrong
+
+
+@pytest.mark.parametrize(("verdict", "rows", "is_wrong"), [
+    (None, {"pending offset/g/a-0/7": "5", "pending offset/g/a-1/7": "5"}, False), (None, {}, True),
+    ("ABORT", {}, False), ("ABORT", {"latest offset/g/a-0": "5"}, True),
+    ("COMMIT", {"latest offset/g/a-0": "5"}, False),
+    ("COMMIT", {"latest offset/g/a-0": "5", "latest offset/g/a-1": "5"}, True)])
+def test_an_offset_of_a_transaction_counts_from_its_commit_unless_a_later_one_exists(
+    verdict: str | None, rows: dict[str, Any], is_wrong: bool
+) -> None:
+    history = PartitionHistory()
+    history.about("log-opened", 1, {"log_start_offset": 0, "end_offset": 0, "high_watermark": 0})
+    producer = {"producer": [7, 0, -1], "transactional": True}
+    appends = [(0, ["g/a-0=5", "g/a-1=5"], producer), (2, ["g/a-1=3"], {})]
+    if verdict is not None:
+        appends.append((3, [f"{verdict} 7/0"], {**producer, "marker": [verdict, 0]}))
+    for offset, records, more in appends:
+        history.about("log-append", 1, {"base_offset": offset, "records": records, "role": "leader", **more},
+                      leader_epoch=0)
+    rows = {"latest offset/g/a-1": "3", **rows}
+    assert broken(history, what="groups", offset=0, rows=rows) == ["GroupStateMatchesLog"] * is_wrong
