@@ -6,6 +6,7 @@
 | `history.jsonl` | the history (see `fencepost.histories.history`) |
 | `results.json` | verdict, digest, violations and expected losses |
 | `replay.txt` | the command that repeats the run |
+| `recording.gz` | only of a real application: all that it sent, with its records |
 | `report.html` | the report, written for a failure or on demand |
 
 A run is written under a name that begins with `.unfinished-`, and renamed when it is completely on disk. So a killed
@@ -33,6 +34,7 @@ from fencepost.histories.streamed_json import json_chunks
 from fencepost.histories.text import decoded
 
 SPEC, HISTORY, RESULTS, REPLAY, REPORT = "spec.json", "history.jsonl", "results.json", "replay.txt", "report.html"
+RECORDING = "recording.gz"
 UNFINISHED = ".unfinished-"
 
 
@@ -73,6 +75,12 @@ class RunWriter:
             with (self.directory / HISTORY).open("w", encoding="ascii") as file:
                 write_history(file, header, events)
                 _to_disk(file)
+
+    def add(self, name: str, write: Callable[[Path], None]) -> None:
+        """Write a further file, which only the user may read."""
+        with _as_store_error(self._store, "the run"):
+            (self.directory / name).touch(0o600)
+            write(self.directory / name)
 
     def finish(self, results: dict[str, Any], command: str) -> Path:
         """Write the results and the replay command, give the run its final name, and return its directory.

@@ -1,6 +1,7 @@
 """The registry: all checkers and their rules. The suite, the report and the reference are made from it."""
 
 from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.kafka.black_box.kept_writes import KeptWrites
 from fencepost.checkers.kafka.black_box.leaders import ReportedEpochs, ReportedLeaders
 from fencepost.checkers.kafka.black_box.logs import ReadLogs
@@ -100,7 +101,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     Handover, DualWrites, MigrationProgress, StrayReplicas,
     DerivedFromLogs, StableOffsets, Compactions, Images, ZkCaches, Indexes, Promises, Decisions, Timeouts, Disruptions,
     ClientLosses, ClientWrites, ClientReads, ClientLocks, ClientService,
-    ServedClients, RequestedFaults, BeyondPromises, RunGaps,
+    Application, ServedClients, RequestedFaults, BeyondPromises, RunGaps,
 )
 
 RULES: tuple[Rule, ...] = tuple(dict.fromkeys(rule for checker in CHECKERS for rule in checker.rules))

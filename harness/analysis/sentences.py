@@ -26,6 +26,8 @@ _SENTENCES = {
     "node-resumed": "{who} resumed after a pause",
     "disk-failed": "{who} could not write {key} because its disk is {failure}",
     "request-unanswered": "{who} never answered a {request} of node {from}",
+    "app-records": "the records of batch {batch} for {key} were hashed",
+    "app-log": "{who} ended with {key} up to offset {end_offset}",
     "derived-state": "{who} reported its derived state ({what})",
     "promise": "{who} promised the {what} {promised}",
     "raft-state": "{who} became {state} in quorum epoch {leader_epoch}",

@@ -9,6 +9,7 @@ import click
 
 from fencepost import __version__
 from fencepost.harness.cli.commands.advise import advise
+from fencepost.harness.cli.commands.application import cluster, exec_command
 from fencepost.harness.cli.commands.bugs import bugs
 from fencepost.harness.cli.commands.check import check
 from fencepost.harness.cli.commands.compare import compare
@@ -62,8 +63,8 @@ def cli(context: click.Context) -> None:
 
 
 for command in (
-    campaign, run, real, conform, advise, report, replay, debug, shrink, check, convert, compare, faults, bugs, soak,
-    serve,
+    campaign, run, exec_command, cluster, real, conform, advise, report, replay, debug, shrink, check, convert, compare,
+    faults, bugs, soak, serve,
 ):
     cli.add_command(command)
 

@@ -14,6 +14,7 @@ from fencepost.harness.runs.replay import (
     first_difference,
     model_of,
     stop_as_stored,
+    stored_execution,
     stored_results,
     stored_spec,
 )
@@ -52,7 +53,7 @@ class StoredRun:
         self._crashes = crash is not None
         model = model_of(results)
         try:
-            execution = Execution(self.spec)
+            execution = stored_execution(run_directory, results)
             self.header = execution.header
             self.events: Sequence[Event] = execution.recorder.events
             self.checkpoints = Checkpoints()

@@ -1,4 +1,4 @@
-"""The pytest plugin: the `cluster` fixture, the `fencepost` marker that configures it, and two options.
+"""The pytest plugin: the fixtures `cluster` and `live_cluster`, the markers that configure them, and two options.
 
     @pytest.mark.fencepost(mode="kraft", brokers=3, seeds=5)
     def test_nothing_is_lost(cluster):
@@ -8,7 +8,7 @@ pytest loads the plugin wherever Fencepost is installed. So it imports the simul
 """
 
 import argparse
-from collections.abc import Generator, Hashable
+from collections.abc import Generator, Hashable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -18,12 +18,16 @@ from fencepost.harness.property.context import context
 
 if TYPE_CHECKING:
     from fencepost.checkers.core.decision import Evidence
+    from fencepost.harness.application.live_cluster import LiveCluster
     from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 
 _MARKER = (
     "fencepost(mode='kraft', seeds=1, brokers=3, controllers=1, zookeepers=1, clients=2, duration='4s', bug=None, "
     "properties={}, topic_config={}, profile='campaign'): configure the `cluster` fixture; one test for each seed."
 )
+_LIVE_MARKER = (
+    "live_cluster(topics, schedule=None, seed=1, brokers=3, pipelines=(), key='key', allow=(), ...): configure the "
+    "`live_cluster` fixture, with the arguments of fencepost.testing.LiveCluster.")
 #: The parametrised fixture behind `cluster`. Its name is unlikely to collide with a user's fixture.
 _SPEC = "fencepost_spec"
 
@@ -38,6 +42,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     """Register the marker and store the options."""
     config.addinivalue_line("markers", _MARKER)
+    config.addinivalue_line("markers", _LIVE_MARKER)
     context.seed, context.store = config.getoption("fencepost_seed"), Path(config.getoption("fencepost_store"))
     context.folder = Path.cwd()
 
@@ -112,6 +117,25 @@ def cluster(fencepost_spec: Any) -> "ClusterUnderTest":
     from fencepost.harness.property.cluster.fixture import ClusterUnderTest
 
     return ClusterUnderTest(fencepost_spec)
+
+
+@pytest.fixture
+def live_cluster(request: pytest.FixtureRequest) -> Iterator["LiveCluster"]:
+    """A running cluster for real Kafka clients, with `bootstrap_servers`, `inject(...)` and `assert_valid()`."""
+    from fencepost.harness.application.live_cluster import LiveCluster
+    from fencepost.histories.errors import FencepostError
+
+    options: dict[str, Any] = {"store": context.store}
+    for marker in reversed(list(request.node.iter_markers("live_cluster"))):
+        options |= {**({"topics": marker.args} if marker.args else {}), **marker.kwargs}
+    schedule = options.pop("schedule", None) or []
+    try:
+        live = LiveCluster(**options | ({} if context.seed is None else {"seed": context.seed}))
+    except (FencepostError, TypeError) as error:
+        raise pytest.fail.Exception(f"@pytest.mark.live_cluster: {error}", pytrace=False) from None
+    with live:
+        live.inject(*([schedule] if isinstance(schedule, str) else schedule))
+        yield live
 
 
 def _seed(text: str) -> int:

@@ -19,7 +19,7 @@ from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.event import Event
 from fencepost.histories.history import read_history
 from fencepost.histories.recorder import digest, event_line
-from fencepost.histories.store import HISTORY, RESULTS, SPEC, read_json, run_file
+from fencepost.histories.store import HISTORY, RECORDING, RESULTS, SPEC, read_json, run_file
 
 #: How many events are shown before a moment, or for a violation.
 LAST_EVENTS = 5
@@ -84,13 +84,21 @@ class Moment:
 
 def stored_spec(run_directory: Path) -> RunSpec:
     """Read the spec of a stored run. Raises InputError."""
-    return spec_from_data(*_spec_data(run_directory))
-
-
-def _spec_data(run_directory: Path) -> tuple[Any, str]:
-    """Return the JSON of the stored spec, and its path for error messages."""
     path = run_file(run_directory, SPEC)
-    return read_json(path), str(path)
+    return spec_from_data(read_json(path), str(path))
+
+
+def stored_execution(run_directory: Path, results: dict[str, Any]) -> Execution:
+    """Return the stored run at its start. That of a real application takes the recorded requests. Raises InputError."""
+    if "application" not in results:
+        return Execution(stored_spec(run_directory))
+    from fencepost.harness.wire.execution import WireExecution
+    from fencepost.harness.wire.recording import read_recording
+
+    if not (run_directory / RECORDING).is_file():
+        raise InputError(f"{run_directory}: this run was stored without the application's records, so it cannot be "
+                         "repeated; `fencepost report` and `fencepost check` work without them")
+    return WireExecution.replaying(read_recording(run_directory / RECORDING))
 
 
 def stored_results(run_directory: Path) -> dict[str, Any]:
@@ -130,7 +138,7 @@ def model_of(results: dict[str, Any]) -> str:
 
 def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS) -> Replay:
     """Run a stored spec again and compare the histories. Raises InputError if the directory has no complete run."""
-    spec_data = _spec_data(run_directory)
+    read_json(run_file(run_directory, SPEC))
     watch.begin(f"reading {run_directory}")
     history = read_history(run_file(run_directory, HISTORY))
     results = stored_results(run_directory)
@@ -138,7 +146,7 @@ def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS) -> Replay
     events: list[Event] = []
     spec = refused = difference = stored = replayed = None
     try:
-        execution = Execution(spec_from_data(*spec_data)).with_progress(watch)
+        execution = stored_execution(run_directory, results).with_progress(watch)
         spec, events = execution.spec, _run(execution, results)
     except Exception as error:
         if model == SAME:
@@ -172,7 +180,7 @@ def moment(run_directory: Path, at: str, time_us: int | None, watch: ProgressLis
     If the model has changed and the replay differs, the state comes from the stored history.
     Raises InputError if the directory has no complete run, or if `time_us` is None and the run has no violation.
     """
-    spec_data, results = _spec_data(run_directory), stored_results(run_directory)
+    results = stored_results(run_directory)
     why = f"at {at}"
     if time_us is None:
         violations = results.get("violations", [])
@@ -181,10 +189,10 @@ def moment(run_directory: Path, at: str, time_us: int | None, watch: ProgressLis
         time_us = int(violations[0]["time_us"])
         why = f"at the first violation: {violations[0]['rule']}: {violations[0]['message']}"
     if model_of(results) == SAME:
-        return _replayed_moment(Execution(spec_from_data(*spec_data)).with_progress(watch, time_us), time_us, why)
+        return _replayed_moment(stored_execution(run_directory, results).with_progress(watch, time_us), time_us, why)
     history = read_history(run_file(run_directory, HISTORY))
     with contextlib.suppress(Exception):  # the current model may be unable to run this spec
-        execution = Execution(spec_from_data(*spec_data)).with_progress(watch, time_us)
+        execution = stored_execution(run_directory, results).with_progress(watch, time_us)
         replayed = _replayed_moment(execution, time_us, why)
         pairs = zip(history.events, execution.recorder.events, strict=False)
         if all(one == other or event_line(one) == event_line(other) for one, other in pairs):

@@ -20,6 +20,7 @@ from fencepost.harness.wire.broker.processes import Processes
 from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec.batches import ClientRecord, read_records
 from fencepost.harness.wire.codec.schemas import require_kio
+from fencepost.harness.wire.contents import observe_contents
 from fencepost.harness.wire.gateway import ApplicationHost, Gateway
 from fencepost.harness.wire.operations import Operations
 from fencepost.harness.wire.recording import INPUT_BYTES, Input, Kind, Recording
@@ -238,6 +239,9 @@ class WireExecution(Execution):
         self.finished = True
         self._changes.abandon_all()
         cluster.observe_derived_state()
+        if self.wire_spec.contents is not None:
+            observe_contents(self.wire_spec.contents, cluster, self.operations.batches,
+                             self.wire_spec.limits.decompressed_bytes)
         self.recorder.fault(now_us, "quiet-end", None, cluster.describe())
 
     # --- the state of the cluster -------------------------------------------------------------------------------------

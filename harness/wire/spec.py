@@ -9,6 +9,7 @@ from dataclasses import asdict, dataclass, field, fields, replace
 from typing import Any
 
 from fencepost.harness.simulation.spec import RunSpec, check_spec, spec_from_data
+from fencepost.harness.wire.contents import ContentSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.model.configuration.checked import read_server_properties, read_topic_properties
@@ -82,11 +83,13 @@ class WireSpec:
     topics: tuple[Topic, ...] = ()
     properties: dict[str, str] = field(default_factory=dict)
     limits: Limits = field(default_factory=Limits)
+    #: What the end of the history says about the records; None for nothing.
+    contents: ContentSpec | None = None
 
     def to_data(self) -> dict[str, Any]:
         """Return the spec as JSON data."""
         return {"run": self.run.to_data(), "topics": list(map(asdict, self.topics)), "properties": self.properties,
-                "limits": asdict(self.limits)}
+                "limits": asdict(self.limits), "contents": self.contents and asdict(self.contents)}
 
 
 def wire_spec(
@@ -138,7 +141,8 @@ def wire_spec_from_data(data: Any, where: str) -> WireSpec:
     try:
         limits = Limits(**{item.name: int(data["limits"][item.name]) for item in fields(Limits)})
         topics = tuple(Topic(**topic) for topic in data["topics"])
-        spec = WireSpec(spec_from_data(data["run"], where), topics, dict(data["properties"]), limits)
+        spec = WireSpec(spec_from_data(data["run"], where), topics, dict(data["properties"]), limits,
+                        ContentSpec(**data["contents"]) if data.get("contents") else None)
         check_wire_spec(spec, where)
     except (AttributeError, KeyError, TypeError, ValueError):
         raise InputError(f"{where}: the spec of the cluster is damaged") from None

@@ -63,6 +63,13 @@ SECTIONS: dict[str, dict[str, Observation]] = {
             details="The key is the partition, if any. The epochs are those of the request. `error` is the response, "
             "or none if it was accepted."),
     },
+    "Real applications": {
+        "app-records": Observation(
+            "At the end, keyed hashes of a batch's records.", value="batch, hashes, ids", key="partition"),
+        "app-log": Observation(
+            "A partition's final log.", key="partition",
+            value="start_offset, end_offset, is_compacted, batches: [[name,offset,committed/aborted/open]]"),
+    },
     "Raft": {
         "raft-state": Observation(
             "A replica changed state.",

@@ -330,7 +330,8 @@ class SimulatedCluster(DiskFaults):
     @classmethod
     def observations(cls) -> list[str]:
         """Return the observations that this mode can record (see `fencepost.histories.vocabulary`)."""
-        return sorted(name for name in OBSERVATIONS if name not in cls.ABSENT_OBSERVATIONS)
+        return sorted(name for name in OBSERVATIONS
+                      if name not in cls.ABSENT_OBSERVATIONS and not name.startswith("app-"))
 
     def header(self) -> dict[str, Any]:
         """Return the facts about the cluster that checkers read from the history's header."""

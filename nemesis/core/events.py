@@ -17,6 +17,7 @@ APPLICATION_POINTS = {
     "acknowledged": "a leader has sent the acknowledgement of a batch, which has not arrived yet",
     "acknowledged-in-transaction": "a leader has sent the acknowledgement of a transaction's batch",
     "fetched": "a leader has sent records to the application",
+    "working": "either `producing` or `fetched`",
     "assigned": "a coordinator has sent partitions to a member of a group",
     "committing": "a coordinator has begun to commit the application's offsets",
     "committed": "a coordinator has sent the acknowledgement of committed offsets",

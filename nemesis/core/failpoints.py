@@ -73,6 +73,7 @@ _TABLE = (
     Point("transaction.prepare-appended", "a transaction coordinator has written a decision, not yet replicated",
           OFTEN),
     Point("transaction.decided", "a decision is replicated, and its markers are sent", OFTEN),
+    Point("transaction.timed-out", "a transaction coordinator has begun to abort a transaction for its timeout"),
     Point("consumer.commit-answered", "a dual-commit consumer has the broker's answer and commits to ZooKeeper next",
           OFTEN, _ZK),
     Point("migration.inactive", "a controller's migration driver has become inactive", SELDOM, _MIGRATION),

@@ -7,9 +7,11 @@
     def test_linearizable(plan):
         exercise(Store(), plan).assert_linearizable("kv")
 
-`Store` is a `System`, which defines `start`, `stop` and `invoke`. For Kafka, see `ClusterMachine`.
+`Store` is a `System`, which defines `start`, `stop` and `invoke`. For Kafka, see `ClusterMachine`; for your
+own Kafka clients, `LiveCluster`.
 """
 
+from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.harness.property.systems.exercise import exercise
 from fencepost.harness.property.systems.interleaving import Interleaving, pause
 from fencepost.harness.property.strategies.plans import calls, interleavings, plans
@@ -18,6 +20,6 @@ from fencepost.harness.property.cluster.machine import ClusterMachine
 from fencepost.harness.property.systems.system import Call, NotLinearizable, Recording, Refused, System, Unclear
 
 __all__ = [
-    "Call", "ClusterMachine", "Interleaving", "NotLinearizable", "ProcessSystem", "Recording", "Refused", "System",
-    "Unclear", "calls", "exercise", "interleavings", "pause", "plans",
+    "Call", "ClusterMachine", "Interleaving", "LiveCluster", "NotLinearizable", "ProcessSystem", "Recording", "Refused",
+    "System", "Unclear", "calls", "exercise", "interleavings", "pause", "plans",
 ]

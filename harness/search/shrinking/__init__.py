@@ -28,6 +28,9 @@ def shrink_run(
     Raises InputError if the directory has no failing run, or if the run did not break `rule`.
     """
     results = stored_results(run_directory)
+    if "application" in results:
+        raise InputError(f"{run_directory}: the run of a real application cannot be shrunk, because its requests would "
+                         "change; try it with fewer faults")
     rule, name = _rule(run_directory, results, rule), run_directory.resolve().name.removesuffix(SHRUNK)
     try:
         shrunk = shrink_spec(

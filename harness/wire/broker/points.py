@@ -19,6 +19,8 @@ def report(node: Node, reply: Reply, name: str, subjects: Iterable[str]) -> None
     if probes is None:
         return
     points = [f"{APPLICATION}{name}:{subject}" for subject in dict.fromkeys(subjects)]
+    if points and name in ("producing", "fetched"):
+        points.append(f"{APPLICATION}working")
     for point in (f"{APPLICATION}{name}", *points) if points else ():
         probes.reached(point, node.node_id, reply.peer, (reply.connection, TO_CLIENT))
 

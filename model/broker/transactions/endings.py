@@ -196,6 +196,7 @@ class TransactionEndings(MarkerChannel):
         for transaction in self._idle((ONGOING,)):
             if transaction.value.start_us + transaction.value.timeout_us < self._node.wall_us:
                 self.fence(transaction, TIMEOUT, _ignore)
+                self._node.at_point("transaction.timed-out")
 
     def _expire_ids(self) -> None:
         """Write tombstones for the ids without a change for transactional.id.expiration.ms."""

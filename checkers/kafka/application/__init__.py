@@ -1,0 +1,4 @@
+"""Your application.
+
+These rules apply to `fencepost exec`, `fencepost cluster` and `live_cluster`.
+"""

@@ -1,0 +1,51 @@
+"""Turns orders into invoices exactly once: the invoices and the offsets are committed in one transaction.
+
+After any error it starts again with new clients, from the committed offsets.
+"""
+
+import os
+import time
+from contextlib import closing
+
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+
+COMMON = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level": 0, "reconnect.backoff.max.ms": 500}
+
+
+def is_done(consumer: Consumer) -> bool:
+    """Whether the group has committed all orders. A real service would run for ever."""
+    topic = consumer.list_topics("orders", 10).topics["orders"]
+    partitions = [TopicPartition("orders", index) for index in topic.partitions]
+    return all(max(0, one.offset) >= consumer.get_watermark_offsets(one, 10)[1]
+               for one in consumer.committed(partitions, 10))
+
+
+def process(consumer: Consumer, producer: Producer) -> None:
+    producer.init_transactions()  # aborts what an earlier process of this instance left open
+    consumer.subscribe(["orders"])
+    while (order := consumer.poll(0.5)) is not None or not is_done(consumer):
+        if order is None or order.error():
+            continue
+        # The group metadata fences this instance if its partitions have moved since the poll.
+        membership = consumer.consumer_group_metadata()
+        producer.begin_transaction()
+        time.sleep(0.04)
+        producer.produce("invoices", key=order.key(), value=b"invoice for " + order.value())
+        producer.send_offsets_to_transaction(
+            [TopicPartition("orders", order.partition(), order.offset() + 1)], membership)
+        producer.commit_transaction()
+
+
+while True:
+    consumer = Consumer({
+        **COMMON, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False,
+        "isolation.level": "read_committed", "session.timeout.ms": 6000, "heartbeat.interval.ms": 500})
+    producer = Producer({
+        **COMMON, "transactional.id": f"billing-{os.environ.get('FENCEPOST_INSTANCE', 0)}",
+        "transaction.timeout.ms": 8000})
+    try:
+        with closing(consumer):
+            process(consumer, producer)
+        break
+    except KafkaException as error:
+        print(f"starting again: {error.args[0].str()}")

@@ -1,0 +1,116 @@
+"""The shipped scenarios. Each waits for something that the application does, not for a time."""
+
+from collections.abc import Callable, Sequence
+from itertools import pairwise
+from typing import Any, NamedTuple
+
+from fencepost.histories.event import OK, Event
+
+Faults = list[dict[str, Any]]
+#: The longest wait for a timeout of the application, such as its session timeout.
+_LONGEST = "3m"
+
+
+class Layout(NamedTuple):
+    """brokers, hosts: the node ids of the brokers and of the instances. output: a pipeline's output topic, if any.
+
+    prefix: makes the names of a scenario's faults unique.
+    """
+
+    brokers: Sequence[int]
+    hosts: Sequence[int]
+    output: str | None
+    prefix: str
+
+
+class Scenario(NamedTuple):
+    """needs: what the application must do, or else the scenario does not happen. instances: the fewest that it needs.
+
+    has_happened: whether a history shows the scenario's effect, if its faults alone do not prove it.
+    aftermath_us: its faults go on for so long after the application has ended.
+    """
+
+    description: str
+    needs: str
+    faults: Callable[[Layout], Faults]
+    instances: int = 1
+    has_happened: Callable[[Sequence[Event]], bool] = lambda events: True
+    aftermath_us: int = 0
+
+
+def _at(point: str, **trigger: Any) -> dict[str, Any]:
+    return {"at_point": {"point": f"application:{point}", **trigger}}
+
+
+def _after(name: str, edge: str, delay: str) -> dict[str, Any]:
+    return {"at_point": {"point": f"fault:{edge}", "after": name, "delay": delay}}
+
+
+def _output(point: str, layout: Layout) -> str:
+    return point if layout.output is None else f"{point}:{layout.output}"
+
+
+def _unreplicated_tail(layout: Layout) -> Faults:
+    cut = f"{layout.prefix}cut"
+    return [
+        {"kind": "cut-roles", "name": cut, **_at(_output("producing", layout)), "target": "here", "others": "brokers",
+         "duration": "500ms"},
+        # Without power, the host does not deliver the rest of its responses to the followers either.
+        {"kind": "power-loss", **_after(cut, "began", "499ms"), "target": f"struck {cut}", "duration": "8s"}]
+
+
+def _rolling_restart(layout: Layout) -> Faults:
+    return [
+        {"kind": "shutdown", "name": f"{layout.prefix}{place}", "target": f"node {broker}", "duration": "600ms",
+         **(_after(f"{layout.prefix}{place - 1}", "ended", "600ms") if place else _at("working"))}
+        for place, broker in enumerate(layout.brokers)]
+
+
+def _has_rebalanced(events: Sequence[Event]) -> bool:
+    """Whether the late instance joined a group while another instance still worked."""
+    if any(event.f == "group-generation" and len(event.value["members"]) > 1 for event in events):
+        return True
+    instances = [event.value["instance"] for event in events if event.type == OK and event.f.startswith("app-")]
+    return any(one > other for one, other in pairwise(instances))
+
+
+SCENARIOS = {
+    "lost-ack": Scenario(
+        "A write is appended, and its acknowledgement is lost.", "produce with acks=1 or acks=all",
+        lambda layout: [
+            {"kind": "reset", **_at(_output("acknowledged", layout)), "target": "here", "others": "clients"}]),
+    "unreplicated-tail": Scenario(
+        "A leader is cut off from its followers, takes writes, and dies.", "produce", _unreplicated_tail,
+        aftermath_us=8_000_000),
+    "leader-crash": Scenario(
+        "A leader is killed while the application writes or reads.", "produce or fetch a record",
+        lambda layout: [{"kind": "kill", **_at("working"), "target": "here", "duration": "4s"}]),
+    "rolling-restart": Scenario(
+        "All brokers are restarted, one after another.", "produce or fetch, and run for 1.2 s for each broker",
+        _rolling_restart),
+    "coordinator-failover": Scenario(
+        "A group's coordinator is killed during an offset commit.", "commit an offset",
+        lambda layout: [{"kind": "kill", **_at("committing"), "target": "here", "duration": "4s"}]),
+    "rebalance": Scenario(
+        "Another instance starts while the first processes records.",
+        "consume in a group until a second instance has joined",
+        lambda layout: [{"kind": "kill", "at": "0s", "target": f"node {layout.hosts[-1]}", "duration": _LONGEST,
+                         "until": {"point": "application:fetched"}}], 2, _has_rebalanced),
+    "crash-before-commit": Scenario(
+        "An instance is killed after a write, and restarted.", "produce with acks=1 or acks=all",
+        lambda layout: [
+            {"kind": "kill", **_at(_output("acknowledged", layout)), "target": "peer", "duration": "200ms"}]),
+    "crash-after-commit": Scenario(
+        "An instance is killed after an offset commit, and restarted.", "commit an offset",
+        lambda layout: [{"kind": "kill", **_at("committed"), "target": "peer", "duration": "200ms"}]),
+    "zombie": Scenario(
+        "An instance is paused with records in hand until its session has expired. Another takes over.",
+        f"consume in a group, with a session timeout below {_LONGEST}",
+        lambda layout: [{"kind": "pause", **_at("fetched", delay="50ms"), "target": "peer", "duration": _LONGEST,
+                         "until": {"point": "observed:group-member-expired", "delay": "3s"}}], 2),
+    "transaction-timeout": Scenario(
+        "An instance is paused in a transaction until the coordinator has aborted it.",
+        f"produce in a transaction, with a transaction timeout below {_LONGEST}",
+        lambda layout: [{"kind": "pause", **_at("acknowledged-in-transaction"), "target": "peer", "duration": _LONGEST,
+                         "until": {"point": "transaction.timed-out", "delay": "500ms"}}]),
+}
