@@ -12,8 +12,9 @@ from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.suite.registry import CHECKERS, ZOOKEEPER_SIDE
 from fencepost.histories.event import FAULT, Event
-from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, OPERATIONS
+from fencepost.histories.vocabulary import APPLICATION_OPERATIONS, ENSEMBLE_OPERATIONS, OPERATIONS
 
+_OPERATIONS = frozenset({*OPERATIONS, *ENSEMBLE_OPERATIONS, *APPLICATION_OPERATIONS})
 #: What to call with an event, and its owner: a checker, or the name of a part of the shared state.
 _Route = list[tuple[BaseChecker | str, Callable[[Event], object]]]
 
@@ -171,7 +172,7 @@ class _Group:
     def _with_evidence(self, checker: BaseChecker, result: Result) -> Result:
         """Count the events that the checker read. One that saw none of its events has checked nothing."""
         consumed = checker.consumes or frozenset()
-        wanted = checker.needs.union(consumed.intersection({*OPERATIONS, *ENSEMBLE_OPERATIONS})) or consumed
+        wanted = checker.needs.union(consumed.intersection(_OPERATIONS)) or consumed
         if result.verdict == VALID and wanted and wanted.isdisjoint(self._counts):
             result.is_applicable = False
             result.notes.append(f"nothing to check: the history has no {' and no '.join(sorted(wanted)[:3])}")

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from docs.generate.markdown import page
 from fencepost.histories.event import Event
 from fencepost.histories.history import FORMAT
-from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, MARKS, OPERATIONS
+from fencepost.histories.vocabulary import APPLICATION_OPERATIONS, ENSEMBLE_OPERATIONS, MARKS, OPERATIONS
 from fencepost.histories.vocabulary.observations import SECTIONS, Observation
 
 _HEADER = """\
@@ -49,6 +49,8 @@ def render() -> str:
         _bullets(OPERATIONS.items()),
         "In mode `zookeeper` the key is a znode, and `ok` has (session, version, zxid, owner) where known:",
         _bullets(ENSEMBLE_OPERATIONS.items()),
+        "Each request of a real application is an operation, with {instance, connection, client_id, broker}:",
+        _bullets(APPLICATION_OPERATIONS.items()),
         "## Faults",
         "`f` is the kind. `value` has the fault's fields, its position as `fault`, and the `nodes` that it hit. Three "
         "other names mark phases:",

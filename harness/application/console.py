@@ -56,7 +56,7 @@ def obey(cluster: LiveCluster, line: str, say: Callable[..., None]) -> bool:
             cluster.inject(line)
             say(f"waiting for the application to {SCENARIOS[line].needs}" if line in SCENARIOS else f"injected: {line}")
         except InputError as error:
-            say(f"not injected: {error}")
+            say(f"refused: {error}")
     return True
 
 

@@ -51,7 +51,7 @@ class Application(BaseChecker):
             self._end = event
         else:
             self._traffic.take(event)
-            if event.f == "app-produce" or (event.f == "app-commit" and event.type == OK):
+            if event.f in ("app-produce", "leader-start") or (event.f == "app-commit" and event.type == OK):
                 self._events[event.index] = event
 
     def finish(self) -> Result:
@@ -95,4 +95,5 @@ class Application(BaseChecker):
             self.notes.append(f"allowed: {damage.what}")
         elif damage is not None:
             last = self._events[max(damage.events)]
-            self.report(rule, f"{damage.what}. {damage.cause}", last, damage.events, last.value["broker"], partition)
+            self.report(
+                rule, f"{damage.what}. {damage.cause}", last, damage.events, last.value.get("broker"), partition)

@@ -56,17 +56,19 @@ class Traffic:
 
     attempts: partition -> batch -> its attempt, in the order of sending. logs: partition -> its `app-log`.
     commits: partition -> group -> the last acknowledged commit. first_fetched: partition -> the lowest offset.
-    deleted: the number of attempts that were left out.
+    elections: partition -> its `leader-start` events. deleted: the number of attempts that were left out.
     """
 
     CONSUMES = frozenset({
-        "app-produce", "app-fetch", "app-commit", "app-end-transaction", "app-records", "app-log", "delete-topic"})
+        "app-produce", "app-fetch", "app-commit", "app-end-transaction", "app-records", "app-log", "delete-topic",
+        "leader-start"})
 
     def __init__(self) -> None:
         self.attempts: dict[str, dict[str, Attempt]] = {}
         self.logs: dict[str, Event] = {}
         self.commits: dict[str, dict[str, Event]] = {}
         self.first_fetched: dict[str, int] = {}
+        self.elections: dict[str, list[Event]] = {}
         self.deleted = 0
         #: (producer id, epoch) -> the acknowledged batches and commits of its open transaction
         self._open: dict[tuple[int, ...], list[Attempt | Event]] = {}
@@ -80,6 +82,8 @@ class Traffic:
                 attempt.hashes, attempt.ids = value["hashes"], value.get("ids", [])
         elif event.f == "app-log":
             self.logs[key] = event
+        elif event.f == "leader-start":
+            self.elections.setdefault(key, []).append(event)
         elif event.f == "app-end-transaction":
             if event.type == OK or not value["commit"]:
                 ended = self._open.pop(tuple(value["producer"]), [])

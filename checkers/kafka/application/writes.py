@@ -48,7 +48,8 @@ def lost(traffic: Traffic, partition: str) -> Damage | None:
     }.get(acks, "The producer uses acks=all, so the cluster lost them. Use three replicas, min.insync.replicas=2 and "
           "no unclean leader election")
     verb = "sent" if acks == 0 else "acknowledged"
-    return Damage(f"{partition} lost {count(len(missing), f'{verb} record')}", cause, first.events)
+    elected = [event.index for event in traffic.elections.get(partition, ()) if event.index > first.sent.index]
+    return Damage(f"{partition} lost {count(len(missing), f'{verb} record')}", cause, (*first.events, *elected[:1]))
 
 
 def _acknowledged(attempts: dict[str, Attempt]) -> Iterator[Attempt]:

@@ -11,7 +11,7 @@ from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.registry import CHECKERS, RULES, find_rule
-from fencepost.histories.vocabulary import ENSEMBLE_OPERATIONS, MARKS, OBSERVATIONS, OPERATIONS
+from fencepost.histories.vocabulary import APPLICATION_OPERATIONS, ENSEMBLE_OPERATIONS, MARKS, OBSERVATIONS, OPERATIONS
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.nemesis.kinds import KINDS
 
@@ -53,7 +53,7 @@ def test_each_rule_of_a_mode_has_a_checker_in_that_mode(mode):
 @pytest.mark.parametrize("mode", [*KAFKA_MODES, ENSEMBLE])
 def test_results_have_unique_names_and_checkers_consume_known_events(mode):
     suite = CheckerSet({**NODES, "mode": mode, "transactions": True})
-    known = {*OBSERVATIONS, *OPERATIONS, *ENSEMBLE_OPERATIONS, *MARKS, *KINDS}
+    known = {*OBSERVATIONS, *OPERATIONS, *ENSEMBLE_OPERATIONS, *APPLICATION_OPERATIONS, *MARKS, *KINDS}
     unknown = [(checker.name, name) for checker in suite.checkers for name in sorted(checker.consumes or ())
                if name not in known]
     assert not unknown, "no event has this name; correct `consumes`, or add the event to histories/vocabulary/"
