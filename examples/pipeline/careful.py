@@ -10,18 +10,19 @@ from contextlib import closing
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 COMMON = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level": 0, "reconnect.backoff.max.ms": 500}
+TIMEOUT_S = 10
 
 
 def is_done(consumer: Consumer) -> bool:
     """Whether the group has committed all orders. A real service would run for ever."""
-    topic = consumer.list_topics("orders", 10).topics["orders"]
+    topic = consumer.list_topics("orders", TIMEOUT_S).topics["orders"]
     partitions = [TopicPartition("orders", index) for index in topic.partitions]
-    return all(max(0, one.offset) >= consumer.get_watermark_offsets(one, 10)[1]
-               for one in consumer.committed(partitions, 10))
+    return all(max(0, one.offset) >= consumer.get_watermark_offsets(one, TIMEOUT_S)[1]
+               for one in consumer.committed(partitions, TIMEOUT_S))
 
 
 def process(consumer: Consumer, producer: Producer) -> None:
-    producer.init_transactions()  # aborts what an earlier process of this instance left open
+    producer.init_transactions(TIMEOUT_S)  # aborts what an earlier process of this instance left open
     consumer.subscribe(["orders"])
     while (order := consumer.poll(0.5)) is not None or not is_done(consumer):
         if order is None or order.error():
@@ -32,8 +33,8 @@ def process(consumer: Consumer, producer: Producer) -> None:
         time.sleep(0.04)
         producer.produce("invoices", key=order.key(), value=b"invoice for " + order.value())
         producer.send_offsets_to_transaction(
-            [TopicPartition("orders", order.partition(), order.offset() + 1)], membership)
-        producer.commit_transaction()
+            [TopicPartition("orders", order.partition(), order.offset() + 1)], membership, TIMEOUT_S)
+        producer.commit_transaction(TIMEOUT_S)
 
 
 while True:

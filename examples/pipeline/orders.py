@@ -4,7 +4,7 @@ import os
 
 from confluent_kafka import Producer
 
-ORDERS = 120
+ORDERS = 200
 
 if __name__ == "__main__":
     producer = Producer({"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "enable.idempotence": True})

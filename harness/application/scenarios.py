@@ -60,9 +60,11 @@ def _unreplicated_tail(layout: Layout) -> Faults:
 
 
 def _rolling_restart(layout: Layout) -> Faults:
+    """Each broker waits until the one before it is back in an ISR."""
     return [
-        {"kind": "shutdown", "name": f"{layout.prefix}{place}", "target": f"node {broker}", "duration": "600ms",
-         **(_after(f"{layout.prefix}{place - 1}", "ended", "600ms") if place else _at("working"))}
+        {"kind": "shutdown", "name": f"{layout.prefix}{place}", "target": f"node {broker}", "duration": "1500ms",
+         **({"at_point": {"point": "broker.isr-committed", "after": f"{layout.prefix}{place - 1}", "delay": "300ms"}}
+            if place else _at("working"))}
         for place, broker in enumerate(layout.brokers)]
 
 
@@ -86,7 +88,7 @@ SCENARIOS = {
         "A leader is killed while the application writes or reads.", "produce or fetch a record",
         lambda layout: [{"kind": "kill", **_at("working"), "target": "here", "duration": "4s"}]),
     "rolling-restart": Scenario(
-        "All brokers are restarted, one after another.", "produce or fetch, and run for 1.2 s for each broker",
+        "All brokers are restarted, one after another.", "produce or fetch, and run for 3 s for each broker",
         _rolling_restart),
     "coordinator-failover": Scenario(
         "A group's coordinator is killed during an offset commit.", "commit an offset",
