@@ -1,5 +1,6 @@
 """One sentence for each event or message. The sentences do not include the time."""
 
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import fields, is_dataclass
 from typing import Any
@@ -166,6 +167,11 @@ def event_sentence(event: Event, describer: Describer) -> str:
         {name: _field(name, field, names) for name, field in {**value, **epochs}.items()},
         who=who, key=event.key, f=event.f.replace("-", " "), **_epochs(epochs, value))
     return template.format_map(texts) + (f": {event.error}" if event.error else "")
+
+
+def without_topic_ids(text: str) -> str:
+    """Remove the random part of topic ids, so that `orders@1f...-0` becomes `orders-0`."""
+    return re.sub("@[0-9a-f]{16}", "", text)
 
 
 def record_partition(record: dict[str, Any]) -> str | None:

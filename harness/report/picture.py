@@ -12,7 +12,7 @@ from fencepost.harness.analysis.causes.happened_before import inferred_messages
 from fencepost.harness.analysis.describer import Describer
 from fencepost.harness.analysis.outages.measurement import CONTROLLER, COORDINATOR, LEADER, WRITES, Outage, outages
 from fencepost.harness.report.node_lanes import node_lanes
-from fencepost.harness.report.panels import panels
+from fencepost.harness.report.panels import panels, shown_partitions
 from fencepost.harness.report.partition_lanes import partition_lanes
 from fencepost.histories.event import COMPLETIONS, FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.vocabulary import OBSERVATIONS
@@ -75,7 +75,7 @@ def explained_violations(
             **{name: violation.get(name) for name in _COPIED}, "steps": steps,
             "means": None if rule is None else rule.statement.replace("`", ""),
             "panels": panels(causes.past, subject, steps) if steps or not shown else [],
-            "partitions": subject.partitions, "nodes": sorted(subject.nodes)})
+            "partitions": shown_partitions(causes.past, subject), "nodes": sorted(subject.nodes)})
     return shown
 
 

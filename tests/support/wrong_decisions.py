@@ -45,7 +45,8 @@ def _running_node(component: Any) -> int | None:
         owners.append(frame.f_locals.get("self"))
         frame = frame.f_back
     nodes = (node for owner in owners if type(owner).__module__.startswith("fencepost.model")
-             for holder in (owner, getattr(owner, "_peer", None), getattr(owner, "peer", None))
+             for holder in (
+                 owner, *(getattr(owner, name, None) for name in ("peer", "_client", "client", "_consumer")))
              for node in (holder, getattr(holder, "_node", None), getattr(holder, "node", None)))
     return next((node.node_id for node in nodes if isinstance(node, Node)), None)
 
@@ -72,9 +73,11 @@ def _watched(
             now_us = running[0].cluster.now_us if running else 0
             if not is_on(now_us):
                 return correct(self, *arguments, **named)
+            if not has_result:  # before the call, which may raise
+                decisions.append(Decision(now_us, _running_node(self), wrong.__name__, False))
             result = wrong(self, *arguments, **named)
-            if not has_result or _differ(result, correct(self, *arguments, **named)):
-                decisions.append(Decision(now_us, _running_node(self), wrong.__name__, has_result))
+            if has_result and _differ(result, correct(self, *arguments, **named)):
+                decisions.append(Decision(now_us, _running_node(self), wrong.__name__, True))
             return result
         method.__name__ = wrong.__name__
         return method

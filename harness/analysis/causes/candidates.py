@@ -12,6 +12,7 @@ from itertools import islice
 from fencepost.harness.analysis.causes.contrast import PassingRun, repetitions, unmatched
 from fencepost.harness.analysis.causes.exchanges import Exchanges
 from fencepost.harness.analysis.causes.messages import (
+    claims_partitions,
     error_of,
     is_control,
     is_for_zookeeper,
@@ -29,6 +30,7 @@ from fencepost.harness.analysis.facts.transactions import producer_of
 from fencepost.harness.analysis.sentences import record_partition
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.histories.plurals import count
 
 #: How much an observation says by its kind alone. Those that are not listed are state changes, and get `_CHANGE`.
@@ -108,7 +110,7 @@ def _is_setup(event: Event) -> bool:
     if event.f == "metadata-write":
         return not any(kind in ("PartitionChangeRecord", "RemoveTopicRecord") for kind, _ in records_of(event))
     return event.f in ("controller-claimed", "broker-registration", "broker-changed") or (
-        event.f.endswith(("-start", "-loaded", "-loading")) and not any((event.epochs or {}).values()))
+        event.f.endswith(("-start", "-opened", "-loaded", "-loading")) and not any((event.epochs or {}).values()))
 
 
 def notable(subject: Subject, events: Sequence[Event]) -> list[Event]:
@@ -248,6 +250,8 @@ class Candidates:
         if getattr(request.content, "group", None) not in (None, *subject.keys) and not hasattr(
                 request.content, "transactional_id"):
             return 0.2
+        if name_of(request) == "the create-topic request" and mentions(request, (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)):
+            return 0.2  # every broker asks for these when it first needs them
         if mentions(request, subject.topics) or subject.producers & producers_of(request):
             return 1
         if request.source in (self._past.header.get("clients") or ()) or mentions(request, topics):
@@ -276,6 +280,8 @@ class Candidates:
             candidate = self._of_message(request, is_sent=is_for_zookeeper(request))
             candidate.closeness = closeness
             candidate.score += (weight + _strength(candidate.remarks)) * closeness
+            if claims_partitions(request):
+                self._of_message(request, is_sent=True).score += CONTRARY * closeness + 1
             if closeness >= 0.5:
                 self._add_response(request, closeness)
             if error in subject.errors and closeness >= 0.5:

@@ -8,6 +8,7 @@ from typing import Any
 
 from fencepost.harness.analysis.causes.messages import (
     LATE_US,
+    claims_partitions,
     error_of,
     is_control,
     is_for_zookeeper,
@@ -103,7 +104,7 @@ class Exchanges:
 
     def _signature(self, request: Message) -> tuple[tuple[Any, ...], tuple[Any, ...]]:
         response = self.response(request)
-        flags = [fact for message in (request, response) if message is not None
+        flags: list[Any] = [fact for message in (request, response) if message is not None
                  for _, fact in parts_of(message.content) if isinstance(fact, bool)]
         operation = getattr(request.content, "operation", None)
         paths = (operation,) if operation is None or isinstance(operation, str) else tuple(
@@ -168,7 +169,9 @@ class Exchanges:
                                        f"{epoch_of(start)}")
 
     def sender_remarks(self, message: Message) -> Iterator[Remark]:
-        """Remark if the sender of a request that only controllers send, or of a write to ZooKeeper, was deposed."""
+        """Remark on a sender that claims what it has lost: partitions, or the right to act as the controller."""
+        if claims_partitions(message):
+            yield Remark(CONTRARY, "it joined as a new member, but still claimed the partitions of the old one")
         is_own = any(not name and _OWN_ZNODES.match(fact) for name, fact in leaves(message.content))
         if is_control(message) or (is_for_zookeeper(message) and not is_steady(message) and not is_own):
             yield from deposed(self._past, message.source, self._trace.events_of(message.sent_step).start)
@@ -187,7 +190,7 @@ class Exchanges:
             if stop is not None and stop.time_us >= message.sent_us:
                 yield Remark(UNUSUAL if is_steady(message) else CONTRARY - 1,
                              f"{words}, and that process had ended {at(stop)}")
-            elif newer is not None and not is_steady(message):
+            elif newer is not None and (not is_steady(message) or hasattr(message.content, "group")):
                 error = error_of(self.response(newer))
                 yield Remark(CONTRARY - 1, f"{words}; a newer one had overtaken it at "
                              f"{seconds(newer.read_us or 0)}{f', and got {error}' if error else ''}")

@@ -89,6 +89,11 @@ def is_for_zookeeper(message: Message) -> bool:
     return hasattr(message.content, "xid")
 
 
+def claims_partitions(message: Message) -> bool:
+    """Return whether a consumer without a member id joins with partitions that it owns."""
+    return getattr(message.content, "member_id", None) == "" and bool(getattr(message.content, "owned", ()))
+
+
 def is_control(message: Message) -> bool:
     """Return whether a message is a controller's request to a ZooKeeper-mode broker."""
     return hasattr(message.content, "controller_epoch")

@@ -16,7 +16,7 @@ from fencepost.harness.analysis.causes.messages import (
 from fencepost.harness.analysis.causes.subject import Subject
 from fencepost.harness.analysis.causes.trace import Message
 from fencepost.harness.analysis.facts.past import CONTRARY, UNUSUAL, Past, Remark, fields_of, records_of
-from fencepost.harness.analysis.sentences import event_sentence, records_words
+from fencepost.harness.analysis.sentences import event_sentence, records_words, without_topic_ids
 from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import FAULT, Event
 
@@ -66,7 +66,7 @@ def _kind(candidate: Candidate) -> tuple[Any, ...]:
     event = candidate.event
     if event is None:
         return type(candidate.message and candidate.message.content), candidate.error
-    return (event.f, event.key, event.error, fields_of(event).get("step"), fields_of(event).get("state"),
+    return (event.f, event.key, event.error, *map(fields_of(event).get, ("step", "state", "how")),
             *(kind for kind, _ in records_of(event)[:1]))
 
 
@@ -188,8 +188,9 @@ class Wording:
                 lines.insert(0, f"it was handling {words_of(handled, self._subject.topics)} from "
                                 f"{self._past.names(handled.source)}")
         return Step(
-            best.time_us, best.node, "contrary" if is_contrary else "event", f"{words} at {seconds(best.time_us)}",
-            lines, [one.position for one in clauses if one.event is not None],
+            best.time_us, best.node, "contrary" if is_contrary else "event",
+            without_topic_ids(f"{words} at {seconds(best.time_us)}"), [*map(without_topic_ids, lines)],
+            [one.position for one in clauses if one.event is not None],
             max(one.position - (one.event is None) for one in clauses),
             None if message is None or message.read_us is None else (
                 message.source, message.sent_us, message.destination, message.read_us))

@@ -62,7 +62,7 @@ class Subject:
         self.errors = set(_ERROR.findall(message))
         self.producers: set[int] = set()
         #: The keys that are involved, but are not the subject itself.
-        self._further: set[str | None] = set()
+        self.further: set[str | None] = set()
         self.keys = self._keys(past, violation.get("key"), message)
         self.partitions = [key for key in self.keys if _has_replicas(past, key)]
         self.has_coordinator = any(past.all(*_COORDINATED, key=key) for key in self.keys)
@@ -95,7 +95,7 @@ class Subject:
             # A group or a transactional id is stored in a partition of an internal topic.
             stored = (fields_of(one).get("partition") for one in past.events if one.key == owner)
             further.append(next((name for name in stored if str(name).startswith("__")), None))
-        self._further = set(further).difference(keys) if any(keys) else set()
+        self.further = set(further).difference(keys) if any(keys) else set()
         return [one for one in dict.fromkeys((*keys, *further)) if one is not None]
 
     def has_record(self, record: Fields) -> bool:
@@ -123,7 +123,7 @@ class Subject:
         key = None if event.key is None else event.key.partition("/")[0]
         about = [record_partition(one) for _, one in records_of(event) if self.has_record(one)]
         if about or key in self.keys or key in self.topics:
-            return 0.7 if self._further.issuperset(about or [key]) else 1
+            return 0.7 if self.further.issuperset(about or [key]) else 1
         if not self.keys:
             if event.type != OBSERVE or (key is not None and _SECTION.get(event.f) != "Processes and disks"):
                 return 0.3 if event.type != OBSERVE or event.node in self.nodes else 0

@@ -19,14 +19,17 @@ def panels(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> 
     moments = _moments(past, subject, steps)
     found = [panel(past, key, moments) for key in subject.keys if key not in subject.partitions
              for panel in (group_panel, transaction_panel)]
-    # A coordinator's own log matters only if it changed hands.
-    partitions = [one for one in subject.partitions if not (any(found) and one.startswith("__")) or len(
-        {start.node for start in past.earlier(subject.end, "leader-start", key=one)}) > 1]
-    found += [log_panel(past, partition, moments, steps) for partition in partitions[:_MAX_LOGS]]
+    found += [log_panel(past, partition, moments, steps) for partition in shown_partitions(past, subject)[:_MAX_LOGS]]
     is_deposed = any("no longer the controller" in remark for step in steps for remark in step["remarks"])
     if is_deposed or not any(found):
         found.append(controller_panel(past, subject, moments))
     return [panel for panel in found if panel is not None]
+
+
+def shown_partitions(past: Past, subject: Subject) -> list[str]:
+    """Return the partitions to show. One that a group or a transaction merely uses matters only if it changed hands."""
+    return [one for one in subject.partitions if not (subject.has_coordinator and one in subject.further)
+            or len({start.node for start in past.earlier(subject.end, "leader-start", key=one)}) > 1]
 
 
 def _moments(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> list[Moment]:

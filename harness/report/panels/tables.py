@@ -7,6 +7,7 @@ from typing import Any
 from fencepost.harness.analysis.causes.subject import Subject
 from fencepost.harness.analysis.facts.groups import owned
 from fencepost.harness.analysis.facts.past import Past, epoch_of
+from fencepost.harness.analysis.sentences import without_topic_ids
 from fencepost.harness.report.panels.moments import Moment, distinct
 
 #: A row's name -> (its text, "leads" | "wrong" | "")
@@ -25,13 +26,17 @@ def table(title: str, moments: Sequence[Moment], state: Callable[[int], Cells]) 
 
 
 def _listed(partitions: Sequence[str]) -> str:
-    return ", ".join(partitions) or "nothing"
+    return without_topic_ids(", ".join(partitions)) or "nothing"
 
 
 def group_panel(past: Past, group: str, moments: Sequence[Moment]) -> dict[str, Any] | None:
     """Return what the coordinator had assigned to each member, and what each consumer believed it owned."""
-    return table(f"Who owned what in the group {group}", moments, lambda index: {
-        **_assigned(past, group, index + 1), **_believed(past, group, index + 1), **_offsets(past, group, index + 1)})
+    def state(index: int) -> Cells:
+        cells = _assigned(past, group, index + 1)
+        for member, (belief, style) in _believed(past, group, index + 1).items():
+            cells[member] = (cells[member][0] + "\n" if member in cells else "") + belief, style
+        return {**cells, **_offsets(past, group, index + 1)}
+    return table(f"Who owned what in the group {group}", moments, state)
 
 
 def _assigned(past: Past, group: str, before: int) -> Cells:
@@ -58,18 +63,19 @@ def _assigned(past: Past, group: str, before: int) -> Cells:
 
 
 def _believed(past: Past, group: str, before: int) -> Cells:
-    held = {consumer: list(partitions) for consumer, partitions in owned(past, group, before).items()}
+    """Return, by member, what the consumers that own something believe they own."""
+    latest = {str(one.value["consumer"]): one for one in past.all("consumer-rebalanced", key=group)
+              if one.index < before}
+    held = {(latest[consumer].value["member"], past.names(latest[consumer].node or 0)): list(partitions)
+            for consumer, partitions in owned(past, group, before).items() if partitions}
     claims = {one.value["partition"]: one.value["owner"] for one in past.all("partition-owned", key=group)
               if one.index < before}
     for partition, owner in claims.items():
         if owner is not None:
-            held.setdefault(owner, []).append(partition)
-    last = {str(one.value["consumer"]): f" in epoch {epoch_of(one, 'generation')}, as {one.value['member']}"
-            for one in past.all("consumer-rebalanced", key=group) if one.index < before}
+            held.setdefault((owner, "the consumer"), []).append(partition)
     owners = Counter(partition for partitions in held.values() for partition in partitions)
-    return {f"consumer {name}": (f"believes it owns {_listed(partitions)}{last.get(name, '')}",
-                                 "wrong" if any(owners[one] > 1 for one in partitions) else "")
-            for name, partitions in held.items()}
+    return {member: (f"{client} owns {_listed(partitions)}", "wrong" * any(owners[one] > 1 for one in partitions))
+            for (member, client), partitions in held.items()}
 
 
 def _offsets(past: Past, group: str, before: int) -> Cells:
@@ -90,7 +96,7 @@ def transaction_panel(past: Past, transactional_id: str, moments: Sequence[Momen
         last = past.last(index + 1, "txn-state-written", key=transactional_id)
         return {} if last is None else {
             "coordinator": (f"{past.names(last.node or 0)}, epoch {epoch_of(last, 'coordinator_epoch')}", "leads"),
-            "state": (f"{last.value['state']}, with {_listed(last.value['partitions'])}", ""),
+            "state": (", ".join([last.value["state"], *last.value["partitions"]]), ""),
             "producer": (f"id {epoch_of(last, 'producer_id')}, epoch {epoch_of(last, 'producer_epoch')}", "")}
     return table(f"The transactions of {transactional_id}", moments, state)
 

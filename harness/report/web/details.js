@@ -51,6 +51,8 @@ function valueOf(name, value, isChange) {
 }
 
 function nodeName(picture, node) {
+  const client = picture.client_nodes?.indexOf(node) ?? -1;
+  if (client >= 0) return `client ${client}`;
   return (picture.nodes.find(lane => lane.node === node) || {name: `node ${node}`}).name;
 }
 

@@ -73,9 +73,9 @@ def test_two_owners_of_a_partition_are_marked() -> None:
         history.add("consumer-rebalanced", 1001, "billing", {"generation": 1}, consumer=consumer, member=consumer,
                     how="assigned", partitions=["orders-0"])
     rows = dict(history.panel("billing")["rows"])
-    assert [rows[f"consumer {name}"][-1][1] for name in "ab"] == ["wrong", "wrong"]
-    assert rows["consumer a"][-2][1] == ""
-    assert rows["b"][-1][0] == "assigned orders-0"
+    assert [rows[name][-1] for name in "ab"] == [
+        ("client 0 owns orders-0", "wrong"), ("assigned orders-0\nclient 0 owns orders-0", "wrong")]
+    assert rows["a"][-2][1] == ""
 
 
 def test_nested_fields_are_tables_with_special_values_in_words(tmp_path: Path) -> None:
