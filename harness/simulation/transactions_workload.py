@@ -4,7 +4,8 @@ Three clients run Jepsen's transactions of sends and polls with their usual cons
 transactional commits. One group reads at read_committed, the other at read_uncommitted. Three clients are the workers
 of a pipeline that copies `orders` to `payments`. Plain producers go on writing to the same partitions.
 
-Each seed uses a random subset of the rare episodes:
+In half of the seeds, producers send two batches at a time to a partition. Each seed uses a random subset of the rare
+episodes:
 
 - *empty*, *too large*: a transaction without records, or with a send that fails in the client.
 - *slow*: a producer keeps each of a few transactions open for long, so that faults and late requests meet them.
@@ -114,6 +115,7 @@ class _Generator:
         self._prefix = config.producer.transactional_id or PREFIX
         self._mix = [*_COMMON, *(part for part in _RARE if rng.chance(1, 2))]
         self._aborts_one_in = rng.choice((3, 6))
+        self._batches_per_send = rng.between(1, 2)
         self._is_static = rng.chance(1, 3)
         self._producers = _PRODUCERS[:rng.between(2, 3)]
         self._workers = _WORKERS[:rng.between(2, 3)]
@@ -178,6 +180,7 @@ class _Generator:
         self, at_us: int, steps: list[list[Any]], end: str | None = None, producer: int | None = None, name: str = ""
     ) -> dict[str, Any]:
         producer = self._rng.choice(self._producers) if producer is None else producer
+        steps = [step for step in steps for _ in range(self._batches_per_send if step[0] == "send" else 1)]
         operation = self._operation(at_us, name or str(producer), producer, steps, end)
         if ["poll"] in steps:
             consumer = self.with_isolation_level({"f": "poll", **membership(operation["client"])})

@@ -83,7 +83,7 @@ BUGS: tuple[KnownBug, ...] = (
         "any sequence number, and then refuses the first batch until that expires.",
         "commits 38781f9aea2, ef09a2e3fc1",
         ("ProducerOrder",), (GuardWithoutSequence,), ("NoSpuriousFatalError",),
-        kafka_config=(("transaction.version", "1"),), workload="transactions",
+        kafka_config=(("transaction.version", "1"), ("request.timeout.ms", "500")), workload="transactions",
     ),
     KnownBug(
         "KAFKA-18575", "kraft",
