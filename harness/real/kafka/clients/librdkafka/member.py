@@ -194,4 +194,5 @@ class Member:
 
 def with_offsets(offsets: dict[str, int]) -> list[Any]:
     """Return the library's form of partition -> offset."""
-    return [TopicPartition(*parse_partition(partition), offset) for partition, offset in offsets.items()]
+    places = ((parse_partition(partition), offset) for partition, offset in offsets.items())
+    return [TopicPartition(place.topic, place.partition, offset) for place, offset in places]
