@@ -17,7 +17,7 @@ from fencepost.harness.real.kafka.clients.consumer import Answer, ConsumerOperat
 from fencepost.harness.real.kafka.clients.final_read import read_all
 from fencepost.harness.real.kafka.clients.process import Process
 from fencepost.harness.real.kafka.clients.producer import ProducerOperations
-from fencepost.harness.real.kafka.connection.connector import READ_COMMITTED, Connector
+from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.connection.failures import RequestFailed
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
@@ -31,6 +31,7 @@ from fencepost.model.client.classification import (
     is_definite,
     outcome,
 )
+from fencepost.model.client.operation import READ_COMMITTED
 from fencepost.model.protocol import errors
 
 if TYPE_CHECKING:

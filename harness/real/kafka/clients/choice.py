@@ -7,7 +7,6 @@ from importlib.util import find_spec
 from typing import Any
 
 from fencepost.harness.real.kafka.clients.transactions_workload import LEAST_CLIENTS
-from fencepost.harness.real.kafka.connection.connector import READ_COMMITTED
 from fencepost.harness.real.kafka.connection.consumer_settings import (
     AUTO_COMMIT,
     ISOLATION,
@@ -16,6 +15,7 @@ from fencepost.harness.real.kafka.connection.consumer_settings import (
     uses_consumer_protocol,
 )
 from fencepost.histories.errors import InputError
+from fencepost.model.client.operation import READ_COMMITTED
 from fencepost.model.configuration.known import client_fields
 from fencepost.model.configuration.properties_file import Property
 

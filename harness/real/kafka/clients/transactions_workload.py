@@ -13,7 +13,6 @@ After the faults, each id commits once more. When all clients have done so, ever
 from collections.abc import Iterator
 from typing import Any
 
-from fencepost.harness.real.kafka.connection.connector import READ_COMMITTED
 from fencepost.harness.simulation.timing import Phases
 from fencepost.harness.simulation.workload import (
     GROUPS,
@@ -24,6 +23,7 @@ from fencepost.harness.simulation.workload import (
     partitions_of,
     topic_creations,
 )
+from fencepost.model.client.operation import READ_COMMITTED
 from fencepost.model.kernel.randomness import Stream
 
 #: One client writes the input, one transforms it, and one runs the other transactions.

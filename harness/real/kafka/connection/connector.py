@@ -16,7 +16,7 @@ from fencepost.model.configuration.modelled import ClientConfig
 
 #: The highest number of retries that the library accepts.
 _ALWAYS = 2**31 - 1
-READ_COMMITTED, READ_UNCOMMITTED = "read_committed", "read_uncommitted"
+READ_UNCOMMITTED = "read_uncommitted"
 
 
 class Connector:

@@ -9,7 +9,7 @@ In the control, the first copy arrives before step 2.
 """
 
 from fencepost.harness.real.kafka.connection.connector import READ_UNCOMMITTED
-from fencepost.harness.real.kafka.scenarios.stage import FIRST, SECOND, Stage
+from fencepost.harness.real.kafka.scenarios.stage import FIRST, SECOND, Stage, StepFailed
 
 #: How long the late copy gets to take effect.
 _ARRIVAL_S = 10.0
@@ -27,6 +27,8 @@ def late_end_txn(stage: Stage) -> None:
     aborted = stage.begin(producer, FIRST)
     stall = stage.stall_connections(0)
     aborted.end("abort")
+    if producer.producer is None:
+        raise StepFailed(f"the abort ended with {aborted.error}")
     if stage.is_control:
         deliver_the_copy()
     transaction = stage.begin(producer, FIRST)

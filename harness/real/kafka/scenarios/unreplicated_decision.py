@@ -10,9 +10,9 @@
 In the control, the link between brokers 2 and 3 stays.
 """
 
-from fencepost.harness.real.kafka.connection.connector import READ_COMMITTED
 from fencepost.harness.real.kafka.scenarios.stage import FIRST, SECOND, Stage
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
+from fencepost.model.client.operation import READ_COMMITTED
 
 _STATE = f"{TRANSACTIONS_TOPIC}-0"
 #: How long the producer waits for its commit, and how long the second coordinator gets for its markers. Together with
@@ -30,7 +30,6 @@ def unreplicated_decision(stage: Stage) -> None:
         stage.place(partition, replicas)
     producer = stage.producer(0)
     transaction = stage.begin(producer, FIRST, SECOND)
-    open_at = stage.end_offset(FIRST, READ_COMMITTED)
     for broker in (1,) if stage.is_control else (1, 2):
         stage.inject("link", 3, other=f"node {broker}")
     producer.timeout_s = _COMMIT_S
@@ -39,7 +38,7 @@ def unreplicated_decision(stage: Stage) -> None:
     stage.inject("kill", 1)
     stage.wait_for_leader(_STATE, 2)
     reachable = (FIRST, SECOND) if stage.is_control else (FIRST,)
-    stage.happens(lambda: all(stage.end_offset(each, READ_COMMITTED) > open_at for each in reachable), _MARKERS_S)
+    stage.happens(lambda: all(stage.end_offset(each, READ_COMMITTED) > 0 for each in reachable), _MARKERS_S)
     stage.inject("kill", 2)
     stage.wait_for_leader(_STATE, 3)
     stage.heal()

@@ -9,8 +9,9 @@ from confluent_kafka.admin import AdminClient
 
 from fencepost.harness.real.kafka.clients.consumer import name
 from fencepost.harness.real.kafka.clients.librdkafka.library import common_settings, error_name
-from fencepost.harness.real.kafka.connection.connector import READ_COMMITTED, READ_UNCOMMITTED, Connector
+from fencepost.harness.real.kafka.connection.connector import READ_UNCOMMITTED, Connector
 from fencepost.harness.real.kafka.connection.failures import RequestFailed
+from fencepost.model.client.operation import READ_COMMITTED
 from fencepost.model.protocol import errors
 
 _POLL_S = 0.2
