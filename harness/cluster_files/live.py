@@ -25,7 +25,7 @@ from fencepost.harness.real.system.deadlines import within
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.histories.errors import InputError
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.model.configuration.known import DYNAMIC_QUORUM, TOPIC_PROPERTIES
+from fencepost.model.configuration.known import DYNAMIC_QUORUM, RELEASES, TOPIC_PROPERTIES, reading_release
 from fencepost.model.configuration.modelled import ClientConfig
 from fencepost.model.configuration.node import zookeeper_servers
 from fencepost.model.configuration.properties_file import Property
@@ -68,6 +68,8 @@ class _Reader:
         self._watch = watch
         self._timeout_s = timeout_s
         self._notes: list[str] = []
+        #: The names of each broker's properties.
+        self._names: list[set[str]] = []
 
     def description(self) -> Description:
         """Read the brokers, the quorum and the topics."""
@@ -95,8 +97,13 @@ class _Reader:
                                  "their controllers are not known; give their files with --cluster-file instead")
             description.nodes = counted_nodes(
                 self._source, [(broker, "", own) for broker, own in settings.items()], connect_string)
-        description.release = ".".join(map(str, self._client._manager.broker_version[:2]))
+        description.release = self._release()
         return description
+
+    def _release(self) -> str:
+        """Return the library's guess from the API versions, or a later release whose properties every broker has."""
+        guess = ".".join(map(str, self._client._manager.broker_version[:2]))
+        return reading_release(set.intersection(*self._names), "broker", guess) if guess in RELEASES else guess
 
     def _ask(self, request: Any, broker: int | None = None) -> Any:
         try:
@@ -126,6 +133,7 @@ class _Reader:
                     f"the settings of broker {broker}", result.error_code, "DescribeConfigs on the cluster")
             reported = self._reported(result)
             if any(item.name == MIN_ISR for item, _ in reported):
+                self._names.append({item.name for item, _ in reported})
                 return broker_properties(reported)
         raise InputError(f"{self._source}: broker {broker} does not show {MIN_ISR}; a hosted service may hide its "
                          "settings, so give what you know of them with --cluster-file instead")

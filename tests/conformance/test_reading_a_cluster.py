@@ -107,7 +107,8 @@ def test_the_output_of_kafkas_tools_gives_the_same_cluster(addresses, tmp_path):
         java(_VERSION, tool, "--bootstrap-server", addresses[0], "--describe", *more),
         capture_output=True, text=True, check=True).stdout for tool, *more in (
             ("org.apache.kafka.tools.TopicCommand",),
-            *(("kafka.admin.ConfigCommand", "--all", "--entity-type", kind) for kind in ("brokers", "topics")))))
+            *(("org.apache.kafka.tools.ConfigCommand", "--all", "--entity-type", kind)
+              for kind in ("brokers", "topics")))))
     described, live = (spec_of(*words, each_topic=True) for words in (
         ("--cluster-file", path), ("--bootstrap-server", addresses[0])))
     assert described.spec.shape == live.spec.shape
