@@ -78,7 +78,18 @@ class Application:
                 break
             if self._clock.now_us > operation.get("latest_us", sys.maxsize):
                 continue  # a client that has fallen behind does not catch up
-            self.do(operation)
+            if "until_output_after_us" in operation:
+                self._transform_until_output(operation)
+            else:
+                self.do(operation)
+
+    def _transform_until_output(self, operation: dict[str, Any]) -> None:
+        """Repeat a worker's transaction until any worker has committed an output after that time, or `latest_us`."""
+        while self._clock.now_us <= operation["latest_us"] and not any(
+                event.f == "txn" and event.type == OK and event.value["inputs"]
+                and event.time_us > operation["until_output_after_us"] for event in reversed(self._recorder.events)):
+            if is_refusal(self.do(operation)) or self._stopping.wait(_BACKOFF_S):
+                return
 
     def close(self) -> None:
         """Close every connection."""

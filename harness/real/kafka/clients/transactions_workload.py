@@ -7,7 +7,8 @@ and `clicks`. Each has a transactional id of its own.
 Some transactions abort, crash or pause. During a pause, client 0 may initialise the same id, as a replacement would.
 After a long pause, the worker's partitions belong to the others.
 
-After the faults, each id commits once more. When all clients have done so, everything is read at read_committed.
+After the faults, the pipeline must commit an output, and each id commits once more. When all clients have done so,
+everything is read at read_committed.
 """
 
 from collections.abc import Iterator
@@ -36,6 +37,8 @@ _PIPELINE_GROUP, _OTHER_GROUP = GROUPS
 #: Of 100 transactions during the faults. Afterwards they only commit or abort.
 _ENDINGS = (("commit", 82), ("abort", 14), ("crash", 1), ("replaced", 2), ("long pause", 1))
 _REPLACED_AFTER_US, _SHORT_PAUSE_US, _LATE_US = 200_000, 1_500_000, 500_000
+#: How long the workers go on at the end if the pipeline has committed nothing since the faults.
+_RESUME_US = 60_000_000
 #: A transaction counts as this many of the operations of `--rate`. The slowest rate is `_LEAST_RATE`.
 _OPERATIONS_PER_TRANSACTION, _LEAST_RATE = 5, 10
 
@@ -106,6 +109,9 @@ class TransactionsWorkload:
 
     def _final_operations(self) -> Iterator[dict[str, Any]]:
         at_us = self._times.final_us
+        for client in range(1, self._clients, 2):
+            yield {"at_us": at_us, "latest_us": at_us + _RESUME_US, "until_output_after_us": self._times.heal_us,
+                   **self._transaction(client), "steps": [*self._steps(client), ["offsets"]], "end": "commit"}
         for client in range(1, self._clients):
             yield {"at_us": at_us, "client": client, "f": "txn", "key": self._id(client), "insist": True,
                    "steps": [["send", partition] for partition in _WRITTEN], "end": "commit"}

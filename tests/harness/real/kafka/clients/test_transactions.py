@@ -109,3 +109,9 @@ def test_a_revocation_says_whether_its_commit_succeeded(
     library.run(_POLL)
     assert library.consumer.commit.call_args.kwargs["offsets"][0].offset == 5
     assert library.recorder.events[-2].value.get("committed", False) == is_committed
+
+
+def test_a_worker_goes_on_at_the_end_until_an_output_is_committed(monkeypatch: pytest.MonkeyPatch) -> None:
+    library = Library(monkeypatch, None, 4, None, 5)
+    library.application.run_all([{**_WORK, "at_us": 0, "latest_us": 1, "until_output_after_us": -1}])
+    assert [len(event.value["inputs"]) for event in library.recorder.events if event[2:4] == ("ok", "txn")] == [0, 1]
