@@ -164,8 +164,10 @@ class Consumer:
         if coordinator is None:
             client.try_later(operation, self._find_positions, operation, member)
             return
+        # Kafka lacks this check, so a deposed coordinator can make a new owner repeat records.
+        must_not_repeat = operation.data.get("transform", False) or member.settings.auto_commit
         request = messages.OffsetFetchRequest(
-            member.group, missing, True, client.principal, confirm_leadership=operation.data.get("transform", False))
+            member.group, missing, True, client.principal, confirm_leadership=must_not_repeat)
         if member.settings.protocol == CONSUMER and member.generation != NO_GENERATION:
             request.member_id, request.member_epoch = member.member_id, member.generation
         client.request(

@@ -5,7 +5,8 @@ never sends a heartbeat again after an error. It is removed, and goes on reading
 
 A group is reported if it stays wrong, without any change, for a session and a request timeout into the second half of
 the recovery period; or if it is never right after the heal. The workload may go on changing the group meanwhile.
-Time does not count while the application of one of its consumers is busy, or waits in a slow operation.
+Time does not count while the application of one of its consumers is busy, or waits in a slow operation, or while an
+ACL denies a request to the group.
 
 Kafka does not promise these for a classic group, so they are not required:
 
@@ -60,7 +61,8 @@ class Convergence(ConsumerChecker):
     name = "convergence"
     rules = (CONVERGES,)
     consumes = ConsumerChecker.CONSUMES | {
-        GROUP_CHANGED, "group-generation", "group-member-removed", "metadata-applied", "heal", "quiet-end", *OPERATIONS}
+        GROUP_CHANGED, "group-generation", "group-member-removed", "coordinator-loading", "authorised",
+        "metadata-applied", "heal", "quiet-end", *OPERATIONS}
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -107,6 +109,12 @@ class Convergence(ConsumerChecker):
             self._on_applied(event)
         elif event.process is not None:
             self._on_operation(event, event.process)
+        elif event.f == "authorised":
+            denied = None if event.value["allowed"] else self._groups.get((event.key or "").removeprefix("group:"))
+            if denied is not None and self._heal is not None:
+                denied.busy_until_us, denied.has_converged = max(denied.busy_until_us, event.time_us), True
+        elif event.f == "coordinator-loading":
+            self._on_loading(event)
         elif event.f == "node-stopped":
             for consumer in self.consumers.values():
                 if consumer.node == event.node:
@@ -114,6 +122,13 @@ class Convergence(ConsumerChecker):
             self.follow(event)
         elif event.type != FAULT:
             self._on_group_event(self._groups.setdefault(event.key or "", _Group(event)), event)
+
+    def _on_loading(self, event: Event) -> None:
+        """The last change of a group may not have been committed. The new coordinator reports what it finds."""
+        epoch = OptionalEpochs(event).coordinator_epoch
+        for group in self._groups.values():
+            if group.snapshot and group.snapshot.partition == event.key and epoch >= group.coordinator_epoch:
+                group.snapshot, group.coordinator_epoch, group.changed = None, epoch, event
 
     def _on_group_event(self, group: _Group, event: Event) -> None:
         epoch = OptionalEpochs(event).coordinator_epoch

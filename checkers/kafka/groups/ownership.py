@@ -63,7 +63,7 @@ class Ownership(ConsumerChecker):
             self._sent.setdefault((group, event.value["member"]), {})[(event.epochs or {})["member_epoch"]] = event
         elif event.f == "group-generation":
             for member in event.value["replaced"]:
-                self._void[group, member] = OptionalEpochs(event).generation
+                self._void[group, member] = max(self._void.get((group, member), -1), OptionalEpochs(event).generation)
         elif event.f == "group-member-removed":
             self._on_removed(event, (group, event.value["member"]))
         else:
@@ -73,9 +73,9 @@ class Ownership(ConsumerChecker):
 
     def _on_changed(self, group: str, snapshot: GroupSnapshot) -> None:
         if snapshot.why == "upgrade":
-            self._void_in_group[group] = snapshot.epoch - 1
+            self._void_in_group[group] = max(self._void_in_group.get(group, -1), snapshot.epoch - 1)
         elif snapshot.why == "downgrade":
-            self._void_in_group[group] = snapshot.epoch
+            self._void_in_group[group] = max(self._void_in_group.get(group, -1), snapshot.epoch)
         elif snapshot.why in ("creation", "deletion"):
             self._void_in_group.pop(group, None)
         elif snapshot.why == "static leave":

@@ -81,7 +81,8 @@ class RealConsumerGroups:
         self._ids: dict[str, uuid.UUID] = {}
         while not TOPICS.keys() <= self._ids.keys():
             time.sleep(0.05)
-            response = self._ask(api.MetadataRequest(topics=None, allow_auto_topic_creation=False))
+            response = self._ask(api.MetadataRequest(
+                topics=None, allow_auto_topic_creation=False, include_topic_authorized_operations=False))
             self._ids = {topic.name: topic.topic_id for topic in response.topics}
         self._names = {topic_id: name for name, topic_id in self._ids.items()}
 
