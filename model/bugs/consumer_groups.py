@@ -123,8 +123,8 @@ class FetchesWhileRevoking(RebalancingMember):
 class KeepsPartitionsAfterReset(RebalancingMember):
     """A member that loses its generation during a rebalance keeps its partitions."""
 
-    def loses_partitions(self, is_joining: bool) -> bool:
-        return not is_joining
+    def loses_partitions(self, is_rebalancing: bool) -> bool:
+        return not is_rebalancing
 
 
 class AssignorTrustsClaims(LeaderAssignment):

@@ -129,9 +129,13 @@ def consumers(timing: FaultTiming, partition: str) -> Group:
 
 def members(timing: FaultTiming, partition: str) -> Group:
     """A group coordinator and consumers that revoke their partitions, in the protocol of the run."""
-    group, steps = consumers(timing, partition), _steps(timing, "coordinator.", "consumer-state", "consumer-rebalanced")
+    steps = _steps(timing, "coordinator.", "consumer-state", "consumer-rebalanced")
+    timeouts_us = (timing.session_timeout_us, timing.client_session_us, timing.client_session_us)
+    group = replace(consumers(timing, partition), timeouts_us=timeouts_us)
     if timing.group_protocol != "consumer":
-        return replace(group, steps=(*steps, "observed:group-generation"))
+        return replace(
+            group, steps=(*steps, "observed:group-generation"),
+            messages=tuple(one for one in group.messages if one.startswith(("Join", "Sync", "OffsetCommit"))))
     return replace(
         group, election=("coordinator.loading", "observed:consumer-state", "observed:consumer-group-changed"),
         steps=(*steps, "observed:consumer-group-changed", "observed:member-epoch-sent"),

@@ -52,7 +52,7 @@ class RebalancingMember(ListeningMember, ClassicMember):
         if error in _FATAL:
             self._fatal_error = error
         if self.generation != generation:
-            self._has_lost_partitions, self._synced = self.loses_partitions(self._joining), None
+            self._has_lost_partitions, self._synced = self.loses_partitions(self._is_prepared), None
         if not self.joined or self._fatal_error is not None:
             self._client.schedule(0, self._advance)
 
@@ -63,7 +63,7 @@ class RebalancingMember(ListeningMember, ClassicMember):
         else:
             super().note_commit_answer(coordinator, error, generation)
 
-    def loses_partitions(self, is_joining: bool) -> bool:
+    def loses_partitions(self, is_rebalancing: bool) -> bool:
         """Return whether the end of its generation takes its partitions: also during a rebalance (KAFKA-12983)."""
         return True
 
