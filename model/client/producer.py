@@ -13,8 +13,8 @@ An idempotent producer may have several batches in flight, even to different lea
 lacks the earlier ones; the batch is resent when these are acknowledged. A leader without any state for the producer
 accepts it, and then refuses the earlier ones until delivery.timeout.ms expires (KAFKA-14359).
 
-Not modelled: transactions, and several batches in flight without idempotence, so retries never reorder records. Unlike
-Kafka, a broker handles the next request of a connection before it has answered the previous one.
+Not modelled: several batches in flight without idempotence, so retries never reorder records. Unlike Kafka,
+a broker handles the next request of a connection before it has answered the previous one.
 """
 
 from typing import TYPE_CHECKING

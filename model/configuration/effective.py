@@ -63,6 +63,7 @@ _ORDERED = (
     ("session.timeout.ms", "at most", "group.max.session.timeout.ms"),
     (_MIN_ISR, "at most", _REPLICATION),
     (_MIN_ISR, "at most", _OFFSETS_REPLICATION),
+    (_TRANSACTIONS_MIN_ISR, "at most", _TRANSACTIONS_REPLICATION),
 )
 
 
@@ -111,7 +112,8 @@ def effective_config(
     producing = _producer_values(profile, values, producers)
     values |= _client_values(profile, values, consumers)
     is_own = profile in (AS_CONFIGURED, SHORTENED)
-    _check_brokers(values, given, brokers, (_REPLICATION, _OFFSETS_REPLICATION, *(() if is_own else (_MIN_ISR,))))
+    in_tests = () if is_own else (_MIN_ISR, _TRANSACTIONS_REPLICATION, _TRANSACTIONS_MIN_ISR)
+    _check_brokers(values, given, brokers, (_REPLICATION, _OFFSETS_REPLICATION, *in_tests))
     if not is_own:
         _fit_to_brokers(values, given, brokers)
         _fit_transaction_log(values, given, brokers)

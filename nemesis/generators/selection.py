@@ -117,7 +117,7 @@ def _only(faults: Sequence[Fault], kinds: Sequence[str]) -> list[Fault]:
 
 def _swarm_of(rng: RandomSource, timing: FaultTiming, selection: str) -> Swarm:
     """Return all general episodes for a mix. For a list of kinds, return those that work with any kind."""
-    entries = registry.GENERAL if selection in MIXES else (registry.TIMED, registry.CAUSAL_CHAIN)
+    entries = list(registry.GENERAL if selection in MIXES else (registry.TIMED, registry.CAUSAL_CHAIN))
     if selection in MIXES and timing.has_transactions:
         entries += registry.WITH_TRANSACTIONS
     return Swarm.of_all(rng, timing, entries, _kinds(timing, selection))

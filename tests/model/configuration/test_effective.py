@@ -174,3 +174,12 @@ def test_the_profile_of_a_users_own_file(command: Command, arguments: list[str],
 
     options = run_command.make_context("run", list(arguments)).params
     assert build_spec(1, options).spec.profile == profile
+
+
+def test_the_transaction_log_fits_the_brokers_or_is_refused() -> None:
+    kafka = effective_config("campaign", {}, 1).kafka
+    assert (kafka.transaction_state_log_replication_factor, kafka.transaction_state_log_min_isr) == (1, 1)
+    for given in ({"transaction.state.log.replication.factor": "4"}, {"transaction.version": "3"},
+                  {"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "2"}):
+        with pytest.raises(PropertyError, match="must be"):
+            effective_config("campaign", given, 3)
