@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError
-from fencepost.model.configuration.known import RELEASE_OF_MODE
+from fencepost.model.configuration.known import RELEASE_OF_MODE, TRANSACTION_VERSION
 
 ELR, _PREVOTE = "eligible.leader.replicas.enable", "fencepost.raft.prevote"
 Version = tuple[int, int]
@@ -54,5 +54,5 @@ def with_release_defaults(spec: RunSpec, release: Release) -> RunSpec:
     if spec.mode == "kraft" and release.version >= _ELR_BY_DEFAULT:
         defaults[ELR] = "true"
     if spec.mode == "kraft" and release.version < _FOUR:
-        defaults[_PREVOTE] = "false"
+        defaults |= {_PREVOTE: "false", TRANSACTION_VERSION: "1"}
     return replace(spec, properties={**defaults, **spec.properties})

@@ -21,6 +21,7 @@ from fencepost.model.configuration.cluster import GivenCluster
 from fencepost.model.configuration.known import (
     OLD_CONSUMER,
     RELEASE_OF_MODE,
+    client_fields,
     known_names,
     old_consumer_fields,
     unknown_name,
@@ -168,7 +169,8 @@ def consumer_options(options: dict[str, Any]) -> tuple[list[Property], list[Prop
 
 def _with_options(of_file: GivenProperties, given: list[Property], scope: str, release: str) -> GivenProperties:
     """Return a client's properties with those of the command line, which must be known and replace the file's."""
-    unknown = [unknown_name(item, scope) for item in given if item.name not in known_names(scope)]
+    known = known_names(scope) | {name for name in client_fields() if name.startswith("fencepost.")}
+    unknown = [unknown_name(item, scope) for item in given if item.name not in known]
     if unknown:
         raise PropertyError(*unknown)
     if not given:

@@ -62,6 +62,9 @@ _SPEC_OPTIONS = (
                  "sequences. `beyond` generates faults that no cluster survives, and checks the rules that must "
                  "still hold."),
     workload_option,
+    click.option("--transaction-version", type=Choice(["1", "2"]),
+                 help="The brokers' transaction protocol. It implies --workload transactions.  [default: 2; 1 with "
+                 "ZooKeeper and with files of Kafka 3]"),
     click.option("--schedule", type=FileOrName(completion.schedules), metavar="FILE|EXAMPLE",
                  help="A JSON file with the faults, the name of an example (see `fencepost faults examples`), or the "
                  "spec.json of a stored run, which repeats that run."),
@@ -196,6 +199,7 @@ def build_spec(
         workload_kind=options.get("workload_kind") or "",
     )
     spec, differences = _with_stored(spec, schedule, source, options, has_seed)
+    spec = _with_transaction_version(spec, options.get("transaction_version"), description.release)
     answer = _run_options(spec, configuration, description, options)
     if spec.mode == "migration":
         answer = _with_preconditions(answer, cluster.preconditions, lists_preconditions)
@@ -206,6 +210,17 @@ def build_spec(
     for remark in [*answer.notes, *differences]:
         say(f"fencepost: {remark}", err=True)
     return answer
+
+
+def _with_transaction_version(spec: "RunSpec", chosen: str | None, release: str | None) -> "RunSpec":
+    """Return the spec with the protocol of --transaction-version, or else with that of a release before 4.0."""
+    from fencepost.model.configuration.known import TRANSACTION_VERSION
+
+    if chosen is not None:
+        return replace(spec, properties={**spec.properties, TRANSACTION_VERSION: chosen},
+                       workload_kind=spec.workload_kind or "transactions")
+    is_old = spec.mode == "kraft" and (release or "").startswith(("2.", "3."))
+    return replace(spec, properties={TRANSACTION_VERSION: "1", **spec.properties}) if is_old else spec
 
 
 def _run_options(

@@ -107,7 +107,7 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
         consumers, coordinators = with_group_settings(spec.seed, spec.mode, consumers, fixed)
         servers |= coordinators
     return replace(
-        spec, properties=servers, consumer_properties=consumers | spec.consumer_properties,
+        spec, properties=servers | spec.properties, consumer_properties=consumers | spec.consumer_properties,
         zookeeper_properties=ensemble, sources=dict.fromkeys((*servers, *consumers, *ensemble), GENERATED))
 
 

@@ -39,7 +39,7 @@ from fencepost.model.configuration.values import (
 _AUTHORIZER = "authorizer.class.name"
 _AUTHORIZER_PROPERTIES = ("super.users", "allow.everyone.if.no.acl.found")
 #: Modelled although Kafka's ConfigDef lacks them: the authorizers' properties, and ELR, a feature flag since 4.0.
-_ALWAYS_MODELLED = (*_AUTHORIZER_PROPERTIES, "eligible.leader.replicas.enable")
+_ALWAYS_MODELLED = (*_AUTHORIZER_PROPERTIES, "eligible.leader.replicas.enable", "transaction.version")
 #: A config provider's variable: ${provider:path:name} or ${provider:name}.
 _VARIABLE = re.compile(r"\$\{([^}:]*):[^}]*\}")
 #: The periods of loops. Kafka accepts 0 for them, but then the simulation's clock would never advance.

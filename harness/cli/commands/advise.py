@@ -15,7 +15,8 @@ from fencepost.harness.cli.values import TIME, Choice, IntRange, Name
 from fencepost.histories.errors import EXIT_CODES, InputError
 
 #: Shared options that `advise` does not offer, with their fixed values.
-_FIXED: dict[str, Any] = {"schedule": None, "bugs": (), "no_excuses": True, "workload_kind": "plain"}
+_FIXED: dict[str, Any] = {
+    "schedule": None, "bugs": (), "no_excuses": True, "workload_kind": "plain", "transaction_version": None}
 #: Shared options that `advise` redefines or removes.
 _OWN = ("duration", "faults", "verbose", "as_json")
 #: An enumerated failure is small already, so a few runs remove most of what is not needed.

@@ -30,7 +30,7 @@ _RUN_OPTIONS = (
     "controllers", "zookeepers", "brokers", "clients", "combined", "duration", "profile", "schedule",
     "server_properties", "env_file", "zookeeper_properties", "producer_properties", "consumer_properties",
     "cluster_file", "client_library", "spring_profile", "topic_config", "consumer_property", "no_excuses",
-    "producer_property", "workload_kind")
+    "producer_property", "workload_kind", "transaction_version")
 #: How many failing seeds are listed for each rule.
 MAX_SEEDS = 10
 #: In JUnit XML, the valid seeds beyond this number are one case.

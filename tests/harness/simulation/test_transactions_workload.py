@@ -8,6 +8,7 @@ from transactional_run import TO_0, TO_1, WORKER, spec_with, txn
 
 from fencepost.harness.runs.run import run
 from fencepost.harness.simulation.execution import complete
+from fencepost.harness.simulation.generated_cluster import with_generated_cluster
 from fencepost.harness.simulation.spec import RunSpec, check_spec, check_workload, config_of, uses_transactions
 from fencepost.harness.simulation.timing import phases
 from fencepost.histories.errors import InputError
@@ -87,3 +88,18 @@ def test_the_options_choose_the_workload():
     assert not uses_transactions(spec_of("--producer-property", "transactional.id=pay", "--workload", "plain").spec)
     with pytest.raises(InputError, match=r"did you mean transactional\.id"):
         spec_of("--producer-property", "transaction.id=pay")
+
+
+def test_the_options_choose_the_protocol(tmp_path):
+    old = with_generated_cluster(spec_of("--transaction-version", "1").spec)
+    assert (uses_transactions(old), config_of(old).kafka.transaction_version) == (True, 1)
+    file = tmp_path / "server.properties"
+    file.write_text("transaction.version=1")
+    for options, versions in (
+        (("--producer-property", "fencepost.client.transaction.version=1"), (2, 1)), (("--mode", "zk"), (1, 2)),
+        (("--server-properties", file), (1, 2)),
+    ):
+        config = config_of(spec_of(*options).spec)
+        assert (config.kafka.transaction_version, config.producer.max_transaction_version) == versions
+    with pytest.raises(InputError, match=r"needs Kafka 4\.0"):
+        spec_of("--mode", "zk", "--transaction-version", "2")
