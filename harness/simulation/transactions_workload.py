@@ -323,7 +323,7 @@ class _Generator:
             pause[1] = min(own["timeout_us"] // 2, self._config.producer.request_timeout_us // 3)
             return [{"at_us": at_us, "client": own["client"], "f": "commit-offsets", "group": MANUAL,
                      "offsets": [[*place, next(self._offsets)]], "retention_us": pause[1] // 4 + 1}, own]
-        write = rng.weighted((
+        write: dict[str, Any] = rng.weighted((
             ({"f": "commit-offsets", "offsets": [[*place, next(self._offsets)]]}, 4),
             ({"f": "delete-offsets", "partitions": [place]}, 1), ({"f": "delete-group"}, 1)))
         read = {"f": "fetch-offsets", "partitions": [place], "require_stable": rng.chance(3, 4)}

@@ -90,7 +90,7 @@ CAUSAL_CHAIN = _general(
     "causal-chain", 3, 4, _under_stress(chain(_BEGINNING, repeat(mix((react, 2), (follow_up, 1)), 1, 4))))
 
 #: The episodes that know no particular bug, with their weights in the quorum and in the other groups.
-GENERAL = (
+GENERAL: tuple[Entry, ...] = (
     TIMED,
     CAUSAL_CHAIN,
     _general("crash-at-write", 5, 2, _under_stress(
