@@ -151,7 +151,7 @@ def producers(timing: FaultTiming, partition: str) -> Group:
         ("transaction.loading", "received:InitProducerIdRequest", "received:EndTxnRequest"), _TRANSACTION_TAKEOVER,
         "received:InitProducerIdResponse",
         _steps(timing, "transaction.", "txn-state-written", "txn-offsets-accepted"),
-        (*events.TRANSACTION_MESSAGES, "EndTxnRequest", "InitProducerIdRequest", "InitProducerIdResponse",
+        (*events.TRANSACTION_MESSAGES, *["EndTxnRequest"] * 4, "InitProducerIdRequest", "InitProducerIdResponse",
          "ProduceRequest"), ("elect-leader", "reassign-partition"))
 
 

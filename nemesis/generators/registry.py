@@ -110,7 +110,7 @@ GENERAL: tuple[Entry, ...] = (
 #: The episodes for the groups of transactions. No hand-written sequence knows those groups, so a seed that would use
 #: sequences repeats one of these.
 WITH_TRANSACTIONS = (
-    Entry("overtaken-requests", 4, repeat(overtake_request, 4, 8)),
+    Entry("overtaken-requests", 8, repeat(overtake_request, 8, 16)),
     Entry("failing-appends", 3, cut_followers),
     Entry("unaware-leader", 3, chain(cut_followers, cut_upstream, repeat(reconnect_clients, 1, 4))),
     Entry("failing-write", 2, fail_write),

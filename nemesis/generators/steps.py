@@ -289,7 +289,10 @@ def overtake_request(context: Context) -> list[Fault]:
     point = SENT + rng.choice(_requests(context))
     duration_us = 2 * max(context.timing.request_timeout_us, *context.group.timeouts_us)
     until = Trigger(point, rng.weighted(((2, 4), (3, 2), (4, 1))), by=name)
-    hold = Fault(HoldMessage.name, duration_us, None, _at(context, point, _count(rng)), dict(HERE), name=name)
+    # It waits for no earlier fault, whose type of request may never be sent.
+    from_us = context.at_us + (rng.below(duration_us) if context.earlier else 0)
+    trigger = Trigger(point, rng.between(1, 2), from_us)
+    hold = Fault(HoldMessage.name, duration_us, None, trigger, dict(HERE), name=name)
     if context.group.peers != "brokers":
         return [replace(hold, until=until)]
     timeout_us = context.timing.broker_request_timeout_us
