@@ -113,7 +113,7 @@ def _groups(state: ClusterState, only: str | None) -> list[str]:
         if only not in (None, group.group_id):
             continue
         if isinstance(group, ConsumerGroup):
-            owners = {place: name for name, one in group.current.items() for place in by_name(one.partitions, image)}
+            owners = {place: name for name, one in group.current.items() for place in by_name(one.held, image)}
         else:
             owners = {place: member.member_id for member in group.members.values() for place in member.assignment}
         offsets = {place: commit.offset for (owner, place), commit in home.latest.items() if owner == group.group_id}

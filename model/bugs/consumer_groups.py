@@ -2,8 +2,9 @@
 
 from collections.abc import Mapping
 
+from fencepost.model.broker.groups.classic.state import Group
 from fencepost.model.broker.groups.consumer.groups import ConsumerGroups
-from fencepost.model.broker.groups.consumer.records import MEMBER, ConsumerKey, CurrentAssignment
+from fencepost.model.broker.groups.consumer.records import MEMBER, ConsumerKey, CurrentAssignment, SubscribedTopic
 from fencepost.model.broker.groups.consumer.state import ConsumerGroup
 from fencepost.model.broker.groups.partition import GroupPartition, ReplayError
 from fencepost.model.bugs.registry import KnownBug
@@ -70,6 +71,13 @@ class LateHeartbeatsAccepted(ConsumerGroups):
 
     def is_late(self, group: ConsumerGroup, member_id: str, sequence: int | None) -> bool:
         return False
+
+
+class UpgradeKeepsAssignment(ConsumerGroups):
+    """An upgrade takes the classic assignment for an up-to-date target, even in the middle of a rebalance."""
+
+    def keeps_assignment(self, classic: Group, group: ConsumerGroup, topics: tuple[SubscribedTopic, ...]) -> bool:
+        return True
 
 
 class LateTopicsReplaceAssignment(HeartbeatMember):
@@ -187,7 +195,13 @@ BUGS: tuple[KnownBug, ...] = (
         "LATE-GROUP-HEARTBEAT", "kraft",
         "A late heartbeat confirms a revocation, and a partition has two owners. A late leave removes a member that "
         "has joined again.",
-        "GroupMetadataManager.consumerGroupHeartbeat", (_DOUBLE, _FENCING), (LateHeartbeatsAccepted,),
+        "GroupMetadataManager.consumerGroupHeartbeat", (_DOUBLE, _FENCING), (LateHeartbeatsAccepted,), (_CONVERGES,),
+        consumer_properties=_NEW),
+    KnownBug(
+        "UPGRADE-KEEPS-ASSIGNMENT", "kraft",
+        "A static member upgrades a rebalancing group, and a partition keeps no owner. The replacement changes no "
+        "subscription, so the coordinator computes no new target.",
+        "ConsumerGroup.fromClassicGroup", ("LegalTargetAssignment", _CONVERGES), (UpgradeKeepsAssignment,),
         consumer_properties=_NEW),
     KnownBug(
         "KAFKA-2942", "any",

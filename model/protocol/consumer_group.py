@@ -94,7 +94,7 @@ class DescribedMember(NamedTuple):
 
 
 class DescribedConsumer(NamedTuple):
-    """A member of a consumer group. protocol: the one that the member uses."""
+    """A member of a consumer group. protocol: the one that it uses. assignment: also what it has to revoke."""
 
     member_id: str
     instance_id: str | None

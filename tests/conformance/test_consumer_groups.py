@@ -28,7 +28,7 @@ PATIENT = replace(
     group_consumer_session_timeout_us=600_000_000, group_consumer_assignment_interval_us=0,
     group_consumer_assignors="range,uniform")
 #: The flaws that the newest release has.
-AS_KAFKA = all_bugs()["STATIC-SELF-FENCE"].patches
+AS_KAFKA = (*all_bugs()["STATIC-SELF-FENCE"].patches, *all_bugs()["UPGRADE-KEEPS-ASSIGNMENT"].patches)
 _GROUPS = count()
 
 

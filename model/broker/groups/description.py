@@ -36,7 +36,7 @@ def described_consumer_group(group: ConsumerGroup, assignor: str) -> DescribeGro
         DescribedConsumer(
             member_id, member.instance_id, member.client_id, member.topics, member.regex,
             CLASSIC if member.classic else CONSUMER, group.generation_of(member_id),
-            group.current[member_id].partitions, group.target_of(member_id))
+            tuple(sorted(group.current[member_id].held)), group.target_of(member_id))
         for member_id, member in sorted(group.members.items()))
     return DescribeGroupResponse(
         None, group.state, CONSUMER_PROTOCOL_TYPE, assignor, group.metadata.epoch, group.target_epoch.epoch,

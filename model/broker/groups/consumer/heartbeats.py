@@ -9,10 +9,18 @@ with Python's syntax and without authorisation.
 
 import re
 
-from fencepost.model.broker.groups.classic.state import EMPTY, Group
+from fencepost.model.broker.groups.classic.state import EMPTY, STABLE, Group
 from fencepost.model.broker.groups.consumer.conversion import upgraded_rows
 from fencepost.model.broker.groups.consumer.membership import ConsumerMembership
-from fencepost.model.broker.groups.consumer.records import CURRENT, UNREVOKED, CurrentAssignment, MemberMetadata
+from fencepost.model.broker.groups.consumer.records import (
+    CURRENT,
+    GROUP,
+    UNREVOKED,
+    CurrentAssignment,
+    GroupEpoch,
+    MemberMetadata,
+    SubscribedTopic,
+)
 from fencepost.model.broker.groups.consumer.state import ConsumerGroup
 from fencepost.model.broker.groups.consumer.store import GroupChange
 from fencepost.model.broker.groups.partition import GroupPartition, Write
@@ -120,7 +128,20 @@ class ConsumerHeartbeats(ConsumerMembership):
                 return None
             for row in upgraded_rows(classic, self._image):
                 self.put(change, *row)
+            topics = self.existing_topics(change.group)
+            if self.keeps_assignment(classic, change.group, topics):
+                self.put(change, GROUP, "", GroupEpoch(classic.generation, topics))
         return change
+
+    def keeps_assignment(self, classic: Group, group: ConsumerGroup, topics: tuple[SubscribedTopic, ...]) -> bool:
+        """Return whether the classic assignment can remain the target: it is complete. Kafka lacks this check."""
+        targets = [(partition, member) for member in group.members for partition in group.target_of(member)]
+        names = {topic.topic_id: topic.name for topic in topics}
+        return (
+            classic.state == STABLE
+            and sorted(partition for partition, _ in targets) == sorted(
+                (topic.topic_id, index) for topic in topics for index in range(topic.partitions))
+            and all(names[topic_id] in group.topics_of(member) for (topic_id, _), member in targets))
 
     def _can_upgrade(self, group: Group) -> bool:
         return (self.may_convert("upgrade") and group.protocol_type == CONSUMER_PROTOCOL_TYPE

@@ -101,8 +101,9 @@ class ConsumerMembership(ConsumerGroupStore):
         if member_id not in group.current:
             self.put(change, CURRENT, member_id, CurrentAssignment())
         topics = self.existing_topics(group)
-        if has_new_subscription or topics != group.metadata.topics or not group.tables[GROUP]:
+        if has_new_subscription or topics != group.metadata.topics:
             self.put(change, GROUP, "", GroupEpoch(group.metadata.epoch + 1, topics))
+        self.put(change, GROUP, "", group.metadata)  # A new group needs its record even in its first epoch.
         if group.metadata.epoch > group.target_epoch.epoch and self._is_target_due(group):
             self._compute_target(change)
         current = reconciled(group, member_id, owned, has_new_subscription)
@@ -150,6 +151,8 @@ class ConsumerMembership(ConsumerGroupStore):
             write = self.downgrade(change, True)
         else:
             self.put(change, GROUP, "", GroupEpoch(group.metadata.epoch + 1, self.existing_topics(group)))
+            if not group.members:
+                self.put(change, TARGET_EPOCH, "", TargetEpoch(group.metadata.epoch))
             write = self.append(change)
         if not write.refused:
             self.on_removed(shard, group, member_id, instance_id, why)
