@@ -128,10 +128,6 @@ def _belief(past: Past, node: int, before: int) -> tuple[str, str]:
         epoch = max(epoch_of(state), epoch_of(state, "current_epoch"))
         parts.append(f"{role} in epoch {epoch}" + (f", voted for {voted}" if voted and role != "leader" else ""))
         style = "leads" if role in ("leader", "leading") else ""
-        if node in past.quorum:
-            mark = past.last(before, "raft-high-watermark", node=node)
-            parts.append(f"log end {past.metadata_end(node, before)}"
-                         + (f", high watermark {mark.value['high_watermark']}" if mark else ""))
     if office is not None and office.f == "controller-claimed":
         parts.append("active" if state else f"controller in epoch {epoch_of(office, 'controller_epoch')}")
         style = "wrong" if past.successor(node, before) else "leads"
@@ -141,4 +137,6 @@ def _belief(past: Past, node: int, before: int) -> tuple[str, str]:
         if known > epoch_of(obeyed, "controller_epoch"):
             parts.append(f"knew epoch {known}")
         style = "wrong" if parts[-1].startswith("knew") or past.successor(obeyed.value["from"], obeyed.index) else ""
-    return "; ".join(parts), style
+    mark = past.last(before, "raft-high-watermark", node=node)
+    log = f"\nlog end {past.metadata_end(node, before)}" if state is not None and node in past.quorum else ""
+    return "; ".join(parts) + log + (f", high watermark {mark.value['high_watermark']}" if log and mark else ""), style

@@ -23,6 +23,8 @@ class ClientRow {
   draw(view, top) {
     const {context, paint} = view,
       height = this.height - 5;
+    context.fillStyle = paint.line;
+    context.fillRect(view.left, top + height / 2, view.right - view.left, 1);
     for (const [[, , outcome], left, width] of visible(this.spans, view)) {
       const room = Math.max(width - (width > 4 ? 1 : 0), 1);
       context.fillStyle = paint.outcomes[outcome];

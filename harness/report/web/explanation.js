@@ -2,7 +2,12 @@
 /* The top of the page: the rule, the violation, the steps that led to it, and the experiments. */
 
 function capital(text) {
-  return text.charAt(0).toUpperCase() + text.slice(1);
+  return unbroken(text.charAt(0).toUpperCase() + text.slice(1));
+}
+
+/** Keep a time and its unit on one line. */
+function unbroken(text) {
+  return text.replace(/(\d) s\b/g, "$1\u00a0s");
 }
 
 /** The badge of a step or, with "!", of the violation. */
@@ -27,7 +32,8 @@ function writeWords(picture) {
   ];
   if (!broken) return fill(places.words, ...head);
   const [what, why] = broken.headings || ["Violation", "What led to it"];
-  const message = element("button", {class: "step", onclick: () => choose(broken.events.at(-1))}, broken.message);
+  const show = () => choose(broken.events.at(-1)),
+    message = element("button", {class: "step", onclick: show}, unbroken(broken.message));
   const chain = element(
     "section",
     {},
@@ -99,5 +105,5 @@ function experimentWords({experiments, untried, parting}) {
 }
 
 function bullets(lines) {
-  return element("ul", {}, ...lines.map(line => element("li", {}, line)));
+  return element("ul", {}, ...lines.map(line => element("li", {}, unbroken(line))));
 }

@@ -67,7 +67,7 @@ class Timeline {
     const matters = lane =>
       replicas.includes(lane.node)
         ? lane.epoch && leads(lane)
-        : involved.includes(lane.node) || (!replicas.length && (leads(lane) || lane.epoch === "quorum epoch"));
+        : involved.includes(lane.node) || (!replicas.length && !violation?.key && (leads(lane) || lane.epoch === "quorum epoch"));
     const marked = [...(violation?.events || []), ...steps.flatMap(step => step.events)];
     const operations = picture.operations.filter(each => isFolded || kept("client", each[0]));
     const byClient = new Map(picture.clients.map(([client]) => [client, []]));
