@@ -31,7 +31,7 @@ def page(
 
     data: JSON data in the format that the last script documents. may_fetch: allow requests to the page's own server.
     """
-    style = _file("report.css")
+    style = _file("report.css") + _file("panels.css")
     texts = [_file(name) for name in scripts]
     policy = f"default-src 'none'; style-src {_hash(style)}; script-src {' '.join(map(_hash, texts))}; img-src data:"
     if may_fetch:

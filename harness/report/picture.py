@@ -71,11 +71,13 @@ def explained_violations(
     for violation in violations[:_MAX_VIOLATIONS]:
         steps = violation["steps"] if "steps" in violation else [one.to_data() for one in causes.steps(violation)]
         subject, rule = causes.subject(violation), find_rule(violation["rule"], violation.get("checker"))
+        indexes = {index for step in steps for index in step["events"]}
+        keys = {event.key for event in events if event.index in indexes}.union(shown_partitions(causes.past, subject))
         shown.append({
             **{name: violation.get(name) for name in _COPIED}, "steps": steps,
             "means": None if rule is None else rule.statement.replace("`", ""),
             "panels": panels(causes.past, subject, steps) if steps or not shown else [],
-            "partitions": shown_partitions(causes.past, subject), "nodes": sorted(subject.nodes)})
+            "partitions": [one for one in subject.partitions if one in keys], "nodes": sorted(subject.nodes)})
     return shown
 
 

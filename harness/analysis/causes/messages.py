@@ -17,7 +17,8 @@ _STEADY = re.compile(
 _UNSHOWN = re.compile(
     r"_us$|principal|directory|topic_id|^(topic|partition|name|xid|zxid|acl|live_.*|max_.*|is_kraft.*|is_new|offset|"
     r"(replica|broker|controller|candidate|voter|client)_id|"
-    r"can_skip.*|results|refused|transaction_version|acks|sequence|assignor|owned_only|knows_.*|log_start_offset|leader_recovery_state|offline_replicas)$")
+    r"can_skip.*|results|refused|"
+    r"transaction_version|acks|sequence|assignor|owned_only|knows_.*|log_start_offset|leader_recovery_state|offline_replicas)$")
 _MAX_FIELDS = 8
 _BULK = ("batches", "records", "keys", "entries", "value", "stat", "live_leaders", "protocols", "protocol_type")
 

@@ -21,7 +21,7 @@ def panels(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> 
              for panel in (group_panel, transaction_panel)]
     found += [log_panel(past, partition, moments, steps) for partition in shown_partitions(past, subject)[:_MAX_LOGS]]
     is_deposed = any("no longer the controller" in remark for step in steps for remark in step["remarks"])
-    if is_deposed or not any(found):
+    if is_deposed or not (any(found) or subject.has_coordinator or subject.partitions):
         found.append(controller_panel(past, subject, moments))
     return [panel for panel in found if panel is not None]
 

@@ -138,5 +138,5 @@ def _belief(past: Past, node: int, before: int) -> tuple[str, str]:
             parts.append(f"knew epoch {known}")
         style = "wrong" if parts[-1].startswith("knew") or past.successor(obeyed.value["from"], obeyed.index) else ""
     mark = past.last(before, "raft-high-watermark", node=node)
-    log = f"\nlog end {past.metadata_end(node, before)}" if state is not None and node in past.quorum else ""
+    log = f"\nlog end {past.metadata_end(node, before)}" if state and past.all("raft-append", node=node) else ""
     return "; ".join(parts) + log + (f", high watermark {mark.value['high_watermark']}" if log and mark else ""), style

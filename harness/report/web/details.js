@@ -44,10 +44,14 @@ function valueOf(name, value, isChange) {
   if (!entries.length) return "empty";
   if (!Array.isArray(value)) return fieldTable(entries, name.endsWith("ChangeRecord"));
   if (!value.some(isNested))
-    return value.slice(0, MAX_ITEMS).join(", ") + (value.length > MAX_ITEMS ? ` and ${value.length - MAX_ITEMS} more` : "");
+    return (
+      value.slice(0, MAX_ITEMS).join(", ") + (value.length > MAX_ITEMS ? ` and ${value.length - MAX_ITEMS} more` : "")
+    );
   // A metadata record is [type, fields], or [offset, type, fields].
   const isRecord = item => Array.isArray(item) && /Record$/.test(item.at(-2)) && isNested(item.at(-1));
-  return fieldTable(value.map((item, place) => (isRecord(item) ? [item.at(-2), item.at(-1), item.at(-2)] : [`${place + 1}`, item])));
+  return fieldTable(
+    value.map((item, place) => (isRecord(item) ? [item.at(-2), item.at(-1), item.at(-2)] : [`${place + 1}`, item])),
+  );
 }
 
 function nodeName(picture, node) {

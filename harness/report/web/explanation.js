@@ -31,7 +31,10 @@ function writeWords(picture) {
     ...notes.map(note => element("p", {}, note)),
   ];
   if (!broken) return fill(places.words, ...head);
-  const [what, why] = broken.headings || ["Violation", "What led to it"];
+  const [what, why] = broken.headings || [
+    "Violation",
+    broken.experiments?.length ? "What led to it" : "What came before",
+  ];
   const show = () => choose(broken.events.at(-1)),
     message = element("button", {class: "step", onclick: show}, unbroken(broken.message));
   const chain = element(
@@ -78,7 +81,7 @@ function experimentWords({experiments, untried, parting}) {
       : experiments
         ? "The run has no fault or operation to vary."
         : "This violation was not replayed or varied.";
-    const claim = "The steps are the most likely ones; they were not shown to be necessary.";
+    const claim = "The steps are related events; no experiment has shown that they are its cause.";
     return element("aside", {}, heading, element("p", {}, `${why} ${claim}`));
   }
   const list = (title, outcome, words) => {

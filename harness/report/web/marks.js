@@ -56,7 +56,15 @@ function drawViolation(timeline, view) {
     const x = view.x(time_us);
     if (mark === "!" && x > view.right + 1) {
       placed.push([mark, view.right - 96, row.top - GUTTER / 2 - 1]);
-      written(view, [`${seconds(time_us)} →`], view.right - 88, 96, row.top - GUTTER / 2 - 1, paint.paper, paint.broken);
+      written(
+        view,
+        [`${seconds(time_us)} →`],
+        view.right - 88,
+        96,
+        row.top - GUTTER / 2 - 1,
+        paint.paper,
+        paint.broken,
+      );
     }
     if (x < view.left - 1 || x > view.right + 1) continue;
     const centre = Math.min(x, (leftmost.get(row) ?? Infinity) - 19);

@@ -2,7 +2,14 @@
 /* The rows of a partition: its high watermark, one row for each replica, and its outages. */
 
 function partitionRows(lane, nodes) {
-  const replicas = lane.replicas.map(node => new ReplicaRow(lane, node, nodes.find(each => each.node === node)));
+  const replicas = lane.replicas.map(
+    node =>
+      new ReplicaRow(
+        lane,
+        node,
+        nodes.find(each => each.node === node),
+      ),
+  );
   return [new WatermarkRow(lane), ...replicas, ...outageRows(lane.outages, "   unavailable")];
 }
 

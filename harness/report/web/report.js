@@ -57,7 +57,8 @@ async function open(number, wanted = {}) {
   if (wanted.to > wanted.from) timeline.show(wanted.from, wanted.to);
   const broken = picture.violations[violation];
   // The last event of a violation may only mark a deadline, so the last step that has an event says more.
-  const steps = broken && !broken.headings && picture.events[broken.events.at(-1)]?.[TYPE] === "fault" ? broken.steps : [];
+  const steps =
+    broken && !broken.headings && picture.events[broken.events.at(-1)]?.[TYPE] === "fault" ? broken.steps : [];
   const event = picture.events[wanted.event]
     ? wanted.event
     : (steps.flatMap(step => step.events).at(-1) ?? broken?.events.at(-1));

@@ -113,7 +113,9 @@ class SpanRow {
         needed = context.measureText(text).width + 9;
       written(view, [text], left, width, middle, ground) ||
         written(view, [text], right, free, middle, paint.paper) ||
-        (place === 0 && left - needed >= view.left && written(view, [text], left - needed, needed, middle, paint.paper)) ||
+        (place === 0 &&
+          left - needed >= view.left &&
+          written(view, [text], left - needed, needed, middle, paint.paper)) ||
         (width > 60 && written(view, [shortened(context, text, width - 9)], left, width, middle, ground));
     });
   }

@@ -62,12 +62,16 @@ class Timeline {
     const kept = (name, value, matters) => (isFolded ? matters : filter[name] === "" || filter[name] === String(value));
     const isAbout = lane => violation?.partitions?.includes(lane.key);
     const replicas = picture.partitions.filter(isAbout).flatMap(lane => lane.replicas);
-    const involved = [...(violation?.nodes || []), ...steps.flatMap(step => [step.node, step.message?.[0], step.message?.[2]])];
+    const involved = [
+      ...(violation?.nodes || []),
+      ...steps.flatMap(step => [step.node, step.message?.[0], step.message?.[2]]),
+    ];
     const leads = lane => lane.epoch !== "ZooKeeper epoch" && lane.roles.some(each => each[2] === "leads");
     const matters = lane =>
       replicas.includes(lane.node)
         ? lane.epoch && leads(lane)
-        : involved.includes(lane.node) || (!replicas.length && !violation?.key && (leads(lane) || lane.epoch === "quorum epoch"));
+        : involved.includes(lane.node) ||
+          (!replicas.length && !violation?.key && (leads(lane) || lane.epoch === "quorum epoch"));
     const marked = [...(violation?.events || []), ...steps.flatMap(step => step.events)];
     const operations = picture.operations.filter(each => isFolded || kept("client", each[0]));
     const byClient = new Map(picture.clients.map(([client]) => [client, []]));
@@ -75,7 +79,9 @@ class Timeline {
     const clients = picture.clients.filter(([client]) => {
       const own = byClient.get(client);
       const acts = involved.includes(picture.client_nodes?.[client] ?? NaN);
-      return own.length && (!isFolded || acts || own.some(each => marked.includes(each[1]) || marked.includes(each[2])));
+      return (
+        own.length && (!isFolded || acts || own.some(each => marked.includes(each[1]) || marked.includes(each[2])))
+      );
     });
     const partitions = picture.partitions.filter(lane => kept("partition", lane.key, isAbout(lane)));
     const rowsOf = lanes => lanes.map(lane => partitionRows(lane, picture.nodes));
@@ -109,7 +115,11 @@ class Timeline {
     }
     const {violation} = this,
       last = violation?.events.at(-1);
-    const steps = (violation?.steps || []).map((step, place) => ({...step, mark: `${place + 1}`, row: this.rowOfStep(step)}));
+    const steps = (violation?.steps || []).map((step, place) => ({
+      ...step,
+      mark: `${place + 1}`,
+      row: this.rowOfStep(step),
+    }));
     const broken = violation && {
       mark: "!",
       time_us: violation.time_us,
