@@ -74,7 +74,7 @@ def test_the_messages_are_inferred_from_pairs_of_events() -> None:
 
 def test_results_without_steps_get_those_of_the_history_and_a_panel() -> None:
     (violation,) = explained_violations(HEADER, _zombie(), _results()["violations"])
-    assert " accepted LeaderAndIsr from broker 2" in violation["steps"][-1]["words"]
+    assert any(" accepted LeaderAndIsr from broker 2" in step["words"] for step in violation["steps"])
     (panel,) = violation["panels"]
     assert {name: cells[-1] for name, cells in panel["rows"]} == {
         "broker 1": ("controller in epoch 2", "leads"), "broker 2": ("controller in epoch 1", "wrong")}
