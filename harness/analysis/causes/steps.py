@@ -172,8 +172,8 @@ class Wording:
         if best.event is not None and best.event.type == FAULT:
             return Step(best.time_us, best.node, "fault", self.sentence(best.event), [], [best.position],
                         best.position, None)
-        # A clause must not jump over another step.
-        clauses = _clauses([one for one in candidates if not any(
+        # A clause must not jump over another step, unless it would be a step itself.
+        clauses = _clauses([one for one in candidates if one.score > 0.7 * best.score or not any(
             min(one.time_us, best.time_us) < time_us < max(one.time_us, best.time_us) for time_us in times_us)])
         first, *others = dict.fromkeys(map(self._clause, clauses))
         who = re.match(r"\D*\d+ |", first)[0]  # type: ignore[index]  # the pattern always matches
