@@ -20,7 +20,7 @@ class Example(NamedTuple):
 def examples(page: Path) -> list[Example]:
     """The examples of a page, in order."""
     found: list[Example] = []
-    lines = page.read_text(encoding="utf-8").splitlines()
+    lines = page.read_text(encoding="utf-8").replace("\\\n", " ").splitlines()
     for number, line in enumerate(lines):
         match = re.match(r"(?: {4})?(\$ )?fencepost (.*)", line)
         if match is None or not (line.startswith("    ") or _fenced(lines, number)):
