@@ -29,6 +29,7 @@ from fencepost.nemesis.generators.steps import (
     hinder,
     hit_again,
     hold_message,
+    hold_request,
     impair_leader,
     interrupt,
     lag,
@@ -114,7 +115,7 @@ WITH_TRANSACTIONS = (
     Entry("failing-appends", 3, cut_followers),
     Entry("unaware-leader", 3, chain(cut_followers, cut_upstream, repeat(reconnect_clients, 1, 4))),
     Entry("failing-write", 2, fail_write),
-    Entry("unanswered-handovers", 3, chain(overtake_request, repeat(hand_over, 2, 4))),
+    Entry("unanswered-handovers", 3, chain(hold_request, repeat(hand_over, 2, 4))),
 )
 #: The episode that hits the quorum while the cluster starts, and one in how many general seeds has it.
 FIRST_START = Entry(

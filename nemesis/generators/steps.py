@@ -280,6 +280,13 @@ def hold_message(context: Context) -> list[Fault]:
                   name=context.next_name, until=until if rng.chance(1, 2) else None)]
 
 
+def hold_request(context: Context) -> list[Fault]:
+    """Hold a request until its sender gives it up."""
+    trigger = _at(context, SENT + context.rng.choice(_requests(context)), _count(context.rng))
+    return [Fault(HoldMessage.name, context.timing.broker_request_timeout_us, None, trigger, dict(HERE),
+                  name=context.next_name)]
+
+
 def overtake_request(context: Context) -> list[Fault]:
     """Hold a request while its sender retries and goes on. Release it just before a later one of its type arrives.
 
