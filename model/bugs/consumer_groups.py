@@ -20,7 +20,7 @@ from fencepost.model.protocol.consumer_group import (
     TopicIdPartition,
 )
 from fencepost.model.protocol.data import FetchResponse
-from fencepost.model.protocol.group import TopicPartition
+from fencepost.model.protocol.group import OffsetCommitRequest, TopicPartition
 
 
 class HeldUpdatedPerSet(ConsumerGroups):
@@ -70,6 +70,13 @@ class LateHeartbeatsAccepted(ConsumerGroups):
     """A member's requests count in the order in which they arrive."""
 
     def is_late(self, group: ConsumerGroup, member_id: str, sequence: int | None) -> bool:
+        return False
+
+
+class LateCommitsAccepted(ConsumerGroups):
+    """A commit with the member's epoch passes, whatever its partitions."""
+
+    def commits_unheld(self, request: OffsetCommitRequest, since: list[int | None]) -> bool:
         return False
 
 
@@ -197,6 +204,11 @@ BUGS: tuple[KnownBug, ...] = (
         "has joined again.",
         "GroupMetadataManager.consumerGroupHeartbeat", (_DOUBLE, _FENCING), (LateHeartbeatsAccepted,), (_CONVERGES,),
         consumer_properties=_NEW),
+    KnownBug(
+        "LATE-GROUP-COMMIT", "kraft",
+        "A late commit passes for a partition that has a new owner. Its member keeps its epoch between two "
+        "revocations.",
+        "ConsumerGroup.validateOffsetCommit", ("AtMostOnceOwner",), (LateCommitsAccepted,), consumer_properties=_NEW),
     KnownBug(
         "UPGRADE-KEEPS-ASSIGNMENT", "kraft",
         "A static member upgrades a rebalancing group, and a partition keeps no owner. The replacement changes no "
