@@ -9,7 +9,6 @@ import pytest
 
 pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be tested")
 
-from real_side.node import VERSIONS
 from real_side.processes import Processes
 from real_side.voters import RealVoters
 from sequences.settings import jars_or_skip
@@ -155,6 +154,8 @@ def lock_out(quorum: Voters) -> bool:
 
 #: The flaws that Kafka has and the clean model does not.
 FLAWS = ("ONLY-VOTER-AWAY", "REMOVED-LEADER-STAYS", "REMOVED-LEADER-NEEDED")
+#: The releases that are known to have them.
+VERSIONS = ("4.0.0", "4.1.0")
 
 
 @pytest.mark.conformance

@@ -15,7 +15,7 @@ from real_side.processes import Processes
 #: The releases that are compared: the one that the model follows, and the newest.
 VERSIONS = ("4.0.0", "4.4.0")
 #: The model's clean profile has no eligible leader replicas; they are the default from 4.1 on.
-FORMAT = {"4.4.0": ("--feature", "eligible.leader.replicas.version=0")}
+FORMAT = dict.fromkeys(("4.1.0", "4.4.0"), ("--feature", "eligible.leader.replicas.version=0"))
 #: Any 16 bytes, in Kafka's base64.
 CLUSTER_ID = "ZmVuY2Vwb3N0LXRlc3QhIQ"
 
