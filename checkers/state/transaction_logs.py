@@ -94,11 +94,13 @@ class TransactionLogs:
 
     def __init__(self, header: dict[str, Any], ledger: Ledger) -> None:
         self.CONSUMES = frozenset(
-            ("log-append", "high-watermark", "leader-start", "txn-state-written") if has_transactions(header) else ())
+            ("log-append", "high-watermark", "leader-start", "txn-state-written", "txn-offsets-accepted")
+            if has_transactions(header) else ())
         self._ledger = ledger
         self.appended: dict[LogEntry, Appended] = {}
         self.states: dict[str, list[State]] = {}
         self.ids: dict[int, str] = {}
+        self.accepted_offsets: list[Event] = []
         #: (partition, producer id) -> its records and markers on all leaders, in the order of time
         self._by_producer: dict[tuple[str, int], list[Appended]] = {}
         self._unreplicated: dict[str | None, list[Written]] = {}
@@ -106,6 +108,8 @@ class TransactionLogs:
     def take(self, event: Event) -> None:
         if event.f == "txn-state-written":
             self._take_state(event)
+        elif event.f == "txn-offsets-accepted":
+            self.accepted_offsets.append(event)
         elif event.f == "log-append":
             if is_transactional_append(event):
                 self._take_append(event)

@@ -1,11 +1,12 @@
 """Recognises KAFKA-17754, the known flaw of version 1 of the transaction protocol.
 
 In version 1 all transactions of a producer have the same epoch. So a delayed request of one transaction acts on the
-next: an EndTxn or a marker ends it, or a batch joins it. The finding stays a violation; its message names the flaw.
+next: an EndTxn or a marker ends it, or a batch or offsets join it. The finding stays a violation; its message names
+the flaw.
 """
 
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
+from itertools import chain, pairwise
 
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.shared import SharedState
@@ -29,7 +30,8 @@ def known_flaw(state: SharedState, ids: Sequence[str], is_real: bool) -> Cause |
         is_reused = len(set(producers)) < len(producers)
         return Cause(explanation=f"A delayed request can explain this: {_FLAW}. {_REMEDY}") if is_reused else None
     logs = state.transaction_logs
-    for late, what in (*_late_ends(logs, old), *_late_appends(logs, old, state.transactions.writers)):
+    for late, what in chain(
+            _late_ends(logs, old), _late_appends(logs, old, state.transactions.writers), _late_offsets(logs, old)):
         return Cause(explanation=f"This is {_FLAW}: at {seconds(late.time_us)} {what}. {_REMEDY}", events=(late.index,))
     return None
 
@@ -83,3 +85,14 @@ def _late_appends(
                 each.id == writer.id and writer.completion.index < each.invocation.index < record.event.index
                 and each.did.producer == writer.did.producer for each in transactions):
             yield record.event, f"a delayed batch joined the next transaction in {record.partition.key}"
+
+
+def _late_offsets(logs: TransactionLogs, transactions: Sequence[Transaction]) -> Iterator[tuple[Event, str]]:
+    """Yield the accepted offsets that the running transaction had not sent, but an earlier one of its producer had."""
+    for accepted in logs.accepted_offsets:
+        key, offsets = logs.ids.get(accepted.value["producer"][0]), accepted.value["offsets"]
+        begun = [each for each in transactions if each.id == key and each.invocation.index < accepted.index]
+        running = max(begun, key=lambda each: each.invocation.index, default=None)
+        if running is not None and running.did.offsets != offsets and any(
+                each.did.offsets == offsets and each.did.producer == running.did.producer for each in begun):
+            yield accepted, f"a delayed TxnOffsetCommit of an earlier transaction joined the {running}"
