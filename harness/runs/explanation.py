@@ -13,7 +13,7 @@ from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressLis
 from fencepost.harness.simulation.execution import Execution
 
 #: The work for the replay and all experiments together (see `Budget`).
-WORK = 250_000
+WORK = 200_000
 #: A run with more faults before its violation is not varied, because few of them would be needed. Shrink it first.
 MAX_FAULTS = 8
 

@@ -45,7 +45,7 @@ def _decisions(bug_id: str, result: RunResult, violation: dict[str, Any]) -> lis
 
 @pytest.mark.soak
 def test_the_steps_name_the_wrong_decision_of_four_bugs_in_five() -> None:
-    """Some bugs decide wrongly from the start, and harmlessly. For those, the first harmful decision is counted too."""
+    """Only the first wrong decision counts. Where that was harmless, the output says if the first harmful is named."""
     bugs = [bug for bug in all_bugs().values() if bug.patches]
     first, harmful, missed = [], [], []
     for bug in bugs:
@@ -61,8 +61,7 @@ def test_the_steps_name_the_wrong_decision_of_four_bugs_in_five() -> None:
         else:
             missed.append(bug.bug_id)
     print(f"of {len(bugs)}: {len(first)} first decisions; first harmful ones of {harmful}; missed {missed}")
-    assert len(first) + len(harmful) >= 0.8 * len(bugs), missed
-    assert len(first) >= 0.75 * len(bugs), harmful + missed
+    assert len(first) >= 0.8 * len(bugs), harmful + missed
 
 
 @pytest.mark.parametrize(("bug_id", "said"), [
