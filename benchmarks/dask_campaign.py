@@ -4,17 +4,20 @@
 
 Throughput is measured from the first result on, with a worker on each core. For the second figure a trivial task
 returns a real run's outcome. The scheduler and the workers are other processes, so the client's CPU time is its own.
+It includes the journal and the summary.
 The exit code is 1 if the ratio is below 0.85, or if the client cannot serve 500 cores.
 """
 
+import json
+import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
-
-from distributed import SubprocessCluster
 
 from fencepost.harness.runs.fingerprint import code_version
 from fencepost.harness.runtime.dask_cluster import LOCAL, DaskCluster
@@ -40,17 +43,36 @@ def trivial_seed(item: Item) -> SeedOutcome:
     return replace(outcome, seed=seed, states=(*outcome.states, f"state {seed // 4}") if config.guided else ())
 
 
-def measure(config: CampaignConfig, make_pool: MakePool) -> tuple[Campaign, float, float]:
-    """Return the campaign, and its results per second and per CPU-second of this process, after the first."""
-    clocks: list[tuple[float, float]] = []
+def measure(config: CampaignConfig, make_pool: MakePool) -> tuple[Campaign, float]:
+    """Return the campaign, and its results per second after the first."""
+    clocks: list[float] = []
 
     def note(_: Campaign) -> None:
-        clocks[1:] = [(time.monotonic(), time.process_time())]
+        clocks[1:] = [time.monotonic()]
 
     campaign = run_campaign(config, note, make_pool=make_pool)
     assert campaign.done == config.seeds, campaign.stopped
-    wall_s, cpu_s = (last - first for first, last in zip(*clocks, strict=True))
-    return campaign, (campaign.done - 1) / wall_s, (campaign.done - 1) / cpu_s
+    return campaign, (campaign.done - 1) / (clocks[-1] - clocks[0] or 1)
+
+
+@contextmanager
+def _separate_cluster(directory: Path) -> Iterator[str]:
+    """Start a silent scheduler and one worker on loopback, and yield the address."""
+    announced = directory / "scheduler.json"
+    with ExitStack() as stack:
+        for role, options in (("worker", ["--nthreads", "1", "--no-nanny"]), ("scheduler", ["--port", "0"])):
+            process = stack.enter_context(subprocess.Popen(
+                [sys.executable, "-m", f"distributed.cli.dask_{role}", "--host", "127.0.0.1", "--no-dashboard",
+                 "--dashboard-address", "127.0.0.1:0", "--scheduler-file", str(announced), *options],
+                stderr=subprocess.DEVNULL))
+            stack.callback(process.kill)
+        address = None
+        while address is None:
+            assert process.poll() is None, "the scheduler has ended"
+            time.sleep(0.1)
+            with suppress(OSError, ValueError):
+                address = json.loads(announced.read_text())["address"]
+        yield address
 
 
 def main(seeds: int = 120, results: int = 10_000) -> bool:
@@ -59,25 +81,27 @@ def main(seeds: int = 120, results: int = 10_000) -> bool:
 
     with tempfile.TemporaryDirectory() as store:
         config = CampaignConfig(_SPEC, 0, seeds, available_cpus(), Path(store))
-        local, local_rate, _ = measure(config, Pool)
+        local, local_rate = measure(config, Pool)
         with DaskCluster.connect(LOCAL, config.jobs, code_version, print) as cluster:
-            remote, dask_rate, _ = measure(config, cluster.pool)
+            remote, dask_rate = measure(config, cluster.pool)
         assert remote.digest == local.digest
         run_s = local.cpu_seconds / seeds
         print(f"{seeds} seeds on {config.jobs} cores: local pool {local_rate:.2f}/s, Dask {dask_rate:.2f}/s, ratio "
               f"{dask_rate / local_rate:.2f} (target {TARGET_RATIO}); a run takes {run_s:.2f} CPU-seconds", flush=True)
         cores = []
-        with SubprocessCluster(
-            host="127.0.0.1", dashboard_address="127.0.0.1:0", n_workers=1, threads_per_worker=1
-        ) as processes, DaskCluster.connect(processes.scheduler_address, 1, code_version, print) as cluster:
+        with _separate_cluster(Path(store)) as address, DaskCluster.connect(
+                address, 1, code_version, lambda _: None) as cluster:
             cluster.count_workers = lambda: None  # type: ignore[method-assign]
             cluster.threads = TARGET_CORES  # as many outstanding tasks as on such a cluster
             for name, is_guided in (("plain", False), ("guided", True)):
-                trivial = replace(config, seeds=results, guided=is_guided)
-                _, rate, client_rate = measure(trivial, lambda jobs, _: cluster.pool(jobs, trivial_seed))
+                for number in (50, results):  # the first makes the real outcome, and Dask's pool measures its tasks
+                    started_s = time.process_time()
+                    measure(replace(config, seeds=number, guided=is_guided),
+                            lambda jobs, _: cluster.pool(jobs, trivial_seed))
+                client_rate = results / (time.process_time() - started_s)
                 cores.append(client_rate * run_s)
                 print(f"{results} trivial tasks, {name}: the client takes {client_rate:,.0f} results a CPU-second, "
-                      f"enough for {cores[-1]:,.0f} cores; with scheduler and worker on this machine {rate:,.0f}/s")
+                      f"enough for {cores[-1]:,.0f} cores", flush=True)
     return dask_rate / local_rate >= TARGET_RATIO and cores[0] >= TARGET_CORES
 
 

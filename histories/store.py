@@ -30,7 +30,7 @@ from typing import IO, Any
 from fencepost.histories.errors import HistoryError, InputError, StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.history import write_history
-from fencepost.histories.streamed_json import json_chunks
+from fencepost.histories.streamed_json import json_rows
 from fencepost.histories.text import decoded
 
 SPEC, HISTORY, RESULTS, REPLAY, REPORT = "spec.json", "history.jsonl", "results.json", "replay.txt", "report.html"
@@ -110,7 +110,7 @@ def store_summary(store: Path, name: str, summary: dict[str, Any], is_earlier: C
     try:
         with _as_store_error(store, "the campaign's summary"):
             with temporary.open("w", encoding="utf-8") as file:
-                file.writelines(json_chunks(summary, 1))
+                file.writelines(json_rows(summary))
                 _to_disk(file)
             with _locked(store):
                 path = _free_path(store, name, ".json", is_earlier)

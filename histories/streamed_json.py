@@ -6,7 +6,7 @@ from typing import Any
 
 
 class StreamedArray(list[Any]):
-    """An array for `json_chunks`. `items` returns its elements, and may be called twice."""
+    """An array for `json_chunks` or `json_rows`. `items` returns its elements, and may be called twice."""
 
     def __init__(self, items: Callable[[], Iterable[Any]]) -> None:
         self._items = items
@@ -35,3 +35,20 @@ def json_chunks(data: Any, indent: int) -> Iterator[str]:
     """Yield the text of `json.dumps`, and a newline. `json.dumps` itself would take streamed values as empty."""
     yield from json.JSONEncoder(indent=indent).iterencode(data)
     yield "\n"
+
+
+def json_rows(data: dict[str, Any]) -> Iterator[str]:
+    """Yield an object with a line for each value, and for each element of a `StreamedArray` among them.
+
+    This is several times faster than `json_chunks`, because only Python code can indent.
+    """
+    yield "{"
+    for number, (name, value) in enumerate(data.items()):
+        yield f"{',' if number else ''}\n {json.dumps(name)}: "
+        if isinstance(value, StreamedArray):
+            yield "["
+            yield from (f"{',' if row else ''}\n  {json.dumps(element)}" for row, element in enumerate(value))
+            yield "\n ]"
+        else:
+            yield json.dumps(value)
+    yield "\n}\n"

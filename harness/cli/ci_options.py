@@ -31,16 +31,22 @@ dask_option = click.option(
 
 @contextlib.contextmanager
 def pools(dask: str | None, jobs: int) -> Iterator["MakePool"]:
-    """Yield the maker of pools for the value of `--dask`. Raises InputError if the cluster cannot be used."""
+    """Yield the maker of pools for the value of `--dask`. Raises InputError if the cluster cannot be used.
+
+    In the block, SIGTERM and SIGHUP act as Ctrl-C, so a CI job that is cancelled still gets its results.
+    """
+    from fencepost.harness.real.system.signals import interruptible
+
     if dask is None:
         from fencepost.harness.runtime.pool import Pool
 
-        yield Pool
+        with interruptible():
+            yield Pool
         return
     from fencepost.harness.runs.fingerprint import code_version
     from fencepost.harness.runtime.dask_cluster import DaskCluster
 
-    with DaskCluster.connect(dask, jobs, code_version, _note) as cluster:
+    with interruptible(), DaskCluster.connect(dask, jobs, code_version, _note) as cluster:
         yield cluster.pool
 
 

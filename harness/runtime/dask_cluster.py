@@ -9,9 +9,10 @@ import logging
 import pickle
 import re
 import time
+import warnings
 from collections import deque
 from collections.abc import Callable, Iterator
-from itertools import count, takewhile
+from itertools import count, islice, takewhile
 from typing import Any, NamedTuple
 
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
@@ -22,14 +23,17 @@ from fencepost.histories.errors import FencepostError, InputError
 LOCAL = "local"
 #: The scheduler must answer within this time. Dask's setting `distributed.comm.timeouts.connect` overrides it.
 _ANSWER_S = 15
-#: The interval between two looks at the outstanding tasks. It grows with their number, because results and new tasks
+#: The interval between two looks at the outstanding tasks. It grows with their items, because results and new tasks
 #: cost less in batches.
-_POLL_S, _POLL_PER_TASK_S = 0.01, 0.0002
+_POLL_S, _POLL_PER_ITEM_S, _LONGEST_POLL_S = 0.01, 0.0002, 1.0
 #: The interval between two counts of the workers.
 _COUNT_S = 1.0
 #: The number of outstanding tasks: so many for each thread that none waits for the client, and some more. Those let
 #: an adaptive cluster grow.
 _TASKS_PER_THREAD, _SPARE_TASKS = 2, 4
+#: A task costs the scheduler and the client milliseconds. So it has one more item for each so many threads, if it then
+#: still ends within this time.
+_THREADS_PER_ITEM, _LONGEST_TASK_S = 100, 5.0
 
 
 class _Call(NamedTuple):
@@ -46,12 +50,14 @@ class DaskCluster:
     """The connection to a scheduler. `pool` has the signature of `Pool`.
 
     version: a module-level function that names the code of a process. say: prints a line for the user.
+    item_s: by function, how long its items have recently taken on a worker.
     """
 
     def __init__(self, client: Any, address: str, version: Callable[[], str], say: Callable[[str], None]) -> None:
         self.client = client
         self.version = version
         self.workers = self.threads = 0
+        self.item_s: dict[Callable[[Any], Any], float] = {}
         self._option = f"--dask {address}"
         self._say = say
         self._counted: float | None = None
@@ -119,7 +125,7 @@ class DaskPool:
         self._cluster = cluster
         self._task = task
         self._keys = (f"fencepost-{cluster.client.id[-12:]}{time.monotonic_ns():x}-{number}" for number in count())
-        self._outstanding: dict[Any, Any] = {}
+        self._outstanding: dict[Any, list[Any]] = {}
         #: Dask blames every task that waits at a dying worker. So each blamed item runs again, one at a time.
         self._suspects: deque[Any] = deque()
         self._retried: Any = None
@@ -132,7 +138,7 @@ class DaskPool:
 
     @property
     def capacity(self) -> int:
-        """The number of items that keep all workers busy."""
+        """The number of tasks that keep all workers busy."""
         return _TASKS_PER_THREAD * self._cluster.threads + _SPARE_TASKS
 
     def run(self, items: Iterator[Any], deadline: float | None = None) -> Iterator[TaskResult]:
@@ -140,7 +146,8 @@ class DaskPool:
         try:
             self._fill(items)
             while self._outstanding and (deadline is None or time.monotonic() < deadline):
-                next_look = time.monotonic() + max(_POLL_S, _POLL_PER_TASK_S * len(self._outstanding))
+                poll_s = _POLL_PER_ITEM_S * sum(map(len, self._outstanding.values()))
+                next_look = time.monotonic() + min(max(_POLL_S, poll_s), _LONGEST_POLL_S)
                 yield from self._results([future for future in self._outstanding if future.done()])
                 self._cluster.count_workers()
                 self._fill(items)
@@ -150,42 +157,59 @@ class DaskPool:
 
     def end(self) -> None:
         """Cancel the outstanding tasks. Dask cannot stop one that has begun."""
-        for future in self._outstanding:
-            future.release()
+        self._release(list(self._outstanding))
         self._outstanding.clear()
+
+    def _release(self, futures: list[Any]) -> None:
+        """Let Dask forget the tasks. Its own thread does that, because any other would wake it for each task."""
+        if futures:
+            with contextlib.suppress(RuntimeError):  # that thread has ended
+                self._cluster.client.loop.add_callback(lambda: [future.release() for future in futures])
 
     def _fill(self, items: Iterator[Any]) -> None:
         if self._suspects and self._retried not in self._outstanding:
-            [self._retried] = self._submit([self._suspects.popleft()])
-        # `zip` takes no item from the iterator beyond the range.
-        ready = takewhile(lambda item: not isinstance(item, NotYet), items)
-        self._submit([item for _, item in zip(range(self.capacity - len(self._outstanding)), ready, strict=False)])
+            [self._retried] = self._submit([[self._suspects.popleft()]])
+        free = max(0, self.capacity - len(self._outstanding))
+        ready = list(islice(takewhile(lambda item: not isinstance(item, NotYet), items), free * self._items_per_task()))
+        # Tasks are smaller if there are too few items for all workers.
+        size = -(-len(ready) // free) if ready else 1
+        self._submit([ready[first:first + size] for first in range(0, len(ready), size)])
 
-    def _submit(self, items: list[Any]) -> list[Any]:
-        if not items:
+    def _items_per_task(self) -> int:
+        item_s = self._cluster.item_s.get(self._task, _LONGEST_TASK_S)
+        return max(1, min(self._cluster.threads // _THREADS_PER_ITEM, int(_LONGEST_TASK_S / max(item_s, 0.001))))
+
+    def _submit(self, batches: list[list[Any]]) -> list[Any]:
+        if not batches:
             return []
         version = self._cluster.version
-        calls = [pickle.dumps(_Call(_work, (version, version(), pickle.dumps((self._task, item))))) for item in items]
+        calls = [pickle.dumps(_Call(_work, (version, version(), pickle.dumps((self._task, batch)))))
+                 for batch in batches]
         with self._cluster.asking():
-            futures = list(self._cluster.client.map(pickle.loads, calls, key=[next(self._keys) for _ in calls]))
-        self._outstanding.update(zip(futures, items, strict=True))
+            futures = list(self._cluster.client.map(
+                pickle.loads, calls, key=[next(self._keys) for _ in calls], pure=False))
+        self._outstanding.update(zip(futures, batches, strict=True))
         return futures
 
     def _results(self, done: list[Any]) -> Iterator[TaskResult]:
-        for future, answer in self._answers(done):
-            item = self._outstanding.pop(future)
-            future.release()
+        answers = self._answers(done)
+        self._release([future for future, _ in answers])
+        for future, answer in answers:
+            batch = self._outstanding.pop(future)
             if isinstance(answer, bytes):
-                yield TaskResult(item, *pickle.loads(answer))
+                results, took_s = pickle.loads(answer)
+                item_s, known = took_s / len(batch), self._cluster.item_s
+                known[self._task] = 0.9 * known.get(self._task, item_s) + 0.1 * item_s
+                yield from (TaskResult(item, *result) for item, result in zip(batch, results, strict=True))
             elif isinstance(answer, str | ImportError | AttributeError):
                 raise self._cluster.refusal("a worker that has joined", answer)
-            elif type(answer).__name__ != "KilledWorker":
-                yield TaskResult(item, death=_reason(answer))
+            elif type(answer).__name__ != "KilledWorker" and len(batch) == 1:
+                yield TaskResult(batch[0], death=_reason(answer))
             elif future is self._retried:
                 self.deaths += 1
-                yield TaskResult(item, death="every time that Dask ran it")
+                yield TaskResult(batch[0], death="every time that Dask ran it")
             else:
-                self._suspects.append(item)
+                self._suspects.extend(batch)
 
     def _answers(self, done: list[Any]) -> list[tuple[Any, object]]:
         """Return each future with its result or its exception. Dask runs a task again whose result was lost."""
@@ -203,16 +227,23 @@ class DaskPool:
         return answers
 
 
-def _work(version: Callable[[], str], wanted: str, task_and_item: bytes) -> bytes | str:
-    """Run a task in a worker. Return its pickled (value, error), or the worker's version if that is not `wanted`."""
+def _work(version: Callable[[], str], wanted: str, task_and_items: bytes) -> bytes | str:
+    """Run a task in a worker, or return the worker's version if that is not `wanted`.
+
+    The pickled result has (value, error) for each item, and the seconds that they took.
+    """
     if version() != wanted:
         return version()
-    task, item = pickle.loads(task_and_item)
+    task, items = pickle.loads(task_and_items)
+    results: list[tuple[Any, FencepostError | None]] = []
+    started = time.monotonic()
     with infrequent_gc():
-        try:
-            return pickle.dumps((task(item), None))
-        except FencepostError as error:
-            return pickle.dumps((None, error))
+        for item in items:
+            try:
+                results.append((task(item), None))
+            except FencepostError as error:
+                results.append((None, error))
+    return pickle.dumps((results, time.monotonic() - started))
 
 
 def _client(address: str, jobs: int, stack: contextlib.ExitStack) -> Any:
@@ -225,9 +256,15 @@ def _client(address: str, jobs: int, stack: contextlib.ExitStack) -> Any:
         import distributed
     except ImportError:
         raise InputError("--dask: Dask is not installed; install Fencepost with the extra `dask`") from None
+
+    class Client(distributed.Client):  # type: ignore[misc]
+        def __del__(self) -> None:
+            """Dask's would wait 30 s for a connection that has failed, and then print a traceback."""
+
     # Our own errors say what Dask would log with a traceback.
     for name in ("distributed", "tornado", "asyncio"):
         logging.getLogger(name).setLevel(logging.CRITICAL + 1)
+    warnings.filterwarnings("ignore", module=r"distributed\.")
     connect = "distributed.comm.timeouts.connect"
     if dask.config.get(connect) == dask.config.get(connect, config=dask.config.merge(*dask.config.defaults)):
         stack.enter_context(dask.config.set({connect: f"{_ANSWER_S}s"}))
@@ -242,7 +279,7 @@ def _client(address: str, jobs: int, stack: contextlib.ExitStack) -> Any:
                     n_workers=jobs, threads_per_worker=1, host="127.0.0.1", dashboard_address=None, memory_limit=0,
                     silence_logs=logging.CRITICAL + 1, scheduler_kwargs={"dashboard_address": "127.0.0.1:0"})
             stack.callback(_close, scheduler)
-        client = distributed.Client(scheduler, set_as_default=False)
+        client = Client(scheduler, set_as_default=False)
     except Exception as error:
         raise InputError(f"--dask {address}: the scheduler cannot be reached ({_reason(error)}); check the address, "
                          "and Dask's TLS settings if it uses TLS") from None

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 
 from fencepost.harness.runtime.pool import MakePool, NotYet, Pool, TaskPool, TaskResult
 from fencepost.harness.search import journal as journals
-from fencepost.harness.search.guide import Guide, Parents, last_known_seed, planned_schedule
+from fencepost.harness.search.guide import Guide, Parents, last_known_seed, packed, planned_schedule
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.search.summary import options, store_campaign
@@ -35,6 +35,7 @@ _MOST_AHEAD = 20_000
 #: After the time limit, the seeds that have begun get this long to end.
 _GRACE_S = 120
 _TIME_IS_UP = "the time limit was reached"
+_DIED = "its worker process died"
 
 
 def available_cpus() -> int:
@@ -83,8 +84,9 @@ class _Search:
         self.early: dict[int, SeedOutcome] = {}
         self._config = config
         self._guide = Guide(config.first) if config.guided else None
-        #: Whether `until_failure` has a failure, and whether all lower seeds are done too.
-        self._has_failure = self._is_over = False
+        #: The lowest failing seed that `until_failure` has, and whether all lower seeds are done too.
+        self._failure: int | None = None
+        self._is_over = False
 
     @property
     def _next_seed(self) -> int:
@@ -97,8 +99,8 @@ class _Search:
         earlier = journal.earlier()
         for outcome in journals.read_journal(earlier[0]) if earlier else ():
             is_missing = outcome.run_directory is not None and not Path(outcome.run_directory).is_dir()
-            if outcome.seed != self._next_seed or not outcome.digest or is_missing:
-                break  # without a digest, the seed's worker died
+            if outcome.seed != self._next_seed or (outcome.trouble or "").startswith(_DIED) or is_missing:
+                break
             self._take(outcome)
         self.campaign.resumed = self.campaign.done
         for path in earlier if journal.error is None else ():
@@ -120,7 +122,8 @@ class _Search:
             if self._is_over:
                 return
         if begun:
-            raise FencepostError(f"seed {min(begun)} had not ended {_GRACE_S} s after the time limit")
+            why = "" if pool.workers else ", because the cluster has no worker"
+            raise FencepostError(f"seed {min(begun)} had not ended {_GRACE_S} s after the time limit{why}")
         if campaign.done < self._config.seeds and not self._is_over:
             campaign.stopped = _TIME_IS_UP
 
@@ -128,21 +131,24 @@ class _Search:
         config, guide = self._config, self._guide
         for seed in range(self._next_seed, config.first + config.seeds):
             needed = seed - _MOST_AHEAD if guide is None else last_known_seed(config.first, seed)
-            while needed >= self._next_seed and not self._has_failure:
+            while needed >= self._next_seed and self._failure is None:
                 yield NotYet()
             is_late = last_start is not None and time.monotonic() > last_start and (begun or self.campaign.done)
-            if self._has_failure or is_late:
+            if self._failure is not None or is_late:
                 return
             begun.add(seed)
             yield config, seed, () if guide is None else guide.parents(seed)
 
     def _take(self, outcome: SeedOutcome) -> None:
         campaign, config = self.campaign, self._config
+        if self._failure is not None and outcome.seed > self._failure:
+            return  # it will not be counted, and a large cluster sends hundreds of them
         if outcome.result is not None:
             result, outcome.result = outcome.result, None
             _store(config, result, outcome)
         self.early[outcome.seed] = outcome
-        self._has_failure |= config.until_failure and campaign.is_found(outcome)
+        if config.until_failure and campaign.is_found(outcome):
+            self._failure = outcome.seed
         while self._next_seed in self.early and not self._is_over:
             self._count(self.early.pop(self._next_seed))
 
@@ -179,7 +185,7 @@ def _seed_outcome(outcome: TaskResult) -> SeedOutcome:
         assert isinstance(outcome.value, SeedOutcome)
         return outcome.value
     _, seed, _ = outcome.item
-    return SeedOutcome(seed, "unknown", trouble=f"its worker process died ({outcome.death})")
+    return SeedOutcome(seed, "unknown", trouble=f"{_DIED} ({outcome.death})")
 
 
 def run_seed(item: Item) -> SeedOutcome:
@@ -205,7 +211,7 @@ def _run_seed(config: CampaignConfig, seed: int, parents: Parents) -> SeedOutcom
     result = run_seeking(spec, config.sought) if config.search_only else run(spec)
     outcome = SeedOutcome(seed, result.verdict, trouble=next(iter(result.evidence.reasons), None))
     if config.guided:
-        outcome.faults, outcome.states = result.spec.faults, states(result.events)
+        outcome.faults, outcome.states = packed(result.spec.faults or ()), states(result.events)
     if not config.search_only or result.verdict != "valid":
         data = report(result, config.not_modelled)
         outcome = replace(

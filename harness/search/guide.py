@@ -9,9 +9,15 @@ A run's schedule depends only on its seed and on the runs up to `last_known_seed
 result with any number of workers. `Guide` only chooses the parents; the worker does the rest, which costs more.
 """
 
+import base64
+import json
+import zlib
+from bisect import bisect_right
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import accumulate, filterfalse
+from operator import attrgetter
 from typing import Any
 
 from fencepost.harness.simulation.execution import fault_timing_of
@@ -23,7 +29,8 @@ from fencepost.nemesis.generators.mutation import joined, mutated
 from fencepost.nemesis.generators.selection import generate_schedule
 from fencepost.nemesis.schedule.reading import fault_from_data
 
-Schedule = Sequence[dict[str, Any]]
+#: A schedule as `packed` returns it. Only workers unpack it; as data it would be most of the parent's time and memory.
+Schedule = str
 #: The schedule to mutate and one to take faults from; empty if the second schedule is generated.
 Parents = tuple[Schedule, ...]
 
@@ -43,6 +50,15 @@ def last_known_seed(first: int, seed: int) -> int:
     return seed - min(max(LAG, (seed - first) // 4), MOST_LAG)
 
 
+def packed(faults: Sequence[dict[str, Any]]) -> Schedule:
+    """Return the faults as compressed JSON in Base64."""
+    return base64.b64encode(zlib.compress(json.dumps(faults).encode())).decode()
+
+
+def _unpacked(schedule: Schedule) -> list[Fault]:
+    return [fault_from_data(fault, "kept") for fault in json.loads(zlib.decompress(base64.b64decode(schedule)))]
+
+
 @dataclass(slots=True, eq=False)
 class _Parent:
     """An earlier run that may be mutated: its schedule, the rare states that it reached, and their value."""
@@ -60,7 +76,8 @@ class Guide:
         #: The runs from `_next_seed` on. They are known, but too recent to have an influence.
         self._recent: deque[tuple[Schedule | None, Sequence[str]]] = deque()
         self._parents: dict[_Parent, None] = {}
-        #: state -> how many runs reached it; rare state -> the parents that did
+        self._common: set[str] = set()
+        #: rare state -> how many runs reached it, and the parents that did
         self._reached: dict[str, int] = {}
         self._holders: dict[str, list[_Parent]] = {}
 
@@ -75,8 +92,10 @@ class Guide:
         rng = Stream(seed, "parents")
         if not self._parents or not rng.below(_GENERATED_ONE_IN):
             return ()
-        values = [(parent, parent.value) for parent in self._parents]
-        return rng.weighted(values).faults, rng.weighted(values).faults
+        # This is `Stream.weighted` twice, with one pass over the parents instead of five.
+        parents = list(self._parents)
+        totals = list(accumulate(map(attrgetter("value"), parents)))
+        return tuple(parents[bisect_right(totals, rng.below(totals[-1]))].faults for _ in range(2))
 
     def _learn_until(self, seed: int) -> None:
         while self._recent and self._next_seed <= seed:
@@ -86,15 +105,19 @@ class Guide:
                 self._learn(faults, states)
 
     def _learn(self, faults: Schedule, states: Sequence[str]) -> None:
-        for state in states:
+        rare = []
+        for state in filterfalse(self._common.__contains__, states):
             runs = self._reached[state] = self._reached.get(state, 0) + 1
             for holder in self._holders.get(state, ()):
                 holder.value += _value(runs) - _value(runs - 1)
                 if not holder.value:
                     self._parents.pop(holder, None)
-            if runs == _RARE + 1:
-                self._holders.pop(state, None)
-        parent = _Parent(faults, [state for state in states if self._reached[state] <= _RARE])
+            if runs <= _RARE:
+                rare.append(state)
+            else:
+                self._common.add(state)
+                del self._reached[state], self._holders[state]
+        parent = _Parent(faults, [state for state in rare if state not in self._common])
         for state in parent.states:
             parent.value += _value(self._reached[state])
             self._holders.setdefault(state, []).append(parent)
@@ -122,7 +145,7 @@ def planned_schedule(spec: RunSpec, seed: int, parents: Parents) -> list[dict[st
         return generate_schedule(lambda name: Stream(seed, f"{which}{name}"), timing, spec.draw_from, seed)
 
     if parents:
-        parent, other = ([fault_from_data(fault, "kept") for fault in faults] for faults in parents)
+        parent, other = map(_unpacked, parents)
         second = mutated(parent, other, timing, Stream(seed, "guide"), spec.draw_from)
     else:
         second = generated("second ")

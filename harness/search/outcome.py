@@ -1,6 +1,6 @@
 """The result of one seed of a campaign."""
 
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from fencepost.harness.analysis.coverage import Coverage
@@ -17,7 +17,7 @@ class SeedOutcome:
     """It is pickled and sent from the worker to the parent.
 
     trouble: why the verdict cannot be `valid`, or None.
-    faults, states: the schedule and the states that it reached; set only for guided search.
+    faults, states: the packed schedule and the states that it reached; set only for guided search.
     unstored: why the run or its report could not be stored, or None.
     spec: the complete spec of a failure that could not be stored, so that it can still be shrunk.
     result: the whole run, if the parent must store it because the worker is on another machine.
@@ -34,7 +34,7 @@ class SeedOutcome:
     cpu_seconds: float = 0.0
     kernel_events: int = 0
     virtual_us: int = 0
-    faults: list[dict[str, Any]] | None = None
+    faults: str | None = None
     states: tuple[str, ...] = ()
     unstored: str | None = None
     spec: "RunSpec | None" = None
@@ -61,5 +61,5 @@ class SeedOutcome:
 
 
 def _fields(record: Any) -> dict[str, Any]:
-    """A shallow `asdict`, which is several times faster."""
-    return {each.name: getattr(record, each.name) for each in fields(record)}
+    """A shallow `asdict` for a class with slots, which is several times faster."""
+    return {name: getattr(record, name) for name in record.__slots__}

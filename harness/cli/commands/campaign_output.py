@@ -194,9 +194,11 @@ def _next(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> tuple[str, str,
 
 
 def replay_of(campaign: Campaign, outcome: SeedOutcome) -> str:
-    """Return the command that repeats a seed: `replay` if it was stored, otherwise `run`."""
+    """Return the command that repeats a seed: `replay` if it was stored, otherwise `run` or a guided campaign."""
     if outcome.run_directory is not None:
         return output.replay_line(outcome.run_directory)
+    if campaign.config.guided:  # the seed's schedule depends on the earlier seeds
+        return typed_command()
     spec = campaign.config.spec
     bugs = "".join(f" --bug {bug}" for bug in spec.bugs)
     faults = f" --faults {spec.draw_from}" if spec.draw_from != ALL else ""

@@ -70,6 +70,22 @@ def test_an_error_of_a_task_arrives_as_locally(shared):
     assert (results[2].value, str(results[19].error)) == (4, "19 is refused")
 
 
+def test_a_large_cluster_gets_several_items_in_a_task_unless_they_are_slow(shared, monkeypatch):
+    monkeypatch.setattr("fencepost.harness.runtime.dask_cluster._THREADS_PER_ITEM", 1)
+    with connect(shared) as cluster:
+        tasks, submit = [], cluster.client.map
+        monkeypatch.setattr(cluster.client, "map", lambda function, calls, **options: (
+            tasks.append(len(calls)) or submit(function, calls, **options)))
+        for item_s, items, wanted in (
+                (0.7, range(16, 32), [8]), (60, range(16, 25), [8, 1]), (0.7, range(18, 21), [3])):
+            cluster.item_s[pool_tasks.square], tasks[:] = item_s, []
+            items = [item if item == 19 else 2 for item in items]
+            results = list(cluster.pool(1, pool_tasks.square).run(iter(items)))
+            assert sorted((result.item, result.value) for result in results) == [(2, 4)] * (len(items) - 1) + [
+                (19, None)]
+            assert tasks == wanted
+
+
 def test_a_worker_with_another_version_is_refused(shared, monkeypatch):
     with connect(shared) as cluster:
         monkeypatch.setenv("PRETENDED_VERSION", "version 2")
@@ -148,6 +164,16 @@ def test_an_unreachable_scheduler_is_one_line(tmp_path, monkeypatch, capsys):
         code, _, err = in_process(monkeypatch, capsys)("campaign", "--dask", address, "--store", tmp_path)
     assert (code, err.count("\n")) == (254, 1)
     assert err.startswith(f"fencepost: --dask {address}: the scheduler cannot be reached")
+
+
+@pytest.mark.soak
+def test_tls_without_settings_is_one_line(tmp_path):
+    with socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        address = f"tls://127.0.0.1:{unused.getsockname()[1]}"
+        ended = subprocess.run([sys.executable, "-m", "fencepost", "campaign", "--dask", address], cwd=tmp_path,
+                               capture_output=True, text=True, check=False)
+    assert (ended.returncode, ended.stderr.count("\n")) == (254, 1)
 
 
 @pytest.mark.parametrize("address", ["", "scheduler", "http://host:1", "tcp://user:secret@host:1"])

@@ -10,7 +10,7 @@ from command_line import Command, in_process
 from fencepost.harness.analysis.states import states
 from fencepost.harness.runs.run import run
 from fencepost.harness.search.campaign import run_campaign
-from fencepost.harness.search.guide import LAG, MOST_LAG, Guide, last_known_seed, planned_schedule
+from fencepost.harness.search.guide import LAG, MOST_LAG, Guide, last_known_seed, packed, planned_schedule
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.simulation.execution import fault_timing_of
 from fencepost.harness.simulation.spec import RunSpec, config_of
@@ -104,8 +104,8 @@ def test_joined_schedules_have_the_faults_of_both_and_each_name_once() -> None:
 # --- the guide --------------------------------------------------------------------------------------------------------
 
 
-def lone(kind: str) -> list[dict[str, object]]:
-    return [Fault(kind, 400_000, at_us=5_000_000, target={"role": "active-controller"}).to_data()]
+def lone(kind: str) -> str:
+    return packed([Fault(kind, 400_000, at_us=5_000_000, target={"role": "active-controller"}).to_data()])
 
 
 def kinds_of_plans(guide: Guide) -> Counter[str]:
@@ -128,7 +128,7 @@ def test_rare_states_attract_the_search() -> None:
 
 
 def test_parents_do_not_depend_on_how_far_the_results_have_come() -> None:
-    runs = [([{"seed": seed}], [f"state {seed // 3}", f"state {seed % 50}"]) for seed in range(3000)]
+    runs = [(str(seed), [f"state {seed // 3}", f"state {seed % 50}"]) for seed in range(3000)]
     eager, lazy, added = Guide(), Guide(), 0
     for seed in range(len(runs)):
         while added <= last_known_seed(0, seed):
@@ -136,7 +136,7 @@ def test_parents_do_not_depend_on_how_far_the_results_have_come() -> None:
             added += 1
         parents = eager.parents(seed)
         assert parents == lazy.parents(seed)
-        assert all(faults[0]["seed"] <= last_known_seed(0, seed) for faults in parents)
+        assert all(int(faults) <= last_known_seed(0, seed) for faults in parents)
         eager.add(*runs[seed])
 
 

@@ -1,6 +1,7 @@
 """Campaigns that are long: their memory, their time limit, and how they are resumed."""
 
 import json
+import signal
 import tracemalloc
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -10,10 +11,12 @@ from typing import Any
 import pool_tasks
 import pytest
 
+from fencepost.harness.cli.ci_options import pools
 from fencepost.harness.cli.commands import campaign_output
 from fencepost.harness.runtime.pool import Pool, TaskResult
 from fencepost.harness.search import campaign as campaigns
 from fencepost.harness.search.campaign import run_campaign
+from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import KEPT, UNLIMITED, Campaign, CampaignConfig
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.store import read_json
@@ -101,6 +104,46 @@ def test_a_damaged_line_and_all_after_it_are_run_again(config, damage, resumed):
     journal.write_bytes(damage(journal.read_bytes()))
     campaign = run(config, resume=True)
     assert (campaign.resumed, campaign.count("invalid"), campaign.done) == (resumed, 3, 30)
+
+
+@pytest.mark.parametrize(("trouble", "resumed"), [("fencepost crashed", 8), ("its worker process died (OOM)", 2)])
+def test_a_seed_is_run_again_after_a_death_but_not_after_a_crash(config, monkeypatch, trouble, resumed):
+    config, real = replace(config, seeds=9), pool_tasks.trivial_seed
+    monkeypatch.setattr(pool_tasks, "trivial_seed", lambda item: (
+        SeedOutcome(3, "unknown", trouble=trouble) if item[1] == 3 else real(item)))
+    run(config, interrupt_at(8))
+    campaign = run(config, resume=True)
+    assert (campaign.resumed, campaign.verdict) == (resumed, "unknown")
+
+
+def test_sigterm_ends_a_campaign_as_ctrl_c_does(config):
+    before = signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    try:
+        with pools(None, 1):
+            campaign = run(config, lambda _: signal.raise_signal(signal.SIGTERM))
+    finally:
+        signal.signal(signal.SIGTERM, before)
+    assert (campaign.done, campaign.verdict, campaign.can_resume) == (1, "unknown", True)
+
+
+def test_failures_beyond_the_first_are_not_stored(config, monkeypatch):
+    class Unordered(InProcess):
+        def run(self, items: Iterator[Any], deadline: float | None = None) -> Iterator[TaskResult]:
+            begun = [next(items) for _ in range(30)]
+            for item in (begun[19], begun[29], *begun[:19]):
+                yield TaskResult(item, replace(pool_tasks.trivial_seed(item), result=item[1] % 10 == 0 or None))
+
+    stored = []
+    monkeypatch.setattr(campaigns, "_store", lambda config, result, outcome: stored.append(outcome.seed))
+    campaign = run_campaign(replace(config, until_failure=True), lambda _: None, make_pool=Unordered)
+    assert (stored, campaign.done, [outcome.seed for outcome in campaign.found()]) == ([20, 10], 10, [10])
+
+
+def test_a_guided_seed_that_was_not_stored_is_repeated_by_its_campaign(config, monkeypatch):
+    monkeypatch.setattr("sys.argv", ["fencepost", "campaign", "--guide", "coverage"])
+    assert [campaign_output.replay_of(Campaign(replace(config, guided=guided)), SeedOutcome(3, "unknown"))
+            for guided in (False, True)] == [
+        "fencepost run --mode kraft --seed 3", "fencepost campaign --guide coverage"]
 
 
 def test_another_campaign_or_version_resumes_nothing(config, monkeypatch):
