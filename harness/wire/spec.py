@@ -30,6 +30,8 @@ LIVE_PROPERTIES = {
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
     # The model follows Kafka 4.0, where brokers learn of a commit only after this wait. Since 4.1 they do at once.
     "fencepost.raft.max.fetch.wait.ms": "20",
+    # NoOpRecords would fill the history of an idle cluster.
+    "metadata.max.idle.interval.ms": "0",
 }
 _LIVE_ON_ZOOKEEPER = {"zookeeper.session.timeout.ms": "6000"}
 

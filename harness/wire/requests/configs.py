@@ -11,7 +11,14 @@ from typing import Any
 from fencepost.harness.wire.broker.call import PRINCIPAL, Call, Refusal
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
-from fencepost.model.configuration.known import RELEASES, TOPIC_PROPERTIES, Definition, definitions, is_public
+from fencepost.model.configuration.known import (
+    RELEASES,
+    TOPIC_PROPERTIES,
+    Definition,
+    definitions,
+    is_public,
+    server_fields,
+)
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.values import check_defined
 from fencepost.model.controller.configuration_control import is_legal_topic_name
@@ -160,6 +167,8 @@ def _value_error(scope: str, name: str, value: str) -> Refusal | None:
 def _broker_config_error(name: str, value: str) -> Refusal | None:
     if name in definitions("broker", _RELEASE) and not (name.startswith(_DYNAMIC) and is_public(name)):
         return Refusal(errors.INVALID_REQUEST, f"{name} cannot be changed while the broker runs")
+    if name in server_fields():
+        return Refusal(errors.INVALID_REQUEST, f"the simulated cluster reads {name} only when it starts")
     return _value_error("broker", name, value)
 
 

@@ -215,6 +215,23 @@ def test_a_reassignment_is_listed_until_it_is_done() -> None:
     assert_valid(cluster.execution)
 
 
+def test_a_broker_property_changes_only_if_the_change_has_its_effect() -> None:
+    connection = cluster_with().connect()
+    errors = [connection.ask("incremental_alter_configs", 1, resources=[
+        {"resource_type": 4, "configs": [{"name": name, "value": value}]}])["responses"][0]["error_code"]
+        for name, value in (("min.insync.replicas", "3"), ("message.max.bytes", "50"))]
+    assert errors == ["INVALID_REQUEST", None]
+    assert produce(connection, batch())["error_code"] == "MESSAGE_TOO_LARGE"
+
+
+def test_the_history_of_an_idle_cluster_grows_by_under_three_events_a_second() -> None:
+    cluster = cluster_with()
+    cluster.run_for(10_000_000)
+    events = len(cluster.execution.recorder.events)
+    cluster.run_for(30_000_000)
+    assert len(cluster.execution.recorder.events) - events < 90
+
+
 def test_a_batch_that_decompresses_beyond_the_limit_is_refused() -> None:
     cluster = cluster_with(Limits(decompressed_bytes=10_000))
     errors = [produce(cluster.connect(), batch(records=record(value=bytes(size)), is_gzip=True))["error_code"]
