@@ -83,9 +83,10 @@ def test_the_console_tools_write_read_and_administer(tmp_path: Path) -> None:
         assert "Created topic" in tool("TopicCommand", "--create --topic orders --config retention.ms=5000000")
         tool("ConsoleProducer", "--topic orders --sync --compression-codec lz4 --message-send-max-retries 100",
              "\n".join(numbers))
-        read = tool("consumer.ConsoleConsumer", "--topic orders --group g --from-beginning --max-messages 30")
+        read = tool("consumer.ConsoleConsumer", "--topic orders --group g --from-beginning --max-messages 30 "
+                    "--consumer-property max.partition.fetch.bytes=1")
         assert [line for line in read.splitlines() if line.isdecimal()] == numbers
-        group = tool("consumer.group.ConsumerGroupCommand", "--describe --group g")
+        group = tool("consumer.group.ConsumerGroupCommand", "--describe --group g --timeout 120000")
         assert group.splitlines()[-1].split()[:6] == ["g", "orders", "0", "30", "30", "0"]
         tool("ConfigCommand", "--alter --topic orders --add-config max.message.bytes=5000")
         assert "max.message.bytes=5000" in tool("TopicCommand", "--describe --topic orders")

@@ -1,6 +1,7 @@
 """Unmodified clients write through the death of a leader, and a group reads every record once and in order."""
 
 import asyncio
+import gc
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -106,11 +107,13 @@ def with_aiokafka(servers: str) -> list[Sent]:
     return asyncio.run(asyncio.wait_for(run(), TIMEOUT_S))
 
 
+@pytest.mark.filterwarnings("ignore::ResourceWarning")
 @pytest.mark.parametrize("client", [
     with_confluent_kafka, with_the_consumer_protocol, with_kafka_python, with_aiokafka])
 def test_a_client_writes_and_reads_through_failovers(client: Callable[[str], list[Sent]]) -> None:
     with WireServer(wire_spec(1, topics=[Topic("orders", 1)], faults=FAULTS)) as server:
         assert client(server.bootstrap_servers()) == RECORDS
+    gc.collect()  # kafka-python leaves the sockets of refused connections open
     execution = server.execution
     assert_valid(execution)
     events = execution.recorder.events
