@@ -22,7 +22,7 @@ from pathlib import Path
 from fencepost.harness.runs.fingerprint import code_version
 from fencepost.harness.runtime.dask_cluster import LOCAL, DaskCluster
 from fencepost.harness.runtime.pool import MakePool, Pool
-from fencepost.harness.search.campaign import Item, available_cpus, run_campaign, run_seed
+from fencepost.harness.search.campaign import Item, available_cpus, for_parent, run_campaign, run_seed
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.simulation.spec import RunSpec
@@ -40,7 +40,8 @@ def trivial_seed(item: Item) -> SeedOutcome:
     """Return an outcome of the real size at no cost. A guided one has a few states that are new."""
     config, seed, _ = item
     outcome = _real_outcome(config.guided)
-    return replace(outcome, seed=seed, states=(*outcome.states, f"state {seed // 4}") if config.guided else ())
+    states = (*outcome.states, f"state {seed // 4}") if config.guided else ()
+    return for_parent(config, replace(outcome, seed=seed, states=states))
 
 
 def measure(config: CampaignConfig, make_pool: MakePool) -> tuple[Campaign, float]:

@@ -224,6 +224,13 @@ def _run_seed(config: CampaignConfig, seed: int, parents: Parents) -> SeedOutcom
         elif is_failure or config.keep == "all":
             _store(config, result, outcome)
     outcome.cpu_seconds = time.thread_time() - started
+    return for_parent(config, outcome)
+
+
+def for_parent(config: CampaignConfig, outcome: SeedOutcome) -> SeedOutcome:
+    """Return the outcome. A remote worker adds its line of the journal, unless the parent will change it."""
+    if config.is_remote and not config.search_only and outcome.result is None:
+        outcome.text = outcome.to_json()
     return outcome
 
 

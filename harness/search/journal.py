@@ -36,7 +36,7 @@ class Journal:
 
     def append(self, outcome: SeedOutcome) -> None:
         """Add a result. It survives the death of the process."""
-        text = json.dumps(outcome.to_data(), separators=(",", ":"), check_circular=False).encode()
+        text = outcome.to_json()
         line = b"%08x %s\n" % (zlib.crc32(text), text)
         if self.error is None:
             try:

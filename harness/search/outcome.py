@@ -1,5 +1,6 @@
 """The result of one seed of a campaign."""
 
+import json
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
@@ -21,6 +22,7 @@ class SeedOutcome:
     unstored: why the run or its report could not be stored, or None.
     spec: the complete spec of a failure that could not be stored, so that it can still be shrunk.
     result: the whole run, if the parent must store it because the worker is on another machine.
+    text: the result of `to_json`, if a remote worker has spared the parent that work.
     """
 
     seed: int
@@ -40,13 +42,20 @@ class SeedOutcome:
     spec: "RunSpec | None" = None
     away: OutageStats = field(default_factory=OutageStats)
     result: "RunResult | None" = None
+    text: bytes | None = field(default=None, init=False, compare=False, repr=False)
+
+    def to_json(self) -> bytes:
+        """Return `to_data` as one line."""
+        return self.text or json.dumps(self.to_data(), separators=(",", ":")).encode()
 
     def to_data(self) -> dict[str, Any]:
         """Return JSON data without `spec` and `result`."""
         away = self.away
         lengths_us = {what: {fault: list(counts.items()) for fault, counts in by_fault.items()}
                       for what, by_fault in away.lengths_us.items()}
-        return {**_fields(self), "spec": None, "result": None, "coverage": _fields(self.coverage),
+        data = _fields(self)
+        del data["text"]
+        return {**data, "spec": None, "result": None, "coverage": _fields(self.coverage),
                 "away": [lengths_us, list(map(_fields, away.worst.values()))]}
 
     @classmethod

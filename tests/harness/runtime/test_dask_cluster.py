@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, closing
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import ANY
 
 import pool_tasks
 import pytest
@@ -120,6 +121,9 @@ def test_a_worker_that_is_killed_costs_only_time(shared, tmp_path):
         remote = run_campaign(config, kill_one, make_pool=cluster.pool)
     assert shared.workers[0].poll() is not None
     assert (remote.done, remote.digest) == (12, run_campaign(config, quiet).digest)
+    assert [outcome.to_data() for outcome in remote.journal] == [
+        json.loads(json.dumps(outcome.to_data())) | {"states": outcome.states, "away": ANY}
+        for outcome in remote.outcomes.values()]
 
 
 def test_a_lost_scheduler_leaves_the_results_so_far(shared, tmp_path, monkeypatch):
