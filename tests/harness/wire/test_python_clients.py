@@ -1,9 +1,13 @@
 """Unmodified clients write through the death of a leader, and a group reads every record once and in order."""
 
+import ast
 import asyncio
-import gc
+import os
+import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -107,13 +111,21 @@ def with_aiokafka(servers: str) -> list[Sent]:
     return asyncio.run(asyncio.wait_for(run(), TIMEOUT_S))
 
 
-@pytest.mark.filterwarnings("ignore::ResourceWarning")
+def in_a_process(client: Callable[[str], list[Sent]], servers: str) -> list[Sent]:
+    """kafka-python leaves threads and sockets behind, whose warnings would fail later tests."""
+    program = f"import runpy, sys; print(runpy.run_path({__file__!r})[{client.__name__!r}](sys.argv[1]))"
+    done = subprocess.run(
+        [sys.executable, "-c", program, servers], capture_output=True, text=True, timeout=5 * TIMEOUT_S,
+        env={**os.environ, "PYTHONPATH": str(Path(__file__).parents[2] / "support")})
+    assert done.returncode == 0, done.stderr[-4000:]
+    return ast.literal_eval(done.stdout)
+
+
 @pytest.mark.parametrize("client", [
     with_confluent_kafka, with_the_consumer_protocol, with_kafka_python, with_aiokafka])
 def test_a_client_writes_and_reads_through_failovers(client: Callable[[str], list[Sent]]) -> None:
     with WireServer(wire_spec(1, topics=[Topic("orders", 1)], faults=FAULTS)) as server:
-        assert client(server.bootstrap_servers()) == RECORDS
-    gc.collect()  # kafka-python leaves the sockets of refused connections open
+        assert in_a_process(client, server.bootstrap_servers()) == RECORDS
     execution = server.execution
     assert_valid(execution)
     events = execution.recorder.events
