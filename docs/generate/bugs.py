@@ -1,31 +1,42 @@
-"""Generates `bugs.md`: one line for each known bug, grouped by mode."""
+"""Generates `bugs.md`: the known bugs, grouped by mode."""
 
-from docs.generate.markdown import names_in_code, page
+import re
+from pathlib import Path
+
+from docs.generate.markdown import page
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.model.bugs.registry import KnownBug
 
+_FLAWS = Path("explanation", "flaws-found-in-kafka.md")
+
 _INTRODUCTION = """\
-`--bug ID` switches a bug on in the simulation. Each line names the rules of which at least one must catch it;
-`campaign --until-failure` runs until one does. Some entries are bugs that Kafka had, some are
-[flaws that Fencepost found](../explanation/flaws-found-in-kafka.md), and some remove a check that Kafka always had.
+`--bug ID` switches a bug on in the simulation. Some entries are bugs that Kafka had, and some remove a check that Kafka
+always had. `fencepost bugs show ID` prints the versions, trigger, fix and source, and the rules of which at least one
+must catch it.
 
-"Needs" marks a bug that the default campaign does not reach alone, or only in seeds that choose the setting.
-`--bug` adds the settings. `bugs hunt` also adds the kinds of fault; a campaign needs `--faults all,KIND`.
-
-- `fencepost bugs show ID` prints the details: versions, trigger, fix, source and other violated rules.
-- `fencepost bugs replay ID` runs a minimal reproduction; `--without` runs it without the bug."""
+A dagger (†) marks a bug that needs a setting, a workload or a kind of fault that some or all default seeds lack.
+`--bug` adds the settings. `bugs hunt` also adds the rest; a campaign needs `--workload` or `--faults all,KIND`."""
 
 _HEADINGS = {"any": "Any mode", "kraft": "KRaft mode", "zk": "ZooKeeper mode", "migration": "Migration"}
 
 
 def render() -> str:
-    sections = {mode: [f"## {heading}\n"] for mode, heading in _HEADINGS.items()}
-    for bug in all_bugs().values():
-        sections[bug.mode].append(_line(bug))
-    return page("Known bugs", _INTRODUCTION, *("\n".join(lines) for lines in sections.values()))
+    """Return the page. It only names the bugs that the page of flaws describes."""
+    text = (Path(__file__).parents[1] / _FLAWS).read_text(encoding="utf-8")
+    described = set(re.findall(r"[A-Z][A-Z0-9-]+", " ".join(re.findall(r"^(?:#+ .*|- \*\*\S+)", text, re.MULTILINE))))
+    parts = []
+    for mode, heading in _HEADINGS.items():
+        bugs = [bug for bug in all_bugs().values() if bug.mode == mode]
+        parts += [f"## {heading}", "\n".join(_line(bug) for bug in bugs if bug.bug_id not in described)]
+        if flaws := [_name(bug) for bug in bugs if bug.bug_id in described]:
+            parts.append(f"[Flaws found in Kafka](../{_FLAWS.as_posix()}) describes {', '.join(flaws)}.")
+    return page("Known bugs", _INTRODUCTION, *parts)
+
+
+def _name(bug: KnownBug) -> str:
+    return f"`{bug.bug_id}`{'†' if bug.needs else ''}"
 
 
 def _line(bug: KnownBug) -> str:
     first_sentence = bug.what_went_wrong.partition(". ")[0].removesuffix(".")
-    needs = f". Needs {names_in_code(bug.needs)}" if bug.needs else ""
-    return f"- `{bug.bug_id}`: {first_sentence}. {names_in_code(bug.rules)}{needs}"
+    return f"- {_name(bug)}: {first_sentence}."

@@ -26,14 +26,14 @@ def _value(item: "Field[Any]", value: Any) -> str:
 
 def _entry(item: "Field[Any]") -> str:
     default, campaign = _value(item, item.default), _value(item, item.metadata["campaign"])
-    return f"- `{item.metadata['property']}`: {default}" + ("" if campaign == default else f" ({campaign})")
+    return f"{item.metadata['property']}={default}" + ("" if campaign == default else f" ({campaign})")
 
 
 def render() -> str:
     """Return the page that lists the properties that the model uses."""
     sections: list[str] = []
     for title, config in _CONFIGS:
-        sections += [f"## {title}", "\n".join(map(_entry, fields(config)))]
+        sections += [f"## {title}", "\n".join(["```text", *map(_entry, fields(config)), "```"])]
     return page(
         "Modelled properties",
         "Each entry has Kafka's name and default, in Kafka's unit. `--profile kafka-defaults` uses these defaults. The "

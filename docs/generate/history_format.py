@@ -18,6 +18,7 @@ _HEADER = """\
 - `consumer_config`: the properties of consumers before Kafka 0.9.
 - `producer_properties`: `acks`, if configured.
 - `transactions`: true if clients use them.
+- `application`: the `pipelines`, `allow` and `gaps` of `fencepost exec`.
 - `observations`: those that can occur. A checker applies only if its inputs are among them.
 - `excuses`: whether expected losses are tolerated.
 - `recovery_us`: the time limits for the recovery of connections, quorum, brokers, replicas, groups and clients.
@@ -42,8 +43,9 @@ def render() -> str:
         "## Header", _HEADER,
         "## Events", "The first four fields are required. Numbers are integers.",
         _bullets(re.findall(r"^ *(\w+): (.*)", Event.__doc__ or "", re.MULTILINE)),
-        "`info` means an indeterminate result; that process id is never used again. Below, braces list the fields of "
-        "`value`, and parentheses those of `epochs`. `a→b` is an object that maps a to b.",
+        "`info` means an indeterminate result; that process id is never used again. Below, brackets after a name say "
+        "what its `key` is. Braces list the fields of `value`, and parentheses those of `epochs`. `a→b` is an object "
+        "that maps a to b.",
         "## Operations",
         "`records` lists record ids. In a client's answers, `node` is the broker and `offset` its metadata offset.",
         _bullets(OPERATIONS.items()),
@@ -65,7 +67,16 @@ def render() -> str:
 
 
 def _bullets(items: Iterable[tuple[str, str]]) -> str:
-    return "\n".join(f"- `{name}`: {text}" for name, text in items)
+    return "\n".join(_bullet(name, text) for name, text in items)
+
+
+def _bullet(name: str, text: str) -> str:
+    """Return one entry, with the sentence "Key: ..." of its text moved behind the name."""
+    key = re.search(r"Key: ([\w :]+)\.(?: |$)", text)
+    if key is None:
+        return f"- `{name}`: {text}"
+    rest = text.replace(key[0], "", 1).strip()
+    return f"- `{name}` [{key[1]}]" + (f": {rest}" if rest else "")
 
 
 def _describe(observation: Observation) -> str:

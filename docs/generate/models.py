@@ -41,6 +41,8 @@ _DETAILS = {
         "Each acquire returns a greater token, even if the lock is held, because leases expire. Only the newest token "
         "is accepted, until it is released."),
 }
+#: The meanings of `--initial` that the introduction gives.
+_USUAL_INITIAL = ("its value", "a list of its elements", "a list of its values")
 
 
 def render() -> str:
@@ -50,9 +52,8 @@ def render() -> str:
         "`fencepost check FILE --model NAME` checks that a history is linearizable with respect to one of these "
         "objects. Each key is checked separately. [Anomalies](anomalies.md) lists the other models, and you can "
         "[write your own](../how-to/own-model.md).",
-        "A failed operation is dropped, unless the model uses it as evidence. An indeterminate operation may take "
-        "effect at any time after its call, or never. Objects start empty (nil, 0, or one permit), unless `--initial` "
-        "gives other content as JSON.",
+        "A failed operation is dropped, unless the model uses it as evidence. Objects start empty (nil, 0, or one "
+        "permit), unless `--initial` gives other content as JSON: by default their value, or a list of their elements.",
         "\n".join(map(_model_item, MODELS.values())),
         "## Names of other tools",
         "These are the models of Knossos, elle-cli, Maelstrom, and Jepsen's `jepsen.tests` and `jepsen.checker`. "
@@ -62,7 +63,8 @@ def render() -> str:
 
 
 def _model_item(kind: ModelKind) -> str:
-    initial = f"`--initial`: {kind.initial}." if kind.initial else ""
+    initial = "No `--initial`." if not kind.initial else "" if kind.initial in _USUAL_INITIAL else (
+        f"`--initial`: {kind.initial}.")
     return " ".join(filter(None, (f"- **`{kind.name}`**: {kind.summary}.", _DETAILS.get(kind.name), initial)))
 
 

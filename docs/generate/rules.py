@@ -10,39 +10,26 @@ from fencepost.checkers.policy.policy import STEPS
 from fencepost.checkers.suite.registry import CHECKERS, RULES
 
 _MODES = {
-    KAFKA_MODES: "", WITH_QUORUM: "KRaft", WITH_ZOOKEEPER: "ZK", (KRAFT,): "KRaft, not migration",
-    (ZK,): "ZK, not migration", (MIGRATION,): "", (ENSEMBLE,): "real ZooKeeper only"}
+    KAFKA_MODES: "", WITH_QUORUM: "KRaft", WITH_ZOOKEEPER: "ZK", (KRAFT,): "KRaft-only", (ZK,): "ZK-only",
+    (MIGRATION,): "", (ENSEMBLE,): "ensemble"}
 
 
 def render() -> str:
     """The page about the rules."""
     subjects: dict[str, list[Rule]] = {}
     for rule in RULES:
-        checkers = [checker for checker in CHECKERS if rule in checker.rules]
-        first = next((checker for checker in checkers if Target.SIMULATION in checker.targets), checkers[0])
-        subjects.setdefault(first.__module__.rpartition(".")[0], []).append(rule)
-    index, sections, names = [], [], []
-    for package, rules in subjects.items():
-        docstring = import_module(package).__doc__ or ""
-        title = docstring.partition("\n")[0].rstrip(".")
-        sections += [f"## {title}", body(docstring)]
-        links = []
-        for rule in rules:
-            # Markdown renderers number the second heading of the same name.
-            links.append(f"[{rule.name}](#{rule.name.lower()}{'-1' if rule.name in names else ''})")
-            names.append(rule.name)
-            sections += [f"### {rule.name}", f"{rule.statement} ({_remarks(rule)})"]
-        index.append(f"- **{title}:** {', '.join(links)}")
+        subjects.setdefault(_package(rule), []).append(rule)
+    sections = [part for package, rules in subjects.items() for part in _section(package, rules)]
     return page(
         "Rules",
         "A violation is reported under its rule's name. Three names are used twice: for the metadata quorum and for "
-        "partitions. The parentheses after each rule give its source and its scope:",
-        "- *TLA+* is Kafka's TLA+ specifications, *manual* its documentation, *guide* ZooKeeper's Programmer's Guide.\n"
-        "- A rule is checked in every simulated mode unless it is marked *KRaft* or *ZK*. Both include migrations.\n"
-        "- *real*: it is also checked on real Kafka.\n"
+        "partitions. The parentheses after a rule give its source, unless that is Kafka's manual, and its scope:",
+        "- *TLA+* is Kafka's TLA+ specifications, and *guide* is ZooKeeper's Programmer's Guide.\n"
+        "- A rule is checked in every simulated mode unless it is marked *KRaft* or *ZK*. Both include migrations; "
+        "*KRaft-only* and *ZK-only* do not.\n"
+        "- *real*: it is also checked on real Kafka. *ensemble*: it is checked only on real ZooKeeper.\n"
         "- *local*: it must hold even after a [catastrophic fault](schedules.md#beyond-what-is-promised).",
-        "## Index",
-        "\n".join(index), *sections, "## Expected losses",
+        *sections, "## Expected losses",
         "A finding is a violation unless these steps, in this order, decide otherwise:",
         "\n".join(f"{number}. {step.__doc__}" for number, step in enumerate(STEPS, 1)),
         "The known reasons are these. Kafka accepts those with \\* by design.",
@@ -50,7 +37,29 @@ def render() -> str:
             f"- `{reason.name}`{'*' if reason.is_by_design else ''}: {reason.description}" for reason in REASONS))
 
 
-def _remarks(rule: Rule) -> str:
+def _package(rule: Rule) -> str:
+    """Return the package under whose title the rule is listed."""
+    checkers = [checker for checker in CHECKERS if rule in checker.rules]
+    checkers.sort(key=lambda checker: checker.rules != (rule,))  # a checker of only this rule comes first
+    first = next((checker for checker in checkers if Target.SIMULATION in checker.targets), checkers[0])
+    return first.__module__.rpartition(".")[0]
+
+
+def _section(package: str, rules: list[Rule]) -> list[str]:
+    """Return the paragraphs of one subject. A remark that all its rules share is given once."""
+    docstring = import_module(package).__doc__ or ""
+    title = docstring.partition("\n")[0].rstrip(".")
+    shared = [remark for remark in _remarks(rules[0]) if all(remark in _remarks(rule) for rule in rules)]
+    shared = shared if len(rules) > 2 else []
+    parts = [f"## {title}", body(docstring), f"For all these rules: {'; '.join(shared)}." if shared else ""]
+    for rule in rules:
+        own = "; ".join(remark for remark in _remarks(rule) if remark not in shared)
+        parts.append(f"**{rule.name}**: {rule.statement}" + (f" ({own})" if own else ""))
+    return [part for part in parts if part]
+
+
+def _remarks(rule: Rule) -> list[str]:
     targets = {target for checker in CHECKERS if rule in checker.rules for target in checker.targets}
     real = "" if Target.REAL_KAFKA not in targets else "real" if Target.SIMULATION in targets else "real only"
-    return "; ".join(filter(None, (rule.source, _MODES[rule.modes], real, "" if rule.assumes else "local")))
+    source = "" if rule.source == "manual" else rule.source
+    return [remark for remark in (source, _MODES[rule.modes], real, "" if rule.assumes else "local") if remark]

@@ -44,9 +44,8 @@ Unless `asked`, it is skipped if it would leave no majority of the controllers, 
 
 _KINDS = """\
 The fields are in parentheses, optional ones in brackets. "The end" is the end of the fault. An instant kind needs no
-duration. "Opt-in" kinds are
-generated only if `--faults` names them. Kinds, roles and failpoints of another mode are refused; a migration has all of
-them. `fencepost faults` prints the real event that each kind stands for."""
+duration. "Opt-in" kinds are generated only if `--faults` names them. Kinds, roles and failpoints of another mode are
+refused; a migration has all of them. `fencepost faults` prints the real event that each kind stands for."""
 
 _TARGETS = """\
 A target is resolved when its fault is injected. If several nodes fit, the fault's random stream chooses one, so a
@@ -97,16 +96,14 @@ def render() -> str:
         f"### {plane.capitalize()}\n\n" + "\n".join(_kind_line(kind) for kind in KINDS.values() if kind.plane == plane)
         for plane in PLANES]
     fields = [f"- `{name}` ({field.allowed}): {field.meaning}." for name, field in FIELDS.items()]
-    roles = [f"- `{role}`" + (f" (`{ROLE_NEEDS[role]}`)" if role in ROLE_NEEDS else "") + f": {meaning}."
-             for role, meaning in ROLES.items()]
+    roles = [f"`{role}`" + (f" (`{ROLE_NEEDS[role]}`)" if role in ROLE_NEEDS else "") for role in ROLES]
     beyond = [f"- {_effect(sequence)}" for sequence in dict.fromkeys(BEYOND_SEQUENCES)]
     return page(
         "Schedules", _FILE, "## Faults", _FAULTS, "## Kinds", _KINDS, *planes, "## Fields", "\n".join(fields),
-        "## Targets", "\n".join(roles), _TARGETS, "## Failpoints", _POINTS,
+        "## Targets", f"`fencepost faults targets` describes the roles: {', '.join(roles)}.", _TARGETS,
+        "## Failpoints", _POINTS,
         "These failpoints are reached constantly, so choose the moment with `count` or `from_us`: "
         + names_in_code(name for name, point in POINTS.items() if point.often == OFTEN) + ".",
-        "These are reached occasionally: "
-        + names_in_code(name for name, point in POINTS.items() if point.often != OFTEN) + ".",
         "## Beyond what is promised", _BEYOND, "\n".join(beyond), _AFTER_BEYOND)
 
 
