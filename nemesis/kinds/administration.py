@@ -111,8 +111,8 @@ class CreateTopic(AdministrationKind):
 
 @kind
 class DeleteTopic(AdministrationKind):
-    """Deletes `topic`. `__consumer_offsets` is refused, although Kafka allows it: no rule could distinguish lost
-    offsets from deleted ones.
+    """Deletes `topic`. Internal topics are refused, although Kafka allows it: no rule could distinguish lost
+    offsets or transactions from deleted ones.
 
     Stands for: a cleanup, or an operator's mistake.
     """
