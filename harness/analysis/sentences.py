@@ -6,6 +6,7 @@ from dataclasses import fields, is_dataclass
 from typing import Any
 
 from fencepost.harness.analysis import transaction_sentences
+from fencepost.harness.analysis.application_sentences import application_sentence
 from fencepost.harness.analysis.describer import Describer
 from fencepost.harness.analysis.group_sentences import group_sentence
 from fencepost.harness.text.fault_words import disk_loss_words
@@ -141,7 +142,7 @@ def event_sentence(event: Event, describer: Describer) -> str:
     if event.f in transaction_sentences.OPERATIONS:
         return transaction_sentences.operation_sentence(event, value)
     if event.type != OBSERVE:
-        return _operation(event, value)
+        return application_sentence(event, value) or _operation(event, value)
     who = names(event.node) if event.node is not None else "a node"
     if event.f == "disk-lost":
         return disk_loss_words(value, who, str(event.key).partition("/")[0])

@@ -14,6 +14,7 @@ from fencepost.harness.analysis.outages.measurement import CONTROLLER, COORDINAT
 from fencepost.harness.report.node_lanes import node_lanes
 from fencepost.harness.report.panels import panels, shown_partitions
 from fencepost.harness.report.partition_lanes import partition_lanes
+from fencepost.harness.text.words import NodeNames
 from fencepost.histories.event import COMPLETIONS, FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.vocabulary import OBSERVATIONS
 
@@ -104,7 +105,7 @@ def _operations(header: dict[str, Any], events: Sequence[Event]) -> dict[str, An
     After an indeterminate operation, a client's process number grows by the number of clients, as in Jepsen.
     """
     clients = len(header.get("clients") or ())
-    names = {index: f"client {index}" for index in range(clients)}
+    names = dict(enumerate(map(NodeNames(header), header.get("clients") or ())))
     operations: list[list[Any]] = []
     pending: dict[int, list[Any]] = {}
     for position, event in enumerate(events):

@@ -48,11 +48,12 @@ class NodeNames:
         self._brokers = frozenset(header.get("brokers", ()))
         self._zookeepers = frozenset(header.get("zookeepers", ()))
         self._clients = {node: index for index, node in enumerate(header.get("clients", ()))}
+        self._client = "instance" if "application" in header else "client"
 
     def __call__(self, node: int) -> str:
         """Return "controller 101", "broker 2", "ZooKeeper server 201", "client 0", or "node 1" for a combined node."""
         if node in self._clients:
-            return f"client {self._clients[node]}"
+            return f"{self._client} {self._clients[node]}"
         if node in self._controllers:
             return f"node {node}" if node in self._brokers else f"controller {node}"
         if node in self._zookeepers:

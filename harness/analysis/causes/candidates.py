@@ -24,6 +24,7 @@ from fencepost.harness.analysis.causes.messages import (
 )
 from fencepost.harness.analysis.causes.subject import Subject
 from fencepost.harness.analysis.causes.trace import Message, Trace
+from fencepost.harness.analysis.facts.application import handling
 from fencepost.harness.analysis.facts.past import CONTRARY, UNUSUAL, Past, Remark, fields_of, records_of
 from fencepost.harness.analysis.facts.remarks import remarks_on
 from fencepost.harness.analysis.facts.transactions import producer_of
@@ -106,7 +107,7 @@ def weight_of(event: Event) -> float:
 
 
 def _is_setup(event: Event) -> bool:
-    """Return whether an event only prepares a coordinator: a controller, a broker, a topic or its first leader."""
+    """Return whether an event only prepares the cluster: a controller, a broker, a topic or its first leader."""
     if event.f == "metadata-write":
         return not any(kind in ("PartitionChangeRecord", "RemoveTopicRecord") for kind, _ in records_of(event))
     return event.f in ("controller-claimed", "broker-registration", "broker-changed") or (
@@ -140,6 +141,8 @@ class Candidates:
         self._followed: dict[int, float] = {}
         # A final read only shows what went wrong earlier.
         evidence = [event for event in subject.evidence if not event.f.startswith("final-")]
+        if subject.input is not None:
+            evidence = self._add_input(*subject.input, evidence)
         for event in evidence:
             is_last = event is evidence[-1] and not subject.is_overdue
             if event.f != "metadata-applied" or self._origin(event) is None:
@@ -190,9 +193,10 @@ class Candidates:
         firsts = {(one.key, str(one.epochs)): one for one in reversed(changes) if one.f == "leader-seen"}
         changes = [one for one in changes if one.f != "leader-seen" or firsts[one.key, str(one.epochs)] is one]
         repeated = set(repetitions(changes[-_EXAMINED:]))
+        is_set_up_first = subject.has_coordinator or "application" in self._past.header
         for event in changes[-_EXAMINED:]:
             candidate = self._of_event(event)
-            if subject.has_coordinator and _is_setup(event) and not candidate.remarks:
+            if is_set_up_first and _is_setup(event) and not candidate.remarks:
                 candidate.score *= 0.3
             elif event.index in repeated:
                 candidate.score *= 0.5
@@ -206,6 +210,23 @@ class Candidates:
                    and event.f not in _UNREMARKABLE and subject.closeness(event) >= 0.5)
         for event in islice(routine, _EXAMINED):
             self._of_event(event)
+
+    def _add_input(self, partition: str, offset: int, evidence: Sequence[Event]) -> list[Event]:
+        """Add what an application did with an input record. Returns the evidence that is about the record's output."""
+        requests = list(handling(self._past, partition, offset, self._subject.end))
+        for event, remarks in requests:
+            candidate = self._of_event(event)
+            candidate.remarks += remarks
+            candidate.score += 7
+        if not requests:
+            return list(evidence)
+        for candidate in self._found.values():
+            seen = candidate.event
+            if candidate.position < min(event.index for event, _ in requests):
+                candidate.score *= 0.3  # the application was only starting
+            elif seen and seen.type == OBSERVE and str(seen.key).startswith((partition + "/", "__")):
+                candidate.score *= 0.3  # the record was delivered, so the files of its output matter more
+        return [event for event in evidence if event.key != partition and event.f != "app-commit"]
 
     def _add_faults(self) -> None:
         faults = [fault for fault in self._past.describer.faults if fault.time_us <= self._subject.last_us]

@@ -21,6 +21,7 @@ _NODE = re.compile(r"(?i)\b(?:node|broker|replica|controller|voter|leader|server
 _TIME = re.compile(r"(\d+\.\d{3,6}) s\b")
 _SINCE = re.compile(r"(?i)(?:been|had|moved|has) [^.]*?since (\d+\.\d+) s\b")
 _OFFSET = re.compile(r"(?i)\boffset (\d+)")
+_INPUT = re.compile(r"pipeline .* at offset (\d+) of ([\w.-]+-\d+)")
 _ERROR = re.compile(r"\b[A-Z]+(?:_[A-Z]+)+\b")
 _ROW = re.compile("`([^`]+/[^`]+)`")
 _PRODUCER = re.compile(r"\bproducer (\d+)")
@@ -45,7 +46,7 @@ class Subject:
     has_coordinator: one of its keys is a group or a transactional id.
     last_us, end: the time of the last event that can be a cause, and the index after it. onset_us: since when it has
     been wrong. keys: its partitions, groups and transactional ids. producers: the ids' producers.
-    times_us, offsets, errors: those in its message.
+    times_us, offsets, errors: those in its message. input: the partition and offset of a pipeline's input record.
     """
 
     def __init__(self, past: Past, violation: Mapping[str, Any], evidence: Sequence[Event]) -> None:
@@ -59,6 +60,8 @@ class Subject:
         since = _SINCE.search(message) if self.is_overdue else None
         self.onset_us = self.time_us if since is None else round(float(since[1]) * 1_000_000)
         self.offsets = [int(offset) for offset in _OFFSET.findall(message)]
+        record = _INPUT.search(message) if "application" in past.header else None
+        self.input = (record[2], int(record[1])) if record else None
         self.errors = set(_ERROR.findall(message))
         self.producers: set[int] = set()
         #: The keys that are involved, but are not the subject itself.
