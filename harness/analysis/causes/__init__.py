@@ -86,7 +86,10 @@ class Causes:
         sides = [side for side in sides if any(event.index < subject.end for event in side[1]) or side[2]]
         if not sides:
             return None
-        run, here, there = min(sides, key=lambda side: (not side[2], len(side[1]) + len(side[2])))
+        # Runs that part only after the violation do not explain it.
+        run, here, there = min(sides, key=lambda side: (
+            all(event.time_us > subject.last_us for event in (*side[1], *side[2])), not side[2],
+            len(side[1]) + len(side[2])))
         here = [event for event in here if event.index < subject.end]
 
         def lines(past: Past, events: Sequence[Event]) -> list[str]:

@@ -17,6 +17,7 @@ from fencepost.harness.analysis.causes.messages import (
     leaves,
     name_of,
     parts_of,
+    producers_of,
     written_paths,
 )
 from fencepost.harness.analysis.causes.trace import Message, Trace
@@ -196,6 +197,7 @@ class Exchanges:
                              f"{seconds(newer.read_us or 0)}{f', and got {error}' if error else ''}")
             else:
                 yield Remark(CONTEXT if is_steady(message) else UNUSUAL, words)
+            yield from self._ended_epoch(message)
         if is_for_zookeeper(message) and message.answers and error_of(message) in ("BADVERSION", "NODEEXISTS"):
             yield from self._other_writer(message.answers)
         owner = getattr(message.content, "transactional_id", None)
@@ -210,6 +212,21 @@ class Exchanges:
             sent = self._trace.events_of(message.sent_step).start
             if error_of(message) not in ("NOT_CONTROLLER", "NOT_LEADER_OR_FOLLOWER") and not is_steady(message):
                 yield from deposed(past, message.source, sent)
+
+    def _ended_epoch(self, response: Message) -> Iterator[Remark]:
+        """Remark on a response to a transaction coordinator that has begun another epoch since its request."""
+        request = response.answers
+        epoch = request and next((fact for name, fact in leaves(request.content) if name == "coordinator_epoch"), None)
+        if request is None or epoch is None:
+            return
+        producers = producers_of(request)
+        stored = next((one.value["partition"] for one in self._past.earlier(response.read_event, "txn-state-written")
+                       if epoch_of(one, "producer_id") in producers), None)
+        load = stored and self._past.last(
+            response.read_event, "txn-coordinator-loaded", node=response.destination, key=stored)
+        if load and epoch_of(load, "coordinator_epoch") > epoch:
+            yield Remark(CONTRARY - 1, f"its request was of coordinator epoch {epoch}, but the coordinator had "
+                                       f"begun epoch {epoch_of(load, 'coordinator_epoch')} {at(load)}", load)
 
     @cached_property
     def _writes(self) -> list[tuple[Message, set[str]]]:
@@ -241,6 +258,13 @@ class Exchanges:
             and fields_of(one).get("broker", one.node) == request.destination), None)
         if start is not None and registration is not None and registration.index < start.index:
             yield Remark(UNUSUAL, f"the request was meant for the process before its restart {at(start)}")
+        if error_of(self.response(request)) == "INCONSISTENT_TOPIC_ID":
+            for one in getattr(content, "partitions", ()):
+                key = f"{one.topic}-{one.partition}"
+                log = past.logs(key).after(request.read_event - 1).get(request.destination)
+                if log is not None and (deletion := past.deletion(log.topic_id, request.read_event)):
+                    yield Remark(CONTRARY - 1, f"it still had the log of {key} from the topic that was deleted "
+                                               f"{at(deletion)}")
         newest = max((getattr(one, "controller_epoch", 0) for one in getattr(content, "partitions", ())), default=0)
         if newest > content.controller_epoch and name_of(request) == "LeaderAndIsr" and (
                 not content.is_kraft_controller):

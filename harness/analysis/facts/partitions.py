@@ -204,8 +204,17 @@ def _waiting_records(past: Past, event: Event, isr: Sequence[int]) -> Iterator[R
     moved = past.following(event, "high-watermark", key=event.key)
     if reached > own.high_watermark and (moved is None or moved.time_us - event.time_us > _PATIENCE_US):
         until = "" if moved is None else f" until {seconds(moved.time_us)}"
-        yield Remark(UNUSUAL + 1, f"its whole ISR {list(isr)} had the records below offset {reached}, but its high "
-                                  f"watermark stayed at {own.high_watermark}{until}")
+        known = past.last(event.index + 1, "leader-start", "high-watermark", node=event.node, key=event.key)
+        min_isr = known and known.value.get("min_isr")
+        limit = f" (with min.insync.replicas={min_isr} in its last report)" if min_isr else ""
+        yield Remark(UNUSUAL + 1, f"its whole ISR {list(isr)} had the records below offset {reached}{limit}, but its "
+                                  f"high watermark stayed at {own.high_watermark}{until}")
+        for member, log in logs.items():
+            if member not in isr and log.topic_id == own.topic_id and log.end == own.high_watermark:
+                stop = past.stopped(member, event.index)
+                down = "" if stop is None else f" and had been down since {seconds(stop.time_us)}"
+                yield Remark(CONTEXT, f"that offset was the log end of {past.names(member)}, which was outside the "
+                                      f"ISR{down}")
 
 
 def _never_leads(past: Past, write: Event, partition: str, leader: int) -> Iterator[Remark]:

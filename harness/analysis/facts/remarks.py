@@ -47,7 +47,7 @@ _REMARKERS: dict[str, tuple[_Remarker, ...]] = {
     "offset-commit-accepted": (groups.commit,),
     "txn-offsets-accepted": (groups.commit,),
     "coordinator-loaded": (groups.loaded,),
-    "txn-coordinator-loaded": (groups.loaded,),
+    "txn-coordinator-loaded": (groups.loaded, transactions.loaded),
     "coordinator-unloaded": (groups.unloaded,),
     "txn-coordinator-unloaded": (groups.unloaded,),
 }

@@ -84,6 +84,18 @@ def state_written(past: Past, event: Event) -> Iterator[Remark]:
             yield Remark(UNUSUAL, f"the transaction stayed in {value['state']} {until}")
 
 
+def loaded(past: Past, event: Event) -> Iterator[Remark]:
+    """Remark on the decided transactions that a new coordinator takes over and does not complete."""
+    states = [one for one in past.all("txn-state-written") if one.value["partition"] == event.key]
+    for key, last in {one.key: one for one in states if one.index < event.index}.items():
+        later = next((one for one in states if one.key == key and one.index > event.index), None)
+        is_loaded = last.value["state"].startswith("Prepare") and last.value["record_offset"] < event.value["loaded_to"]
+        if is_loaded and (later or past.events[-1]).time_us - event.time_us > _COMPLETION_US:
+            until = "again" if later is None else f"until {seconds(later.time_us)}"
+            yield Remark(UNUSUAL + 1, f"it took over the transaction of {key} in {last.value['state']}, and that "
+                                      f"state did not change {until}")
+
+
 def producers_expired(past: Past, event: Event) -> Iterator[Remark]:
     for producer in event.value["producer_ids"]:
         last = next(_appends(past, event.key, producer, event.index), None)
