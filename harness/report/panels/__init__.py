@@ -12,6 +12,8 @@ from fencepost.harness.report.panels.tables import controller_panel, group_panel
 
 #: The maximum number of partitions whose logs are shown.
 _MAX_LOGS = 2
+#: A healthy quorum commits a write within this time.
+_COMMIT_US = 20_000
 
 
 def panels(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
@@ -33,12 +35,21 @@ def shown_partitions(past: Past, subject: Subject) -> list[str]:
 
 
 def _moments(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> list[Moment]:
-    """Return the steps and the violation as moments. That of a fault includes the fault's immediate effects."""
-    moments = []
+    """Return the steps and the violation as moments. They never go back in the history.
+
+    That of a fault includes the fault's immediate effects, and that of a metadata write its prompt commit.
+    """
+    moments: list[Moment] = []
     for number, step in enumerate(steps, 1):
         index = step["position"]
         if step["kind"] == "fault":
             index = past.events[bisect_right(past.events, step["time_us"], key=lambda one: one.time_us) - 1].index
-        moments.append(Moment(str(number), step["time_us"], index))
+        limit = steps[number]["position"] if number < len(steps) else subject.end
+        for write in (one for one in past.all("metadata-write") if one.index in step["events"]):
+            index = max(index, next((
+                one.index for one in past.all("metadata-applied") if write.index < one.index < limit
+                and one.time_us - write.time_us <= _COMMIT_US
+                and one.value.get("end_offset") == write.value.get("end_offset")), index))
+        moments.append(Moment(str(number), step["time_us"], max([index, *(one.index for one in moments)])))
     shown = [event.index for event in subject.evidence if event.time_us == subject.time_us] or [subject.end - 1]
     return [*moments, Moment("!", subject.time_us, max([*shown, *(moment.index for moment in moments)]))]

@@ -9,7 +9,7 @@ from typing import Any
 
 from fencepost.harness.analysis.facts.logs import Entry, Log, PartitionLogs
 from fencepost.harness.analysis.facts.past import Past
-from fencepost.harness.report.panels.moments import Moment, distinct
+from fencepost.harness.report.panels.moments import Moment, distinct, heading
 from fencepost.harness.report.panels.tables import table
 
 _MAX_MOMENTS, _MAX_COLUMNS = 3, 6
@@ -18,7 +18,7 @@ _MAX_MOMENTS, _MAX_COLUMNS = 3, 6
 def log_panel(
     past: Past, partition: str, moments: Sequence[Moment], steps: Sequence[Mapping[str, Any]]
 ) -> dict[str, Any] | None:
-    """Return {title, columns: [text], cards: [{marks, time_us, note, rows: [{name, role, cells, high_watermark}]}]}.
+    """Return {title, columns: [text], cards: [{`heading`, note, rows: [{name, role, cells, high_watermark}]}]}.
 
     A cell is None or {epoch, text, state: committed/uncommitted/diverging/missing, aborted}. A row's high_watermark is
     the number of columns below it. Empty logs give a table of roles, and a history without logs gives None.
@@ -40,8 +40,7 @@ def log_panel(
     return {
         "kind": "logs", "title": f"The replicas of {partition}",
         "columns": [str(low) if high == low + 1 else f"{low}\N{EN DASH}{high - 1}" for low, high in columns],
-        "cards": [{"marks": [moment.mark for moment in group], "time_us": group[0].time_us,
-                   "note": _metadata_words(past, partition, group[0].index),
+        "cards": [{**heading(group), "note": _metadata_words(past, partition, group[0].index),
                    "rows": [_row(past, partition, broker, group[0].index, columns) for broker in brokers]}
                   for group in shown]}
 

@@ -1,7 +1,7 @@
 """The moments at which a panel shows the state."""
 
 from collections.abc import Callable, Sequence
-from typing import NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 T = TypeVar("T")
 
@@ -12,6 +12,11 @@ class Moment(NamedTuple):
     mark: str
     time_us: int
     index: int  # type: ignore[assignment]  # shadows tuple.index, as in `Event`
+
+
+def heading(group: Sequence[Moment]) -> dict[str, Any]:
+    """Return {marks, time_us, until_us} of moments that share a state."""
+    return {"marks": [one.mark for one in group], "time_us": group[0].time_us, "until_us": group[-1].time_us}
 
 
 def distinct(moments: Sequence[Moment], state: Callable[[int], T]) -> list[tuple[list[Moment], T]]:

@@ -8,20 +8,24 @@ from fencepost.harness.analysis.causes.subject import Subject
 from fencepost.harness.analysis.facts.groups import owned
 from fencepost.harness.analysis.facts.past import Past, epoch_of
 from fencepost.harness.analysis.sentences import without_topic_ids
-from fencepost.harness.report.panels.moments import Moment, distinct
+from fencepost.harness.report.panels.moments import Moment, distinct, heading
+from fencepost.histories.event import Event
 
 #: A row's name -> (its text, "leads" | "wrong" | "")
 Cells = dict[str, tuple[str, str]]
 _MAX_COLUMNS, _MAX_ROWS = 5, 12
+#: The row that follows those of a group's members.
+_LAST_COMMIT = "last commit"
 
 
 def table(title: str, moments: Sequence[Moment], state: Callable[[int], Cells]) -> dict[str, Any] | None:
-    """Return {title, columns: [{marks, time_us}], rows: [[name, [[text, style], ...]]]}, or None if it is empty."""
+    """Return {title, columns: [`heading`], rows: [[name, [[text, style], ...]]]}, or None if it is empty."""
     columns = [column for column in distinct(moments, state) if column[1]][-_MAX_COLUMNS:]
     names = list(dict.fromkeys(name for _, cells in reversed(columns) for name in cells))[:_MAX_ROWS]
+    names.sort(key=lambda name: name == _LAST_COMMIT)
     return {
         "kind": "table", "title": title,
-        "columns": [{"marks": [one.mark for one in group], "time_us": group[0].time_us} for group, _ in columns],
+        "columns": [heading(group) for group, _ in columns],
         "rows": [[name, [cells.get(name, ("", "")) for _, cells in columns]] for name in names]} if names else None
 
 
@@ -87,7 +91,7 @@ def _offsets(past: Past, group: str, before: int) -> Cells:
     sender = f" by {commit.value['member']} in generation {generation}" if commit.value.get("member") else ""
     is_stale = 0 <= generation < epoch_of(commit, "current_generation") or commit.value.get(
         "current_member_of_instance") not in (None, commit.value.get("member"))
-    return {"last commit": (offsets + sender, "wrong" if is_stale else "")}
+    return {_LAST_COMMIT: (offsets + sender, "wrong" if is_stale else "")}
 
 
 def transaction_panel(past: Past, transactional_id: str, moments: Sequence[Moment]) -> dict[str, Any] | None:
@@ -95,10 +99,21 @@ def transaction_panel(past: Past, transactional_id: str, moments: Sequence[Momen
     def state(index: int) -> Cells:
         last = past.last(index + 1, "txn-state-written", key=transactional_id)
         return {} if last is None else {
-            "coordinator": (f"{past.names(last.node or 0)}, epoch {epoch_of(last, 'coordinator_epoch')}", "leads"),
+            "coordinator": _coordinator(past, last, index + 1),
             "state": (", ".join([last.value["state"], *last.value["partitions"]]), ""),
             "producer": (f"id {epoch_of(last, 'producer_id')}, epoch {epoch_of(last, 'producer_epoch')}", "")}
     return table(f"The transactions of {transactional_id}", moments, state)
+
+
+def _coordinator(past: Past, written: Event, before: int) -> tuple[str, str]:
+    """Return the newest coordinator of the partition that holds a transaction's state."""
+    key = written.value["partition"]
+    newest = max([written, *past.earlier(before, "txn-coordinator-loaded", key=key)],
+                 key=lambda one: (epoch_of(one, "coordinator_epoch"), one.index))
+    words = f"{past.names(newest.node or 0)}, epoch {epoch_of(newest, 'coordinator_epoch')}"
+    ends = (past.last(before, "txn-coordinator-unloaded", node=newest.node, key=key),
+            past.last(before, "node-stopped", node=newest.node))
+    return (f"none (last: {words})", "") if any(end and end.index > newest.index for end in ends) else (words, "leads")
 
 
 def controller_panel(past: Past, subject: Subject, moments: Sequence[Moment]) -> dict[str, Any] | None:
@@ -129,8 +144,11 @@ def _belief(past: Past, node: int, before: int) -> tuple[str, str]:
         parts.append(f"{role} in epoch {epoch}" + (f", voted for {voted}" if voted and role != "leader" else ""))
         style = "leads" if role in ("leader", "leading") else ""
     if office is not None and office.f == "controller-claimed":
-        parts.append("active" if state else f"controller in epoch {epoch_of(office, 'controller_epoch')}")
-        style = "wrong" if past.successor(node, before) else "leads"
+        is_replaced = past.successor(node, before) is not None
+        if state is None or state.value["state"] != "resigned":  # after resigning it can append nothing
+            parts.append(("active" if state else f"controller in epoch {epoch_of(office, 'controller_epoch')}")
+                         + ", but replaced" * is_replaced)
+            style = "wrong" if is_replaced else "leads"
     elif obeyed is not None and state is None:
         parts.append(f"obeys {past.names(obeyed.value['from'])} in epoch {epoch_of(obeyed, 'controller_epoch')}")
         known = obeyed.value.get("local_controller_epoch", -1)

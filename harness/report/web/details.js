@@ -5,8 +5,13 @@
 const SENTINELS = [
   [/leader$|leader_id$/, {"-1": "none", "-2": "unchanged"}],
   [/^acks$/, {"-1": "all"}],
-  [/epoch$|generation$|offset$|version$|watermark$|producer_id$/, {"-1": "none"}],
+  [/epoch$|generation$|offset$|version$|watermark$|producer_id$|sequence$/, {"-1": "none"}],
 ];
+/** The names of the parts of fields that a history stores as lists. */
+const PARTS = new Map([
+  ["producer", ["producer_id", "producer_epoch", "sequence"]],
+  ["marker", ["result", "coordinator_epoch"]],
+]);
 /** Longer lists are cut, and tables with more rows are folded. */
 const MAX_ITEMS = 50,
   OPEN_ROWS = 8;
@@ -43,6 +48,8 @@ function valueOf(name, value, isChange) {
   const entries = Object.entries(value);
   if (!entries.length) return "empty";
   if (!Array.isArray(value)) return fieldTable(entries, name.endsWith("ChangeRecord"));
+  if (value.length <= PARTS.get(name)?.length)
+    return fieldTable(value.map((part, place) => [PARTS.get(name)[place], part]));
   if (!value.some(isNested))
     return (
       value.slice(0, MAX_ITEMS).join(", ") + (value.length > MAX_ITEMS ? ` and ${value.length - MAX_ITEMS} more` : "")
@@ -56,7 +63,7 @@ function valueOf(name, value, isChange) {
 
 function nodeName(picture, node) {
   const client = picture.client_nodes?.indexOf(node) ?? -1;
-  if (client >= 0) return `client ${client}`;
+  if (client >= 0) return picture.clients.find(([index]) => index === client)?.[1] ?? `client ${client}`;
   return (picture.nodes.find(lane => lane.node === node) || {name: `node ${node}`}).name;
 }
 

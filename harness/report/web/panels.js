@@ -8,10 +8,11 @@ function writePanels(broken) {
   fill(places.panels, ...sections);
 }
 
-/** The badges of the steps that a state belongs to, and its time. */
-function momentWords({marks, time_us}) {
+/** The badges of the steps that a state belongs to, and their times. */
+function momentWords({marks, time_us, until_us}) {
   const parts = marks.flatMap(mark => (mark.startsWith("before ") ? ["before", badge(mark.slice(7))] : [badge(mark)]));
-  return element("span", {class: "moment"}, ...parts, element("time", {}, seconds(time_us)));
+  const times = [...new Set([seconds(time_us), seconds(until_us)])].join(" to ");
+  return element("span", {class: "moment"}, ...parts, element("time", {}, times));
 }
 
 function tablePanel({title, columns, rows}) {
@@ -24,7 +25,7 @@ function tablePanel({title, columns, rows}) {
 
 const RECORD_STATES = {
   committed: "below its high watermark",
-  uncommitted: "above it",
+  uncommitted: "above its high watermark",
   diverging: "differs from the committed or the leader's record",
   missing: "committed, but missing from a replica that can be elected",
 };
@@ -35,11 +36,17 @@ function logPanel({title, columns, cards}) {
     .filter(([state]) => cells.some(cell => cell.state === state))
     .map(([state, words]) => element("span", {}, element("i", {class: `record ${state}`}), words));
   if (columns.length) key.push(element("span", {}, element("i", {class: "watermark"}), "high watermark"));
+  if (cells.length) key.push(element("span", {}, "epoch: the leader epoch"));
   if (cells.some(cell => cell.aborted)) key.push(element("s", {}, "aborted"));
   return [
     element("div", {class: "title"}, element("h2", {}, title), element("span", {class: "key"}, ...key)),
     element("div", {class: "cards"}, ...cards.map(card => logCard(card, columns))),
   ];
+}
+
+/** A record's text for its narrow cell. Of a transaction's state, such as `app=Ongoing[...]`, only the state fits. */
+function recordWords(text) {
+  return /=(Empty|Ongoing|Dead|Prepare|Complete)(\w*)\[/.exec(text)?.slice(1).join(" ").trim() ?? text;
 }
 
 function logCard(card, columns) {
@@ -48,14 +55,19 @@ function logCard(card, columns) {
     element(
       "div",
       {class: `record ${cell.state}`, title: cell.text},
-      element(cell.aborted ? "s" : "span", {}, cell.text),
+      element(cell.aborted ? "s" : "span", {}, recordWords(cell.text)),
       cell.epoch === undefined || cell.epoch === null ? null : element("small", {}, `epoch ${cell.epoch}`),
     );
   const rows = card.rows.map(row =>
     element(
       "tr",
       {},
-      element("th", {}, row.name, element("small", {}, row.role)),
+      element(
+        "th",
+        {class: row.high_watermark === 0 && row.cells[0] ? "watermark" : null},
+        row.name,
+        element("small", {}, row.role),
+      ),
       ...row.cells.map((cell, place) =>
         element("td", {class: place + 1 === row.high_watermark ? "watermark" : null}, record(cell)),
       ),

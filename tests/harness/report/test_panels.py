@@ -90,3 +90,13 @@ def test_nested_fields_are_tables_with_special_values_in_words(tmp_path: Path) -
     for name in ("leader", "replicas"):
         assert f"<tr><th>{name}</th><td>unchanged</td></tr>" in document
     assert "The replicas of orders-0" in unescape(document)
+
+
+def test_a_transaction_has_the_newest_coordinator_even_if_that_wrote_nothing() -> None:
+    history, stored = _History(), "__transaction_state-0"
+    history.add("txn-state-written", 1, "app", {"coordinator_epoch": 0, "producer_id": 0, "producer_epoch": 0},
+                state="PrepareCommit", partitions=[], partition=stored, record_offset=0, why="end")
+    history.add("txn-coordinator-loaded", 2, stored, {"coordinator_epoch": 1}, loaded_to=1, log_end_offset=1)
+    assert dict(history.panel("app")["rows"])["coordinator"][-1] == ("broker 2, epoch 1", "leads")
+    history.add("txn-coordinator-unloaded", 2, stored, {"coordinator_epoch": 1})
+    assert dict(history.panel("app")["rows"])["coordinator"][-1] == ("none (last: broker 2, epoch 1)", "")

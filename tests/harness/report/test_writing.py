@@ -77,7 +77,7 @@ def test_results_without_steps_get_those_of_the_history_and_a_panel() -> None:
     assert any(" accepted LeaderAndIsr from broker 2" in step["words"] for step in violation["steps"])
     (panel,) = violation["panels"]
     assert {name: cells[-1] for name, cells in panel["rows"]} == {
-        "broker 1": ("controller in epoch 2", "leads"), "broker 2": ("controller in epoch 1", "wrong")}
+        "broker 1": ("controller in epoch 2", "leads"), "broker 2": ("controller in epoch 1, but replaced", "wrong")}
 
 
 def test_a_history_that_is_too_long_is_cut_to_what_matters(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
