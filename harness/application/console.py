@@ -9,6 +9,7 @@ from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.harness.application.scenarios import SCENARIOS
 from fencepost.harness.application.typed_faults import SYNTAX
 from fencepost.harness.debugger.cluster_state import ClusterState
+from fencepost.harness.text.printer import Printer
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.kinds import KINDS
 
@@ -60,8 +61,13 @@ def obey(cluster: LiveCluster, line: str, say: Callable[..., None]) -> bool:
     return True
 
 
-def converse(cluster: LiveCluster, say: Callable[..., None]) -> None:
+def converse(cluster: LiveCluster, page: Printer) -> None:
     """Take lines until `quit` or KeyboardInterrupt; on a terminal also until Ctrl-D."""
+    def say(*lines: str) -> None:
+        page.fit()
+        for line in lines:
+            page.line(line, hang=2)
+
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         _converse_in_pipe(cluster, say)
         return

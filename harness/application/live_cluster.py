@@ -1,5 +1,6 @@
 """A simulated cluster that real Kafka clients connect to, with its faults and the verdict about those clients."""
 
+import re
 import secrets
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
@@ -13,11 +14,15 @@ from fencepost.harness.application.verdict import ApplicationResult, check_appli
 from fencepost.harness.schedules.schedule_file import asked
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.server import LOOPBACK, WireServer
-from fencepost.harness.wire.spec import Topic, wire_spec
+from fencepost.harness.wire.spec import WIRE_PROPERTIES, Topic, wire_spec
 from fencepost.histories.durations import rough_duration
 from fencepost.histories.errors import InputError
+from fencepost.histories.plurals import count
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.model.bugs.catalogue import composer_with
+from fencepost.model.configuration.checked import classify_file
+from fencepost.model.configuration.known import RELEASES
+from fencepost.model.configuration.properties_file import PropertyError, read_properties_file
 from fencepost.nemesis.core.targets import is_topic
 from fencepost.nemesis.kinds import KINDS
 
@@ -26,6 +31,8 @@ _MAX_STALL_US, _MAX_STALLED_SHARE = 2_000_000, 0.25
 #: What the clients sent last arrives within this time.
 _DRAIN_US = 100_000
 _MOST_INSTANCES = 32
+#: Clients do not log in, so an authorizer would refuse them all.
+_AUTHORIZATION = ("authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found")
 
 
 class LiveCluster:
@@ -33,6 +40,7 @@ class LiveCluster:
 
     topics: `name`, `name:partitions` or `name:partitions:replicas`; or a mapping from names to partitions.
     properties, topic_config: settings of the brokers and of these topics. bugs: known bugs to switch on.
+    server_properties: a broker's file, for the settings that `properties` lacks. `remarks` says what is not used.
     instances: the number of application instances. Each has its own host in the simulated network.
     pipelines: `input:output` topics. key: where their records have an id: key, value, header:NAME or json:FIELD.
     allow: what is accepted: losses, duplicates, reordering or skips.
@@ -46,7 +54,7 @@ class LiveCluster:
         properties: Mapping[str, object] | None = None, topic_config: Mapping[str, object] | None = None,
         bugs: Iterable[str] = (), instances: int = 1, pipelines: Iterable[str] = (), key: str = "key",
         allow: Iterable[str] = (), store: Path | str = "store", records: bool = True, host: str = LOOPBACK,
-        port: int = 0, advertised_host: str | None = None,
+        port: int = 0, advertised_host: str | None = None, server_properties: Path | str | None = None,
     ) -> None:
         if mode not in ("kraft", "zk") or not 1 <= instances <= _MOST_INSTANCES:
             raise InputError(f"the mode must be kraft or zk, and the instances must be 1 to {_MOST_INSTANCES}")
@@ -54,18 +62,21 @@ class LiveCluster:
         self._allow = _allowances(allow)
         if isinstance(topics, Mapping):
             topics = [f"{name}:{partitions}" for name, partitions in topics.items()]
+        from_file, self.remarks = _read_server_properties(server_properties, mode)
         spec = wire_spec(
-            seed, brokers=brokers, instances=instances, mode=mode, properties=_texts(properties),
+            seed, brokers=brokers, instances=instances, mode=mode, properties=from_file | _texts(properties),
             topics=[_topic(text, _texts(topic_config)) for text in _several(topics)])
         composer_with(bugs := tuple(_several(bugs)), mode)
-        contents = ContentSpec(secrets.token_hex(16), key, tuple(topic for pair in self._pipelines for topic in pair))
+        contents = ContentSpec(
+            secrets.token_hex(16), key, tuple(topic for pair in self._pipelines for topic in pair), has_bodies=True)
         self.server = WireServer(
             replace(spec, run=replace(spec.run, bugs=bugs), contents=contents), host, port, advertised_host)
         self.store, self.keeps_records = Path(store), records
         #: Why the run cannot be valid, apart from what its history shows.
         self.gaps: list[str] = []
         self._scenarios: list[tuple[str, range]] = []
-        self._earlier_requests = 0
+        self._earlier_requests = self._first_event = 0
+        self._refused: set[int] = set()
         self._result: ApplicationResult | None = None
 
     def __enter__(self) -> Self:
@@ -80,12 +91,17 @@ class LiveCluster:
         """The value of bootstrap.servers. `servers_of` has those of further instances."""
         return self.servers_of(0)
 
+    @property
+    def has_unchecked_faults(self) -> bool:
+        """Whether faults were added, and neither `result` nor `assert_valid` has been called."""
+        return self._result is None and len(self.server.execution.spec.faults or ()) > len(self._refused)
+
     def servers_of(self, instance: int) -> str:
         """Return the value of bootstrap.servers for an instance, counted from 0."""
         return self.server.bootstrap_servers(instance)
 
     def inject(self, *faults: str | Mapping[str, Any]) -> None:
-        """Add faults. Each must happen, or the verdict is UNKNOWN. Raises InputError.
+        """Add faults. Each must happen, or the verdict is UNKNOWN. Raises InputError, also if one is skipped at once.
 
         A fault is the name of a scenario (`"lost-ack"`), a line (`"kill leader orders-0 for 3s"`), or an object as in a
         schedule file, whose times count from now.
@@ -100,11 +116,17 @@ class LiveCluster:
                 if isinstance(fault, str) and fault in SCENARIOS:
                     scenarios.append((fault, range(begin, first + len(added))))
             seen = len(execution.recorder.events)
-            execution.inject(asked(added))
+            try:
+                execution.inject(asked(added))
+            except InputError as error:
+                # The places in the whole schedule mean nothing to a caller with one fault.
+                text = re.sub(r"^the faults: fault \d+: ", "", str(error)) if len(faults) == 1 else str(error)
+                raise InputError(text) from None
             self._scenarios += scenarios
         with self.server.locked() as execution:
             for event in execution.recorder.events[seen:]:
                 if event.type == "fault" and event.error is not None and event.value.get("fault", -1) >= first:
+                    self._refused.add(event.value["fault"])
                     raise InputError(f"{event.f} was not injected: {event.error}")
 
     def _faults_of(self, fault: str | Mapping[str, Any], prefix: str) -> list[dict[str, Any]]:
@@ -133,6 +155,7 @@ class LiveCluster:
         """Note that the requests so far were not those of the application."""
         with self.server.locked() as execution:
             self._earlier_requests = execution.gateway.requests.total()
+            self._first_event = len(execution.recorder.events)
 
     def result(self) -> ApplicationResult:
         """Stop the cluster, let it recover in virtual time, and check what the clients did. Close them first."""
@@ -144,7 +167,8 @@ class LiveCluster:
                     [_DRAIN_US, *(SCENARIOS[name].aftermath_us for name, _ in self._scenarios)]))
                 execution.finish()
             self._result = check_application(
-                execution, self._scenarios, {"pipelines": self._pipelines, "allow": self._allow}, gaps, self.server.lag)
+                execution, self._scenarios, {"pipelines": self._pipelines, "allow": self._allow}, gaps, self.server.lag,
+                first_event=self._first_event, refused=self._refused)
         return self._result
 
     def assert_valid(self) -> None:
@@ -166,6 +190,23 @@ class LiveCluster:
             gaps.append(f"the machine was too slow to keep time: the cluster stood still for "
                         f"{rough_duration(lag.skipped_us)}; run it again with less load")
         return gaps
+
+
+def _read_server_properties(path: Path | str | None, mode: str) -> tuple[dict[str, str], list[str]]:
+    """Return the settings of a broker's file that the cluster uses, and remarks. Raises InputError."""
+    if path is None:
+        return {}, []
+    given = classify_file(read_properties_file(Path(path)), "broker", RELEASES[0 if mode == "zk" else -1])
+    if given.errors:
+        raise PropertyError(*given.errors)
+    used = {name: value for name, value in given.modelled.items() if name not in _AUTHORIZATION}
+    used |= {name: item.value for name, item in given.items.items()
+             if name in WIRE_PROPERTIES and not given.is_resolved(item)}
+    if not used:
+        raise InputError(f"{path}: it has no property that the simulated cluster uses; give a server.properties file")
+    unused = [name for name in given.items if name not in used and name not in given.plugins]
+    unused += [count(len(given.plugins), "unknown name")] * bool(given.plugins)
+    return used, [*given.remarks, *[f"{path}: not used: {', '.join(unused)}"] * bool(unused)]
 
 
 def _several(given: Iterable[str]) -> Sequence[str]:

@@ -51,12 +51,15 @@ def _output(point: str, layout: Layout) -> str:
 
 
 def _unreplicated_tail(layout: Layout) -> Faults:
-    cut = f"{layout.prefix}cut"
+    cut, death = f"{layout.prefix}cut", f"{layout.prefix}death"
     return [
         {"kind": "cut-roles", "name": cut, **_at(_output("producing", layout)), "target": "here", "others": "brokers",
          "duration": "500ms"},
         # Without power, the host does not deliver the rest of its responses to the followers either.
-        {"kind": "power-loss", **_after(cut, "began", "499ms"), "target": f"struck {cut}", "duration": "8s"}]
+        {"kind": "power-loss", "name": death, **_after(cut, "began", "499ms"), "target": f"struck {cut}",
+         "duration": "8s"},
+        # The host resets the old connections when it is back. Otherwise clients would wait for their request timeout.
+        {"kind": "reset", **_after(death, "ended", "1ms"), "target": f"struck {cut}", "others": "clients"}]
 
 
 def _rolling_restart(layout: Layout) -> Faults:
@@ -83,7 +86,7 @@ SCENARIOS = {
             {"kind": "reset", **_at(_output("acknowledged", layout)), "target": "here", "others": "clients"}]),
     "unreplicated-tail": Scenario(
         "A leader is cut off from its followers, takes writes, and dies.", "produce", _unreplicated_tail,
-        aftermath_us=8_000_000),
+        aftermath_us=9_000_000),
     "leader-crash": Scenario(
         "A leader is killed while the application writes or reads.", "produce or fetch a record",
         lambda layout: [{"kind": "kill", **_at("working"), "target": "here", "duration": "4s"}]),

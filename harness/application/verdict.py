@@ -1,7 +1,7 @@
 """The verdict about an application, and the stored run."""
 
 import io
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -17,7 +17,7 @@ from fencepost.harness.runs.run import RunResult, report
 from fencepost.harness.terminal import output
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.wire.execution import WireExecution
-from fencepost.harness.wire.recording import Recording, write_recording
+from fencepost.harness.wire.recording import Kind, Recording, write_recording
 from fencepost.harness.wire.server import Lag
 from fencepost.histories.errors import FencepostError
 from fencepost.histories.event import FAULT, OK
@@ -86,12 +86,22 @@ class ApplicationResult:
 
 def check_application(
     execution: WireExecution, scenarios: Sequence[tuple[str, range]], promises: dict[str, Any], gaps: list[str],
-    lag: Lag,
+    lag: Lag, *, first_event: int, refused: Collection[int],
 ) -> ApplicationResult:
-    """Check a finished run. scenarios: each with the indexes of its faults. promises: `pipelines` and `allow`."""
+    """Check a finished run. scenarios: each with the indexes of its faults. promises: `pipelines` and `allow`.
+
+    first_event: the first event after the setup. refused: the indexes of the faults that the caller knows were skipped.
+    """
     events = execution.recorder.events
     gaps = [*gaps, *execution.context.gaps, *_unmet(execution, scenarios)]
-    header = {**execution.header, "application": {**promises, "gaps": gaps}}
+    if _has_missed_all_faults(execution, first_event):
+        gaps.append("all faults had ended before the application connected; let them last longer, or wait for a point "
+                    "such as application:working")
+    header = {**execution.header, "application": {
+        **promises, "gaps": gaps, "hosts": [host.node_id for host in execution.hosts], "first_event": first_event}}
+    if refused:
+        header |= {"refused_faults": sorted(refused), "scheduled_faults": header["scheduled_faults"] - len(refused)}
+        header["requested_faults"] = [index for index in header.get("requested_faults", ()) if index not in refused]
     results = run_checkers(header, events)
     verdict, evidence = conclude(header, events, results)
     run = RunResult(execution.spec, header, events, results, verdict, partial(coverage, events),
@@ -107,6 +117,22 @@ def check_application(
         "requests": execution.gateway.requests.total(), "max_lag_us": lag.max_us, "stalled_us": lag.skipped_us}
     data = {**report(run), "application": about, "run_directory": None, "replay": None, "unstored": None}
     return ApplicationResult(data, run, execution.recording)
+
+
+def _has_missed_all_faults(execution: WireExecution, first_event: int) -> bool:
+    """Whether faults were injected, and the last of them ended before the application's first connection."""
+    events = execution.recorder.events
+    setup_us = events[first_event - 1].time_us if first_event else 0
+    opened_us = next((one.time_us for one in execution.inputs if one.kind == Kind.OPEN and one.time_us > setup_us), 0)
+    heals_us = [one.time_us for one in execution.inputs if one.kind == Kind.END_FAULTS]
+    faults, ends_us = execution.spec.faults or [], dict[int, int]()
+    for event in events[first_event:]:
+        if event.type == FAULT and event.f == "ended-early":
+            ends_us[event.value["ended"]] = event.time_us
+        for index in injected_faults([event]):
+            end_us = opened_us if faults[index].get("remains") else event.time_us + faults[index].get("duration_us", 0)
+            ends_us[index] = min([end_us, *(heal_us for heal_us in heals_us if heal_us > event.time_us)])
+    return bool(ends_us) and max(ends_us.values()) < opened_us
 
 
 def _unmet(execution: WireExecution, scenarios: Sequence[tuple[str, range]]) -> list[str]:

@@ -30,6 +30,7 @@ _LIVE_MARKER = (
     "`live_cluster` fixture, with the arguments of fencepost.testing.LiveCluster.")
 #: The parametrised fixture behind `cluster`. Its name is unlikely to collide with a user's fixture.
 _SPEC = "fencepost_spec"
+_LIVE = pytest.StashKey["LiveCluster"]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -54,14 +55,24 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_call() -> Generator[None, None, None]:
-    """Fail a Hypothesis test whose examples all passed, if none of them tested anything."""
+def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+    """Fail a Hypothesis test whose examples all passed, if none of them tested anything.
+
+    Check a `live_cluster` with faults, if the test has not asked for its verdict.
+    """
     outer, examples = context.examples, dict[Hashable, "Evidence"]()
     context.examples = examples
     try:
         yield
     finally:
         context.examples = outer
+    if (live := item.stash.get(_LIVE, None)) is not None and live.has_unchecked_faults:
+        try:
+            live.assert_valid()
+        except AssertionError as error:
+            raise pytest.fail.Exception(
+                f"{error}The test has faults, so live_cluster was checked at its end. To accept any verdict, call "
+                "live_cluster.result().", pytrace=False) from None
     if examples:
         from fencepost.checkers.core.decision import VALID, decide
 
@@ -133,6 +144,7 @@ def live_cluster(request: pytest.FixtureRequest) -> Iterator["LiveCluster"]:
         live = LiveCluster(**options | ({} if context.seed is None else {"seed": context.seed}))
     except (FencepostError, TypeError) as error:
         raise pytest.fail.Exception(f"@pytest.mark.live_cluster: {error}", pytrace=False) from None
+    request.node.stash[_LIVE] = live
     with live:
         live.inject(*([schedule] if isinstance(schedule, str) else schedule))
         yield live

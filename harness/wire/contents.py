@@ -19,11 +19,15 @@ from fencepost.model.protocol.records import RecordBatch
 
 @dataclass(frozen=True, slots=True)
 class ContentSpec:
-    """salt: the key of the hashes. id_field: where the records of `id_topics` have the id that relates them."""
+    """salt: the key of the hashes. id_field: where the records of `id_topics` have the id that relates them.
+
+    has_bodies: also hash each record without its timestamp.
+    """
 
     salt: str = ""
     id_field: str = "key"
     id_topics: tuple[str, ...] = ()
+    has_bodies: bool = False
 
     def __post_init__(self) -> None:
         place, _, name = self.id_field.partition(":")
@@ -63,6 +67,8 @@ def observe_contents(
         value: dict[str, Any] = {"batch": name, "hashes": [spec.hash(record[1:]) for record in records]}
         if partition.rpartition("-")[0] in spec.id_topics:
             value["ids"] = list(map(spec.id_of, records))
+        elif spec.has_bodies:
+            value["bodies"] = [spec.hash(record[2:]) for record in records]
         recorder.observe(now_us, "app-records", None, partition, value, None, None)
     brokers = cluster.running_brokers()
     for partition in dict.fromkeys(sent.values()):

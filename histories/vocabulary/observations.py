@@ -65,7 +65,7 @@ SECTIONS: dict[str, dict[str, Observation]] = {
     },
     "Real applications": {
         "app-records": Observation(
-            "At the end, keyed hashes of a batch's records.", value="batch, hashes, ids", key="partition"),
+            "At the end, keyed hashes of a batch's records.", value="batch, hashes, ids, bodies", key="partition"),
         "app-log": Observation(
             "A partition's final log.", key="partition",
             value="start_offset, end_offset, is_compacted, batches: [[name,offset,committed/aborted/open]]"),

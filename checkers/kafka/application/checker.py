@@ -1,7 +1,8 @@
 """The verdict about a real application, from its requests and the final logs.
 
 The header's `application` has `pipelines` ([input, output] pairs), `allow` (names of `ALLOWANCES`) and `gaps`: what
-the harness knows against VALID, such as a command that failed.
+the harness knows against VALID, such as a command that failed. It may have `hosts`, the node of each instance, and
+`first_event`: earlier requests are those of a setup.
 """
 
 from typing import Any
@@ -43,6 +44,7 @@ class Application(BaseChecker):
         super().__init__(header, state)
         self._traffic = Traffic()
         self._allowed = [rule for name in header["application"]["allow"] for rule in ALLOWANCES[name]]
+        self._first_event: int = header["application"].get("first_event", 0)
         self._end: Event | None = None
         self._events: dict[int, Event] = {}
 
@@ -62,6 +64,8 @@ class Application(BaseChecker):
             return super().finish()
         traffic = self._traffic
         checked = sum(map(self._check_partition, traffic.attempts))
+        for topic in dict.fromkeys(partition.rpartition("-")[0] for partition in traffic.attempts):
+            self._check_topic(topic)
         if not checked and not self.gaps:
             self.gap("no record of the application was acknowledged and kept, so there was nothing to check")
         if traffic.deleted:
@@ -75,7 +79,7 @@ class Application(BaseChecker):
         return super().finish()
 
     def _check_partition(self, partition: str) -> int:
-        """Return the number of acknowledged attempts that were compared with the log."""
+        """Return the number of the application's acknowledged attempts that were compared with the log."""
         traffic = self._traffic
         acknowledged = [attempt for attempt in traffic.attempts[partition].values() if attempt.is_acknowledged]
         if partition not in traffic.logs:
@@ -88,7 +92,20 @@ class Application(BaseChecker):
         self._found(LOST, writes.lost(traffic, partition), partition)
         self._found(TWICE, writes.duplicated(traffic, partition, meant), partition)
         self._found(ORDER, writes.reordered(traffic, partition, meant), partition)
-        return len(acknowledged)
+        own = [attempt for attempt in writes.acknowledged(traffic.attempts[partition])
+               if attempt.sent.index >= self._first_event]
+        if LOST not in self._allowed and self.header.get("requested_faults") and any(
+                attempt.sent.value["acks"] == 0 for attempt in own):
+            self.gap(f"{partition} was written with acks=0, and records that were sent into a broken connection cannot "
+                     "be seen; set acks=all, or accept this with --allow losses")
+        return len(own)
+
+    def _check_topic(self, topic: str) -> None:
+        hosts = self.header["application"].get("hosts", ())
+        self._found(TWICE, writes.written_again(self._traffic, topic, hosts, self._first_event), None)
+        if number := writes.given_up(self._traffic, topic):
+            self.notes.append(f"{topic} lacks {count(number, 'record')} for which the producer got no acknowledgement; "
+                              "the application must handle such errors")
 
     def _found(self, rule: Rule, damage: writes.Damage | None, partition: str | None) -> None:
         if damage is not None and rule in self._allowed:

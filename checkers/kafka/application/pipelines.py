@@ -17,7 +17,10 @@ class Pipeline:
     def __init__(self, traffic: Traffic, source: str, sink: str) -> None:
         self._traffic, self._source, self._sink = traffic, source, sink
         self.gaps: list[str] = []
+        self._without_id = Counter[str]()
         self._inputs, self._outputs = self._by_id(source), self._by_id(sink)
+        #: The outputs that belong to no input. Each may be that of an input which seems to be skipped.
+        self._unmatched = self._without_id[sink] + len(self._outputs.keys() - self._inputs.keys())
         ambiguous = [name for name, found in self._inputs.items() if len({record.hash for _, record in found}) > 1]
         if ambiguous:
             self.gaps.append(f"different records of {source} have the same id, in {count(len(ambiguous), 'case')}; "
@@ -35,14 +38,13 @@ class Pipeline:
 
     def _by_id(self, topic: str) -> dict[str, list[tuple[str, Stored]]]:
         found: dict[str, list[tuple[str, Stored]]] = {}
-        without_id = 0
         for partition in self._traffic.partitions_of(topic):
             for record in self._traffic.stored(partition):
                 name = record.attempt.ids[record.place]
-                without_id += name is None
+                self._without_id[topic] += name is None
                 if name is not None:
                     found.setdefault(name, []).append((partition, record))
-        if without_id:
+        if without_id := self._without_id[topic]:
             self.gaps.append(f"{topic} has {count(without_id, 'record')} without an id; check the key")
         return found
 
@@ -57,6 +59,10 @@ class Pipeline:
                      "consumer's group metadata, and turn auto-commit off")
         elif one.hash == other.hash and not one.attempt.is_acknowledged and one.attempt.sent.value["producer"] is None:
             cause = "The producer retried its output without idempotence. Set enable.idempotence=true"
+        elif sum(record.offset in offsets for offsets in self._traffic.fetched.get(partition, ())) == 1:
+            cause = ("The application read it once, and sent its output twice" if one.attempt.is_acknowledged else
+                     "The application sent its output again after an error, but the first was written. Leave retries "
+                     "to an idempotent producer")
         else:
             cause = ("Its output was written, but its offset was not committed before a crash or a rebalance. Write "
                      "both in one transaction, or accept this with --allow duplicates")
@@ -77,9 +83,11 @@ class Pipeline:
         missing = [(name, *inputs[0]) for name, inputs in self._inputs.items() if name not in self._outputs]
         passed = [one for one in missing if one[2].offset < reached[one[1]]]
         if len(passed) < len(missing):
+            has_read = any(partition in self._traffic.fetched for _, partition, _ in missing)
             self.gaps.append(f"the pipeline had not processed {count(len(missing) - len(passed), 'record')} of "
-                             f"{self._source} when the application ended; let it run until it is done")
-        if not passed:
+                             f"{self._source} when the application ended; let it run until it is done"
+                             + ("" if has_read else ", and check that it has auto.offset.reset=earliest"))
+        if len(passed) <= self._unmatched:
             return None
         name, partition, record = passed[0]
         cause, events = self._why_skipped(name, partition, record)
@@ -102,7 +110,7 @@ class Pipeline:
         tried: list[Attempt] = [attempt for sink in traffic.partitions_of(self._sink)
                                 for attempt in traffic.attempts[sink].values() if name in attempt.ids]
         if not tried:
-            if record.offset < traffic.first_fetched.get(partition, record.offset + 1):
+            if all(record.offset < offsets.start for offsets in traffic.fetched.get(partition, ())):
                 return "The consumer began behind it. Set auto.offset.reset=earliest", ()
             return ("The consumer moved past it, but its output was never sent. Turn auto-commit off, and commit only "
                     "after the output is acknowledged"), ()

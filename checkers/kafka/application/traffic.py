@@ -12,6 +12,7 @@ class Attempt:
     """One batch in one Produce request.
 
     hashes: one for each record, of its timestamp, key, value and headers. ids: the same for its id in a pipeline.
+    bodies: the hashes without the timestamp, outside pipelines.
     is_committed: the application was answered that its transaction is committed.
     """
 
@@ -19,6 +20,7 @@ class Attempt:
     answer: Event | None = None
     hashes: list[str] | None = None
     ids: list[str | None] = field(default_factory=list)
+    bodies: list[str] = field(default_factory=list)
     is_committed: bool = False
 
     @property
@@ -55,19 +57,21 @@ class Traffic:
     """Takes the events of `CONSUMES`. All that came before the deletion of a topic is left out.
 
     attempts: partition -> batch -> its attempt, in the order of sending. logs: partition -> its `app-log`.
-    commits: partition -> group -> the last acknowledged commit. first_fetched: partition -> the lowest offset.
+    commits: partition -> group -> the last acknowledged commit. fetched: partition -> the offsets of each response.
+    stops: node -> the indexes of its `node-stopped` events.
     elections: partition -> its `leader-start` events. deleted: the number of attempts that were left out.
     """
 
     CONSUMES = frozenset({
         "app-produce", "app-fetch", "app-commit", "app-end-transaction", "app-records", "app-log", "delete-topic",
-        "leader-start"})
+        "leader-start", "node-stopped"})
 
     def __init__(self) -> None:
         self.attempts: dict[str, dict[str, Attempt]] = {}
         self.logs: dict[str, Event] = {}
         self.commits: dict[str, dict[str, Event]] = {}
-        self.first_fetched: dict[str, int] = {}
+        self.fetched: dict[str, list[range]] = {}
+        self.stops: dict[int | None, list[int]] = {}
         self.elections: dict[str, list[Event]] = {}
         self.deleted = 0
         #: (producer id, epoch) -> the acknowledged batches and commits of its open transaction
@@ -80,10 +84,13 @@ class Traffic:
         elif event.f == "app-records":
             if (attempt := self.attempts.get(key, {}).get(value["batch"])) is not None:
                 attempt.hashes, attempt.ids = value["hashes"], value.get("ids", [])
+                attempt.bodies = value.get("bodies", [])
         elif event.f == "app-log":
             self.logs[key] = event
         elif event.f == "leader-start":
             self.elections.setdefault(key, []).append(event)
+        elif event.f == "node-stopped":
+            self.stops.setdefault(event.node, []).append(event.index)
         elif event.f == "app-end-transaction":
             if event.type == OK or not value["commit"]:
                 ended = self._open.pop(tuple(value["producer"]), [])
@@ -91,7 +98,7 @@ class Traffic:
         elif event.type != OK:
             return
         elif event.f == "app-fetch":
-            self.first_fetched[key] = min(self.first_fetched.get(key, value["offset"]), value["offset"])
+            self.fetched.setdefault(key, []).append(range(value["offset"], value["batches"][-1][2]))
         elif event.f == "delete-topic":
             for partition in self.partitions_of(key):
                 self.deleted += len(self.attempts.pop(partition))

@@ -1,11 +1,12 @@
-"""Compares what an application's producers sent to one partition with its final log.
+"""Compares what an application's producers sent with the final logs.
 
 Records are equal if their timestamps, keys, values and headers are. A client's retry sends equal records, but so can an
 application within one millisecond. So a record counts as a retry only while an equal one lacks its acknowledgement.
 """
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
 from typing import NamedTuple
 
 from fencepost.checkers.kafka.application.traffic import Attempt, Stored, Traffic
@@ -28,7 +29,7 @@ def lost(traffic: Traffic, partition: str) -> Damage | None:
     log, left = traffic.logs[partition].value, Counter(record.hash for record in traffic.stored(partition))
     in_log = {base_offset for _, base_offset, _ in log["batches"]}
     missing: list[Attempt] = []
-    for attempt in _acknowledged(traffic.attempts[partition]):
+    for attempt in acknowledged(traffic.attempts[partition]):
         assert attempt.answer is not None
         offset = attempt.answer.value["base_offset"]
         if offset is None:
@@ -52,7 +53,7 @@ def lost(traffic: Traffic, partition: str) -> Damage | None:
     return Damage(f"{partition} lost {count(len(missing), f'{verb} record')}", cause, (*first.events, *elected[:1]))
 
 
-def _acknowledged(attempts: dict[str, Attempt]) -> Iterator[Attempt]:
+def acknowledged(attempts: dict[str, Attempt]) -> Iterator[Attempt]:
     """Yield the attempts that the application may take as done. A broker can acknowledge one batch twice."""
     seen: set[object] = set()
     for attempt in attempts.values():
@@ -113,19 +114,71 @@ def duplicated(traffic: Traffic, partition: str, meant: Intended) -> Damage | No
         cause, (*one.attempt.events, *other.attempt.events))
 
 
+def written_again(traffic: Traffic, topic: str, hosts: Sequence[int], since: int) -> Damage | None:
+    """Return the records that the application's own code wrote again, after an error or after it was killed.
+
+    Such copies differ in their timestamps. If the topic has any other equal records, the application repeats them on
+    purpose, and none counts. hosts: the node of each instance. since: the application's first event.
+    """
+    by_body: dict[str, dict[str, tuple[str, Stored]]] = {}
+    done = set[str]()
+    for partition in traffic.partitions_of(topic):
+        done.update(each for attempt in acknowledged(traffic.attempts[partition]) for each in attempt.hashes or ())
+        for record in traffic.stored(partition):
+            if record.attempt.bodies and record.attempt.sent.index >= since:
+                by_body.setdefault(record.attempt.bodies[record.place], {}).setdefault(record.hash, (partition, record))
+
+    def was_killed(one: Stored, other: Stored) -> bool:
+        stops = traffic.stops.get(hosts[one.attempt.sent.value["instance"]], ())
+        return any(one.attempt.sent.index < index < other.attempt.sent.index for index in stops)
+
+    pairs = [pair for copies in by_body.values()
+             for pair in pairwise(sorted(copies.values(), key=lambda copy: copy[1].attempt.sent.index))]
+    if not pairs or len(by_body) == 1 or any(
+            one.attempt is other.attempt or (one.hash in done and not was_killed(one, other))
+            for (_, one), (_, other) in pairs):
+        return None
+    (partition, one), (other_partition, other) = pairs[0]
+    cause = ("was killed, and wrote them again after its restart. Continue after the last record in the log, or accept "
+             "this with --allow duplicates" if was_killed(one, other) else
+             "got no acknowledgement, and the application sent them again. Leave retries to an idempotent producer")
+    return Damage(
+        f"{topic} has {count(len(pairs), 'record')} twice with different timestamps, the first at offset {one.offset} "
+        f"of {partition} and offset {other.offset} of {other_partition}", f"The {one.attempt.producer} {cause}",
+        (*one.attempt.events, *other.attempt.events))
+
+
+def given_up(traffic: Traffic, topic: str) -> int:
+    """Return the number of records outside transactions that were sent, never acknowledged, and are in no final log."""
+    sent, settled = set[str](), set[str]()
+    for partition in traffic.partitions_of(topic):
+        in_log = {record.attempt.sent.index for record in traffic.stored(partition)}
+        for attempt in traffic.attempts[partition].values():
+            is_settled = attempt.is_transactional or attempt.is_acknowledged or attempt.sent.index in in_log
+            (settled if is_settled else sent).update(
+                attempt.bodies or [name for name in attempt.ids if name is not None])
+    return len(sent - settled)
+
+
 def reordered(traffic: Traffic, partition: str, meant: Intended) -> Damage | None:
-    """Return the records that are behind one that was sent later. Only records of one connection have an order."""
+    """Return the records that are behind one that was sent later.
+
+    Only records that shared a connection have an order, because two producers can have the same client id. Records of
+    transactions have none: after an abort, the application may write them in another order.
+    """
     latest: dict[int, tuple[int, Stored]] = {}
     seen, late = set[str](), list[tuple[Stored, Stored]]()
     for record in traffic.stored(partition):
-        if meant.copies[record.hash] == 1 and record.hash not in seen:
+        if meant.copies[record.hash] == 1 and record.hash not in seen and not record.attempt.is_transactional:
             seen.add(record.hash)
-            sent = meant.first[record.hash].sent
-            index, ahead = latest.get(sent.value["connection"], (-1, record))
+            sent, kept = meant.first[record.hash].sent, record.attempt.sent
+            is_retry = sent.value["producer"] is None and sent.value["instance"] == kept.value["instance"]
+            connections = [sent.value["connection"], *[kept.value["connection"]] * is_retry]
+            index, ahead = max((latest.get(one, (-1, record)) for one in connections), key=lambda one: one[0])
             if sent.index < index:
                 late.append((record, ahead))
             else:
-                latest[sent.value["connection"]] = sent.index, record
+                latest.update(dict.fromkeys(connections, (sent.index, record)))
     if not late:
         return None
     record, ahead = late[0]

@@ -4,6 +4,7 @@ Examples: node 1 is to be killed at 5 s, but is already down; a fault waits for 
 begins at the moment when all faults end, or reaches its `until` at the moment when it begins.
 
 In the header, `asked` lists the kinds of these faults, and `requested_faults` their indexes in the schedule.
+`refused_faults` has those that a running cluster has refused with an error to its user. They do not count.
 """
 
 from typing import Any
@@ -33,6 +34,7 @@ class RequestedFaults(BaseChecker):
         super().__init__(header, state)
         self.consumes = frozenset({*header.get("asked", ()), *header.get("beyond", ()), "heal", "ended-early"})
         self._requested = frozenset(header.get("requested_faults", ()))
+        self._refused = frozenset(header.get("refused_faults", ()))
         #: The indexes of the faults whose time or failpoint has not come yet.
         self._waiting = dict.fromkeys(header.get("requested_faults", ()))
         self._skipped: list[str] = []
@@ -58,6 +60,8 @@ class RequestedFaults(BaseChecker):
             fault = Injected(event)
             description = f"fault {fault.fault}, {event.f} at {seconds(event.time_us)}"
             self._waiting.pop(fault.fault, None)
+            if fault.fault in self._refused:
+                return
             if event.error is not None and (fault.asked or fault.fault in self._requested):
                 self._skipped.append(description)
             elif fault.asked and _lasts_no_time(event):

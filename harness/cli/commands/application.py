@@ -5,7 +5,6 @@ import shlex
 import sys
 import textwrap
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -45,6 +44,8 @@ _OPTIONS = (
     click.option("--brokers", type=IntRange(1, 3), default=3, show_default=True, help="Number of brokers."),
     click.option("--broker-property", "properties", multiple=True, metavar="NAME=VALUE",
                  help="Set a property of all brokers."),
+    click.option("--server-properties", type=path_type(), metavar="FILE",
+                 help="Take the brokers' properties from this file."),
     click.option("--topic-config", type=Name("name=value", completion.topic_properties, "min.insync.replicas=2"),
                  multiple=True, help="Set a property of the topics of --topic."),
     click.option("--bug", "bugs", type=Name("id", completion.bug_ids, "KAFKA-1211"), multiple=True,
@@ -164,6 +165,7 @@ def cluster(**options: Any) -> int:
     from fencepost.harness.cli.commands import application_output
     from fencepost.harness.real.system.signals import interruptible
     from fencepost.harness.terminal.junit import write_junit
+    from fencepost.harness.text.printer import Printer
 
     schedules, as_json = _schedules(options["schedules"]), options["as_json"]
     instances = max([options["instances"], *(SCENARIOS[name].instances for name, _ in schedules if name in SCENARIOS)])
@@ -174,7 +176,7 @@ def cluster(**options: Any) -> int:
             say(json.dumps({"bootstrap_servers": servers[0], "instances": servers}))
         else:
             say(*(f"KAFKA_BOOTSTRAP_SERVERS={one}" for one in servers), "Type a fault, `help` or `quit`.")
-        converse(live, partial(say, err=as_json))
+        converse(live, Printer(sys.stderr if as_json else None))
     results = [("cluster", live.result())]
     live.result().store(live.store, "cluster", live.keeps_records)
     verdict = application_output.print_results(results, False, as_json, options["verbose"])
@@ -192,11 +194,14 @@ def _cluster(options: dict[str, Any]) -> "LiveCluster":
         raise InputError("--topic-config: it applies to the topics of --topic; give one, or use --broker-property")
     check_store(options["store"])
     same = ("topics", "seed", "mode", "brokers", "bugs", "instances", "pipelines", "allow", "store", "records", "host",
-            "port", "advertised_host")
-    return LiveCluster(
+            "port", "advertised_host", "server_properties")
+    live = LiveCluster(
         **{name: options[name] for name in same}, key="key" if options["key"] is None else options["key"],
         properties=_pairs("--broker-property", options["properties"]),
         topic_config=_pairs("--topic-config", options["topic_config"]))
+    for remark in live.remarks:
+        say(f"fencepost: {remark}", err=True)
+    return live
 
 
 def _pairs(option: str, texts: tuple[str, ...]) -> dict[str, str]:

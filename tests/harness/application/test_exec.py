@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from command_line import Command, in_process
 from locations import ROOT
+from plugged_pytest import run_pytest
 
 from fencepost.harness.application import live_cluster as live_clusters
 from fencepost.harness.application.live_cluster import LiveCluster
@@ -82,7 +83,8 @@ def test_a_killed_instance_is_started_again(fencepost: Command) -> None:
 
 @pytest.mark.parametrize("arguments", [
     ("--topic", "a:b"), ("--schedule", "lost-akc"), ("--pipeline", "a:a"), ("--pipeline", "a:b", "--key", "json"),
-    ("--allow", "everything"), ("--key", "value"), ("--broker-property", "x"), ("--", "./missing")])
+    ("--server-properties", "missing"), ("--allow", "everything"), ("--key", "value"), ("--broker-property", "x"),
+    ("--", "./missing")])
 def test_bad_input_is_one_line(fencepost: Command, arguments: tuple[str, ...]) -> None:
     code, _, err = fencepost("exec", *arguments, "true")
     assert (code, err.count("\n")) == (254, 1)
@@ -109,6 +111,59 @@ def test_the_cluster_takes_typed_faults(tmp_path: Path) -> None:
     assert done.stdout.startswith("KAFKA_BOOTSTRAP_SERVERS=127.0.0.1:")
     assert all(words in done.stdout for words in ("injected: kill leader orders-0", "DOWN", "orders-1  leader"))
     assert (done.stdout.count("\nrefused: "), done.returncode) == (2, 2)
+
+
+def write_one(cluster: LiveCluster) -> None:
+    producer = confluent_kafka.Producer({"bootstrap.servers": cluster.bootstrap_servers, "log_level": 0})
+    producer.produce("orders", b"one")
+    assert producer.flush(120) == 0
+
+
+@pytest.mark.parametrize(("is_healed", "verdict"), [(False, "valid"), (True, "unknown")])
+def test_a_fault_must_last_until_the_application_connects(is_healed: bool, verdict: str) -> None:
+    with LiveCluster("orders:1") as cluster:
+        cluster.inject("slow broker 1 others=clients latency=1ms")
+        time.sleep(0.01)
+        if is_healed:
+            cluster.heal()
+        write_one(cluster)
+    assert cluster.result().verdict == verdict
+
+
+def test_a_refused_fault_does_not_change_the_verdict() -> None:
+    with LiveCluster("orders:1") as cluster:
+        with pytest.raises(InputError, match=r"^kill was not injected"):
+            cluster.inject("kill leader missing-0")
+        with pytest.raises(InputError, match=r"^target: there is no node 9"):
+            cluster.inject("kill broker 9")
+        write_one(cluster)
+    assert not cluster.has_unchecked_faults
+    assert cluster.result().verdict == "valid"
+
+
+def test_a_brokers_file_is_used_without_its_secrets(fencepost: Command) -> None:
+    Path("server.properties").write_text(
+        "node.id=7\nnum.partitions=5\nmin.insync.replicas=1\nauto.create.topics.enable=false\nssl.key.password=hunter2\n"
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n")
+    _, out, err = fencepost(
+        "exec", "--server-properties", "server.properties", "--broker-property", "min.insync.replicas=3", "true")
+    (directory,) = Path("store").glob("exec-*")
+    properties = json.loads((directory / "spec.json").read_text())["properties"]
+    assert (properties["num.partitions"], properties["min.insync.replicas"]) == ("5", "3")
+    assert "not used: node.id, ssl.key.password, authorizer.class.name" in err
+    assert "hunter2" not in f"{out}{err}{properties}"
+
+
+@pytest.mark.soak
+def test_a_test_with_faults_is_checked_although_it_does_not_ask(tmp_path: Path) -> None:
+    out = run_pytest(tmp_path, """
+def test_silent(live_cluster):
+    live_cluster.inject("lost-ack")
+
+def test_without_faults(live_cluster):
+    pass
+""").stdout
+    assert all(words in out for words in ("1 failed, 1 passed", "the scenario lost-ack did not happen"))
 
 
 def test_typed_faults() -> None:
@@ -142,6 +197,14 @@ def test_a_machine_that_cannot_keep_time_gives_unknown(monkeypatch: pytest.Monke
     with LiveCluster() as cluster, cluster.server.locked():
         time.sleep(1)
     assert "too slow to keep time" in " ".join(cluster.result().data["evidence"]["gaps"])
+
+
+@pytest.mark.soak
+def test_librdkafka_writes_twice_despite_idempotence(fencepost: Command) -> None:
+    folder = EXAMPLES.with_name("librdkafka_4953")
+    code, out, _ = fencepost("exec", "--topic", "orders:2", "--topic-config", "min.insync.replicas=3", "--schedule",
+                             folder / "schedule.json", sys.executable, folder / "producer.py")
+    assert (code, "under another producer id or epoch" in out) == (1, True)
 
 
 @pytest.mark.soak

@@ -1,4 +1,7 @@
-"""The rules about an application, on written histories. A record is a letter, which is also its hash and its id."""
+"""The rules about an application, on written histories. A record is a letter, which is also its hash and its id.
+
+A capital letter is the same record with another timestamp.
+"""
 
 from typing import Any
 
@@ -10,12 +13,15 @@ from fencepost.checkers.kafka.application.checker import Application
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
 from fencepost.histories.recorder import Recorder
 
+HOST = 1001
+
 
 class Run:
     def __init__(self) -> None:
         self.recorder = Recorder()
         self.logs: dict[str, list[list[Any]]] = {}
         self.ends: dict[str, int] = {}
+        self.first_event = 0
 
     def ask(self, f: str, key: str, type_: str = OK, connection: int = 1, results: Any = (), **value: Any) -> None:
         value |= {"instance": 0, "connection": connection, "client_id": "app", "broker": 1}
@@ -33,7 +39,8 @@ class Run:
                  producer=producer or ([7, 0, end] if transactional else None),
                  transactional_id="t" if transactional else None)
         ids = [None if one == "?" else one.lower() for one in records]
-        self.recorder.observe(0, "app-records", None, to, {"batch": name, "hashes": [*records], "ids": ids}, None, None)
+        self.recorder.observe(0, "app-records", None, to, {
+            "batch": name, "hashes": [*records], "ids": ids, "bodies": [] if "in-0" in self.logs else ids}, None, None)
         self.logs.setdefault(to, [])
         if state is not None:
             self.logs[to].append([name, end, state])
@@ -48,20 +55,32 @@ class Run:
         self.ask("app-end-transaction", "t", type_, producer=[7, 0], commit=commit)
         return self
 
+    def fetch(self) -> "Run":
+        self.ask("app-fetch", "in-0", offset=0, batches=[["b0", 0, self.ends["in-0"]]])
+        return self
+
+    def kill(self) -> "Run":
+        self.recorder.observe(0, "node-stopped", HOST, None, {"reason": "kill"}, None, None)
+        return self
+
+    def end_setup(self) -> "Run":
+        self.first_event = len(self.recorder.events)
+        return self
+
     def check(self, allow: tuple[str, ...] = (), gaps: tuple[str, ...] = (), **log: Any) -> Result:
         for partition, batches in self.logs.items():
             self.recorder.observe(0, "app-log", 1, partition, {
                 "start_offset": 0, "end_offset": self.ends[partition], "is_compacted": False, "batches": batches, **log,
             }, None, None)
         self.recorder.fault(0, "quiet-end", None, {"nodes": {}})
-        header = {"application": {"pipelines": [["in", "out"]] * ("in-0" in self.logs), "allow": allow, "gaps": gaps}}
+        header = {"requested_faults": [0], "application": {
+            "pipelines": [["in", "out"]] * ("in-0" in self.logs), "allow": allow, "gaps": gaps, "hosts": [HOST],
+            "first_event": self.first_event}}
         return result_of(header, self.recorder.events, Application)
 
 
 def pipeline(inputs: str = "abc") -> Run:
-    run = Run().produce(inputs, to="in-0")
-    run.ask("app-fetch", "in-0", offset=0)
-    return run
+    return Run().produce(inputs, to="in-0").fetch()
 
 
 @pytest.mark.parametrize(("run", "rule", "words"), [
@@ -78,7 +97,13 @@ def pipeline(inputs: str = "abc") -> Run:
     (pipeline().produce("a", state="aborted", transactional=True).end(False).produce("bc").commit(3), "NoSkippedInput",
      "Seek to the committed"),
     (Run().produce("ab", to="in-0").produce("b").commit(2), "NoSkippedInput", "auto.offset.reset=earliest"),
-    (pipeline().produce("ab").produce("Bc").commit(3), "NoRepeatedInput", "not committed before a crash"),
+    (pipeline().produce("ab").fetch().produce("Bc").commit(3), "NoRepeatedInput", "not committed before a crash"),
+    (pipeline().produce("ab").produce("Bc").commit(3), "NoRepeatedInput", "read it once"),
+    (pipeline().produce("ab", INFO).produce("Bc").commit(3), "NoRepeatedInput", "again after an error"),
+    (pipeline().produce("a?").commit(3), "NoSkippedInput", "skipped"),
+    (Run().produce("a", INFO).produce("Ab", to="out-1"), "NoDuplicateWrite", "the application sent them again"),
+    (Run().produce("ab").kill().produce("ABc"), "NoDuplicateWrite", "after its restart"),
+    (Run().produce("a", FAIL, None).produce("b", connection=2).produce("a", connection=2), "NoReorderedWrite", "1 rec"),
 ])
 def test_damage_is_reported_with_its_cause(run: Run, rule: str, words: str) -> None:
     (violation,) = run.check().violations
@@ -94,6 +119,10 @@ def test_damage_is_reported_with_its_cause(run: Run, rule: str, words: str) -> N
     Run().produce("a", FAIL, None).produce("b", connection=2).produce("a"),
     Run().produce("a", state="aborted", transactional=True).end(False).produce("a", transactional=True).end(True),
     Run().produce("a", state="aborted", transactional=True).end(True, INFO).produce("b"),
+    Run().produce("ab").produce("A"), Run().produce("a", INFO).produce("A"), Run().produce("ab").kill().produce("c"),
+    Run().produce("a", INFO).produce("Ab").produce("B"), Run().produce("ab").end_setup().kill().produce("AB"),
+    Run().produce("a", INFO, None, transactional=True).produce("b", INFO, None, transactional=True).end(False)
+    .produce("b", transactional=True).produce("a", transactional=True).end(True),
     pipeline().produce("cab").commit(3),
     pipeline().produce("a", state="aborted", transactional=True).commit(9, transactional=True).end(False)
     .produce("abc"),
@@ -104,6 +133,10 @@ def test_correct_applications_are_valid(run: Run) -> None:
 
 @pytest.mark.parametrize(("run", "words"), [
     (Run(), "nothing to check"), (Run().produce("a", INFO), "nothing to check"),
+    (Run().produce("a").end_setup(), "nothing to check"), (Run().produce("a", acks=0), "acks=0"),
+    (Run().produce("a", state="aborted", transactional=True).end(False), "nothing to check"),
+    (pipeline().produce("???").commit(3), "without an id"), (pipeline().produce("abx").commit(3), "check the key"),
+    (Run().produce("ab", to="in-0"), "auto.offset.reset"),
     (pipeline().produce("a").commit(1), "had not processed 2 records"),
     (pipeline().produce("a").commit(1).commit(3, "verifier"), "had not processed 2 records"),
     (pipeline().produce("xyz").commit(3), "check the key"), (pipeline("a?").produce("a").commit(2), "without an id"),
@@ -127,6 +160,12 @@ def test_allowed_damage_is_a_note_and_other_damage_still_counts() -> None:
     allowed = run().check(allow=("duplicates",))
     assert (allowed.verdict, allowed.notes[0][:8]) == ("valid", "allowed:")
     assert run().check(allow=("losses",)).verdict == "invalid"
+
+
+def test_records_that_the_producer_gave_up_are_a_note() -> None:
+    result = Run().produce("ab", INFO, None).produce("Bc").check()
+    assert (result.verdict, result.notes[0][:22]) == ("valid", "out lacks 1 record for")
+    assert not Run().produce("a", INFO, None).produce("a").check().notes
 
 
 def test_the_gaps_of_the_harness_are_kept() -> None:
