@@ -1,6 +1,9 @@
 """Turns orders into invoices exactly once: the invoices and the offsets are committed in one transaction.
 
 After any error it starts again with new clients, from the committed offsets.
+
+librdkafka 2.16 can hang in `send_offsets_to_transaction`, beyond its timeout. That happens if the group's coordinator
+was missing from a Metadata response: the producer keeps waiting for a connection that it has discarded.
 """
 
 import os
