@@ -44,6 +44,26 @@ def _has_several_controllers(subject: Subject) -> bool:
     return subject.spec.shape.controllers > 1
 
 
+def _has_transactions(subject: Subject) -> bool:
+    return bool(config_of(subject.spec).producer.transactional_id)
+
+
+def _has_replicated_transactions(subject: Subject) -> bool:
+    replicas = config_of(subject.spec).kafka.transaction_state_log_replication_factor
+    return _has_transactions(subject) and 1 < replicas <= subject.spec.shape.brokers
+
+
+def _has_old_transactions(subject: Subject) -> bool:
+    """Return whether the brokers or the producers have only protocol version 1."""
+    config = config_of(subject.spec)
+    return _has_transactions(subject) and min(
+        config.kafka.transaction_version, config.producer.max_transaction_version) < 2
+
+
+def _has_consumer_protocol(subject: Subject) -> bool:
+    return config_of(subject.spec).client.uses_consumer_protocol
+
+
 @dataclass(frozen=True, slots=True)
 class _Flaw:
     """A flaw that exists from release `first` up to, but not including, `fixed`.
@@ -63,6 +83,8 @@ class _Flaw:
 
 _LATE_ISR = "a late ISR change and one crash lose acknowledged records"
 _EMPTY_IN_ISR = "a broker that lost data can rejoin the ISR and be elected"
+_LATE_END = "a late EndTxn of protocol version 1 ends the next transaction"
+_TORN = "two coordinator failovers commit only a part of a transaction"
 _FLAWS = (
     _Flaw("KAFKA-1211", "zk", "two quick leader changes lose acknowledged records", _is_replicated, fixed=(0, 11)),
     _Flaw("KAFKA-6361", "zk", "replicas diverge after two quick leader changes", _is_replicated, fixed=(2, 0)),
@@ -80,6 +102,12 @@ _FLAWS = (
           "release notes)", _has_replicated_offsets, (4, 0)),
     _Flaw("LATE-ALTER-PARTITION", "kraft", _LATE_ISR, _is_replicated, (3, 3), seen=((3, 9), (4, 0), (4, 1), (4, 4))),
     _Flaw("LATE-ALTER-PARTITION", "zk", _LATE_ISR, _is_replicated, (3, 3), seen=()),
+    _Flaw("KAFKA-17754", "kraft", _LATE_END, _has_old_transactions),
+    _Flaw("KAFKA-17754", "zk", _LATE_END, _has_old_transactions, (0, 11)),
+    _Flaw("TXN-UNREPLICATED-DECISION", "kraft", _TORN, _has_replicated_transactions, seen=((4, 4),)),
+    _Flaw("TXN-UNREPLICATED-DECISION", "zk", _TORN, _has_replicated_transactions, (0, 11), seen=()),
+    _Flaw("LATE-GROUP-HEARTBEAT", "kraft", "a late heartbeat gives a partition to two members of a group",
+          _has_consumer_protocol, (4, 0), seen=((4, 4),)),
     _Flaw("ELR-CLEARED", "kraft", "a partition without a leader stays offline if min.insync.replicas is changed",
           _has_elr, (4, 0), seen=((4, 1), (4, 4))),
     _Flaw("LATE-FORWARDED-REQUEST", "kraft", "a late deletion deletes a new topic of the same name", seen=((4, 1),)),

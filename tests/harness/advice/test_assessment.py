@@ -417,6 +417,21 @@ def test_flaws_depend_on_the_release_and_the_configuration() -> None:
     assert ["KAFKA-20634" in flaws(release) for release in ("3.9", "4.0", "4.4")] == [False, True, True]
 
 
+@pytest.mark.parametrize(("release", "producer", "consumer", "expected"), [
+    ("4.4", {"transactional.id": "pay"}, {}, {"TXN-UNREPLICATED-DECISION": True}),
+    ("3.9", {"transactional.id": "pay"}, {}, {"KAFKA-17754": True, "TXN-UNREPLICATED-DECISION": False}),
+    ("4.4", {}, {"group.protocol": "consumer"}, {"LATE-GROUP-HEARTBEAT": True})])
+def test_flaws_depend_on_the_clients(
+    release: str, producer: dict[str, str], consumer: dict[str, str], expected: dict[str, bool]
+) -> None:
+    known = release_of("kraft", release, None)
+    spec = with_release_defaults(cluster(), known)
+    usual = exposures(known, [Subject(spec)])
+    found = exposures(known, [Subject(replace(spec, producer_properties=producer, consumer_properties=consumer))])
+    assert {flaw.id: flaw.confirmed for flaw in found if flaw not in usual} == expected
+    assert set(expected) <= set(all_bugs())
+
+
 def test_the_answer_fits_80_columns_and_its_loss_replays(
     advise: Advise, command: Command, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
