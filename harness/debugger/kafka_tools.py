@@ -99,13 +99,19 @@ def _topics(state: ClusterState, only: str | None, server: int | None) -> Iterat
                        + (f"Elr: {_ids(eligible)}  LastKnownElr: " if in_quorum else "Elr: N/A  LastKnownElr: N/A"))
 
 
+def group_ids(state: ClusterState) -> list[str]:
+    """Return the groups that a running broker coordinates, sorted."""
+    return sorted({group.group_id for broker in state.cluster.running_brokers().values()
+                   for _, group in broker.coordinator.served()})
+
+
 def _groups(state: ClusterState, only: str | None) -> list[str]:
     rows = []
     everywhere = [(home, group, broker.image) for broker in state.cluster.running_brokers().values()
                   for home, group in broker.coordinator.served()]
     # A deposed coordinator may still serve a group, so the one with the highest epoch is used.
     newest = {one[1].group_id: one for one in sorted(everywhere, key=lambda one: one[0].epoch)}
-    known = sorted(newest)
+    known = group_ids(state)
     if only is not None and only not in known:
         raise InputError(f"kafka-consumer-groups --group {only}: no broker coordinates this group now; "
                          f"there are {', '.join(known) or 'none'}")

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from fencepost.harness.analysis.sentences import event_sentence
 from fencepost.harness.debugger.answers import Answers
 from fencepost.harness.debugger.cluster_state import ClusterState
-from fencepost.harness.debugger.kafka_tools import TOOLS, run_tool
+from fencepost.harness.debugger.kafka_tools import TOOLS, group_ids, run_tool
 from fencepost.harness.debugger.positions import KINDS, MESSAGE, Position, Positions
 from fencepost.harness.debugger.stored_run import StoredRun
 from fencepost.harness.debugger.transactions import coordinated, print_transactions
@@ -66,7 +66,8 @@ class Session:
                             partial(self._step, self._positions.back, "before")),
             "goto": Command("TIME|EVENT", "go to a time (12.5s), event (#3617), violation, start or end", self._goto),
             "why": Command("[N]", "list the causes of the current event, the latest first", self._why),
-            "show": Command("[NODE|PARTITION]", "show the committed metadata and each node's view", self._show),
+            "show": Command("[NODE|PARTITION|GROUP|ID]", "show the committed metadata and each node's view",
+                            self._show),
             "messages": Command("[WORD]...", "list the last messages and those in flight", self._messages),
             "diff": Command("TIME [TIME] [WORD]...", "list the changes between two times, or up to now", self._diff),
             "faults": Command("", "list the run's faults with their numbers", lambda _: self._answers.faults()),
@@ -125,7 +126,7 @@ class Session:
             return self.commands
         name = self._command_name(words[0])
         ids = dict.fromkeys(one.transactional_id for one in coordinated(self._now()))
-        things = [*self._nodes(), *self._now().partitions, *ids]
+        things = [*self._nodes(), *self._now().partitions, *ids, *group_ids(self._now())]
         if name in ("next", "back"):
             return [*(KINDS if len(words) == 1 else ()), *([MESSAGE] if len(words) == 1 else []), *things]
         if name in TOOLS:
@@ -205,9 +206,13 @@ class Session:
             print_partition(self._page, state, self._names, thing)
         elif found := [one for one in coordinated(state) if thing in ("transactions", one.transactional_id.lower())]:
             print_transactions(self._page, found)
+        elif " ".join(words) in group_ids(state):
+            self._run_tool("kafka-consumer-groups", ["--group", " ".join(words)])
         else:
-            raise InputError(f"{thing:.60}: no such node or partition now; "
-                             f"{did_you_mean(thing, [*nodes, *state.partitions], listed_by='show')}")
+            ids = [one.transactional_id for one in coordinated(state)]
+            known = [*nodes, *state.partitions, *group_ids(state), *ids]
+            raise InputError(f"{thing:.60}: no such node, partition, group or transactional id now; "
+                             f"{did_you_mean(thing, known, listed_by='show')}")
 
     def _why(self, words: Sequence[str]) -> None:
         if words and not words[0].isdecimal():

@@ -221,7 +221,7 @@ def test_why_a_record_was_acknowledged(quorum: StoredRun) -> None:
     ("goto #99999", "events are numbered from #0 to #"),
     ("goto 'x", "no closing quotation"),
     ("why not", "give the number of causes"),
-    ("show broker-9", "no such node or partition now"),
+    ("show broker-9", "no such node, partition, group or transactional id now"),
     ("next fault comet", "there is no fault matching comet after this"),
     ("back fault", "there is no fault before this"),
     ("messages", "no matching message was sent up to this point"),

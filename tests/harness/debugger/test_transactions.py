@@ -23,7 +23,7 @@ def test_the_debugger_shows_an_open_transaction_at_its_coordinator_and_its_parti
         ("show", "Ongoing"), ("show app", "orders-0"), ("show orders-0", "app is Ongoing on broker"),
         ("show orders-0", "last stable offset 4"), ("kafka-transactions list", "CompleteCommit"),
         ("kafka-transactions describe --transactional-id app", "TransactionDurationMs"),
-        ("diff 2.4s app", "state CompleteAbort -> Ongoing"),
+        ("diff 2.4s app", "state CompleteAbort -> Ongoing"), ("show pipeline", "CURRENT-OFFSET"),
     ):
         start = out.tell()
         session.execute(line)
