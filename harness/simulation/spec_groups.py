@@ -4,8 +4,10 @@ from typing import Any
 
 from fencepost.histories.errors import InputError
 from fencepost.model.client.groups.settings import SETTING_FIELDS
+from fencepost.model.client.operation import READ_COMMITTED
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.known import GROUP_PROTOCOLS
+from fencepost.model.configuration.modelled import CLIENT_ASSIGNORS, assignor_names
 from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
 
 
@@ -28,6 +30,12 @@ def check_groups(config: EffectiveConfig, mode: str, workload: list[dict[str, An
     if client.uses_consumer_protocol and client.group_remote_assignor not in ("", *kafka.group_consumer_assignor_names):
         raise InputError(f"group.remote.assignor={client.group_remote_assignor}: the brokers have only "
                          f"{' and '.join(kafka.group_consumer_assignor_names)} (group.consumer.assignors)")
+    for index, operation in enumerate(workload or ()):
+        is_remote = operation.get("protocol", client.group_protocol.lower()) == CONSUMER
+        known = kafka.group_consumer_assignor_names if is_remote else CLIENT_ASSIGNORS
+        if not set(assignor_names(operation.get("assignor", ""))) <= set(known):
+            raise InputError(f"operation {index}: assignor is {operation['assignor']!r:.60}; the "
+                             f"{CONSUMER if is_remote else CLASSIC} protocol has only {', '.join(known)}")
     if config.consumer.is_used and reports_rebalances(config, workload):
         raise InputError("consumers before Kafka 0.9 have no group.protocol, partition.assignment.strategy or "
                          "enable.auto.commit here; leave these out, or the properties of the old consumer")
@@ -39,6 +47,8 @@ def check_member(operation: dict[str, Any], where: str) -> None:
         ("protocol", operation.get("protocol", CLASSIC) in (CLASSIC, CONSUMER), f"{CLASSIC} or {CONSUMER}"),
         ("assignor", isinstance(operation.get("assignor", ""), str), "a text such as cooperative-sticky"),
         ("auto_commit", isinstance(operation.get("auto_commit", False), bool), "true or false"),
+        ("isolation_level", operation.get("isolation_level", READ_COMMITTED) in (READ_COMMITTED, "read_uncommitted"),
+         "read_committed or read_uncommitted"),
     ):
         if not is_valid:
             raise InputError(f"{where}: {name} is {operation[name]!r:.60}; it must be {expected}")

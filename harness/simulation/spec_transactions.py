@@ -21,8 +21,6 @@ def check_transaction(operation: dict[str, Any], where: str) -> None:
         ("timeout_us", _is_whole(operation.get("timeout_us", 1), 1), "a whole number from 1"),
         ("attempts", _is_whole(operation.get("attempts", 1), 1), "a whole number from 1"),
         ("output", isinstance(operation.get("output", ""), str), "the name of a topic"),
-        ("isolation_level", operation.get("isolation_level", "read_committed") in (
-            "read_committed", "read_uncommitted"), "read_committed or read_uncommitted"),
     ):
         if not is_valid:
             raise InputError(f"{where}: {name} is {operation.get(name)!r:.60}; it must be {expected}")

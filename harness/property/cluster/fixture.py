@@ -21,8 +21,8 @@ from fencepost.harness.property.strategies.faults import GeneratedFaults
 from fencepost.harness.property.strategies.operations import framed
 from fencepost.harness.property.untraced import untraced
 from fencepost.harness.runs.run import RunResult, report, run
-from fencepost.harness.simulation.spec import RunSpec, with_required_quorum
-from fencepost.histories.errors import StoreError
+from fencepost.harness.simulation.spec import TRANSACTIONS, RunSpec, uses_transactions, with_required_quorum
+from fencepost.histories.errors import InputError, StoreError
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
 from fencepost.histories.recorder import event_line
@@ -171,9 +171,24 @@ class ClusterUnderTest:
         check_written(spec, _test_name())
         if spec.workload is not None:
             check_fields(spec.workload, _test_name())
+            _expect_transactions(spec)
             spec = replace(spec, workload=framed(spec.workload, spec))
         test = context.test if seed is None else f"{context.test} seed{seed}"
         return run_for_test(spec, test, isinstance(faults, GeneratedFaults))
+
+
+def _expect_transactions(spec: RunSpec) -> None:
+    """Raise InputError if the marker asks for transactions, and the test's own operations have none.
+
+    Under Hypothesis, one example with a transaction is enough.
+    """
+    if spec.workload_kind != TRANSACTIONS:
+        return
+    reason = 'the marker has workload="transactions", but no operation is a txn; add one, or remove the argument'
+    if uses_transactions(spec):
+        note_tested(TRANSACTIONS)
+    elif not defer(TRANSACTIONS, reason):
+        raise InputError(f"{_test_name()}: {reason}")
 
 
 def _test_name() -> str:

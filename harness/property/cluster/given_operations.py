@@ -5,6 +5,7 @@ from difflib import get_close_matches
 from typing import Any
 
 from fencepost.histories.errors import InputError
+from fencepost.model.client.groups.settings import SETTING_FIELDS
 
 #: Every field that an operation of a workload can have.
 _FIELDS = frozenset({
@@ -12,7 +13,7 @@ _FIELDS = frozenset({
     "f", "group", "idempotent", "instance", "key", "linger_us", "name", "offsets", "operation", "partition",
     "partitions", "pause_us", "permission", "principal", "quiet", "repeat_until_us", "replicas", "replication_factor",
     "require_stable", "restart", "retention_us", "retries", "retry", "second_consumer", "topic", "topics", "value",
-    "attempts", "end", "isolation_level", "output", "steps", "timeout_us",
+    "attempts", "end", "isolation_level", "output", "steps", "timeout_us", *SETTING_FIELDS,
 })
 
 

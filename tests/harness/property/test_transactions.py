@@ -27,3 +27,15 @@ def test_the_marker_chooses_the_workload(cluster):
     assert any(event.f == "txn" and event.type == "ok" for event in run.events)
     with pytest.raises(InputError, match="plain or transactions"):
         cluster.run([], "txn")
+
+
+@pytest.mark.fencepost(workload="transactions")
+def test_the_marker_needs_a_transaction_among_own_operations(cluster):
+    write = {"at_us": 1_000_000, "client": 0, "f": "produce", "topic": "orders", "partition": 0, "count": 1, "acks": -1,
+             "idempotent": True}
+    with pytest.raises(InputError, match="no operation is a txn"):
+        cluster.run([], [write])
+    worker = {"at_us": 1_500_000, "client": 1, "f": "txn", "key": "app", "group": "copy", "topics": ["orders"],
+              "output": "results", "protocol": "consumer", "assignor": "range"}
+    run = cluster.run([], [write, worker]).assert_valid()
+    assert any(event.f == "member-epoch-sent" for event in run.events)

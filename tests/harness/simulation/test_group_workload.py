@@ -50,7 +50,12 @@ def test_only_generated_clusters_mix_the_protocols():
     ({"mode": "zk"}, "--mode kraft"), ({"mode": "migration"}, "--mode kraft"),
     ({"properties": {"group.coordinator.rebalance.protocols": "classic"}}, "add consumer"),
     ({"consumer_properties": NEW | {"group.remote.assignor": "sticky"}}, "only uniform and range"),
-    ({"workload": [{"at_us": 0, "client": 0, "f": "poll", "protocol": "new"}]}, "classic or consumer")])
+    ({"workload": [{"at_us": 0, "client": 0, "f": "poll", "protocol": "new"}]}, "classic or consumer"),
+    ({"workload": [{"at_us": 0, "client": 0, "f": "poll", "assignor": "sticky"}]}, "only uniform, range"),
+    ({"workload": [{"at_us": 0, "client": 0, "f": "poll", "protocol": "classic", "assignor": "stickey"}]},
+     "only range, roundrobin"),
+    ({"workload": [{"at_us": 0, "client": 0, "f": "poll", "isolation_level": "read-committed"}]},
+     "read_committed or read_uncommitted")])
 def test_consumers_that_could_never_join_are_refused_in_one_line(fields, words):
     with pytest.raises(InputError, match=words) as caught:
         check_spec(RunSpec(1, **{"consumer_properties": NEW, **fields}), "spec")
