@@ -161,8 +161,10 @@ def build_spec(
     Raises InputError for invalid or contradictory options.
     """
     from fencepost.harness.cli.configuration_files import describe_cluster, read_configuration
+    from fencepost.harness.cli.option_effects import check_effects
     from fencepost.harness.schedules.example_schedules import schedule_file
     from fencepost.harness.schedules.schedule_file import asked, is_spec, mode_for, read_schedule
+    from fencepost.harness.schedules.stored_schedule import another_run
     from fencepost.harness.simulation.spec import MIN_DURATION_US, RunSpec, check_faults, check_shape, check_spec
     from fencepost.histories.store import read_json
     from fencepost.model.bugs.catalogue import composer_with
@@ -199,6 +201,8 @@ def build_spec(
         workload_kind=options.get("workload_kind") or "",
     )
     spec, differences = _with_stored(spec, schedule, source, options, has_seed)
+    if is_spec(schedule) and options.get("transaction_version") not in (None, _transaction_version(spec)):
+        differences.append(another_run(source, "--transaction-version"))
     spec = _with_transaction_version(spec, options.get("transaction_version"), description.release)
     answer = _run_options(spec, configuration, description, options)
     if spec.mode == "migration":
@@ -206,10 +210,17 @@ def build_spec(
     with_weakest = _with_weakest_topic(answer)
     check_spec(with_weakest.spec, "--topic-config", source, not is_spec(schedule))
     composer_with(spec.bugs, spec.mode)
+    differences += check_effects(spec, options, source)
     answer = answer if each_topic else with_weakest
     for remark in [*answer.notes, *differences]:
         say(f"fencepost: {remark}", err=True)
     return answer
+
+
+def _transaction_version(spec: "RunSpec") -> str:
+    from fencepost.harness.simulation.spec import config_of
+
+    return str(config_of(spec).kafka.transaction_version)
 
 
 def _with_transaction_version(spec: "RunSpec", chosen: str | None, release: str | None) -> "RunSpec":
@@ -287,6 +298,7 @@ def _with_stored(
             has_cluster=has_cluster or options["clients"] != _CLIENTS)
     if spec.faults and is_generated(spec.faults):
         generating = replace(spec, faults=None, duration_us=options["duration"] or 0, draws_cluster=not has_cluster)
+        generating = _with_transaction_version(generating, options.get("transaction_version"), None)
         return with_generated_faults(generating, spec.faults, source)
     check_field_names(schedule, source)
     if has_seed or has_cluster or spec.workload_kind or options["clients"] != _CLIENTS or options["duration"]:

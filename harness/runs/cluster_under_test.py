@@ -23,7 +23,7 @@ from fencepost.model.configuration.key_settings import OWN_PRODUCERS, Setting, i
 from fencepost.model.configuration.known import KAFKA_DEFAULT_ORIGIN
 from fencepost.model.configuration.modelled import NEVER
 
-_GROUP_SETTINGS = ("group.protocol", "partition.assignment.strategy", "enable.auto.commit")
+_CONSUMER_SETTINGS = ("group.protocol", "partition.assignment.strategy", "enable.auto.commit", "isolation.level")
 _MODE_WORDS = {"kraft": "KRaft", "zk": "ZooKeeper", "migration": "from ZooKeeper to KRaft"}
 
 
@@ -37,7 +37,7 @@ class ClusterUnderTest:
     drawn: descriptions of the parts of the cluster that the seed generated.
     varies: each seed generates its own cluster; `settings` are then the values before the seed changes any.
     racks: rack -> the ids of its nodes.
-    consumers: how the user's consumers rebalance and commit, each as `name=value`.
+    consumers: how the user's consumers rebalance, commit and read, each as `name=value`.
     """
 
     mode: str
@@ -89,7 +89,7 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
         tuple(interaction_warnings(config, spec.properties, spec.shape.brokers)), tuple(drawn), spec.draws_cluster,
         spec.shape.rack_members(), tuple(
             f"{name}={value}" for name, value in spec.consumer_properties.items()
-            if name in _GROUP_SETTINGS and spec.sources.get(name) != GENERATED))
+            if name in _CONSUMER_SETTINGS and spec.sources.get(name) != GENERATED))
 
 
 def _by_source(settings: Iterable[Setting]) -> list[str]:

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.harness.simulation.execution import complete
-from fencepost.harness.simulation.generated_cluster import with_generated_cluster
+from fencepost.harness.simulation.generated_cluster import GENERATED, with_generated_cluster
 from fencepost.harness.simulation.spec import (
     PLAIN,
     TRANSACTIONS,
@@ -47,11 +47,29 @@ def with_stored_run(
     if not same_mode or (has_cluster and _cluster(with_required_quorum(given)) != _cluster(stored)):
         return replace(given, **changes), [
             f"{source}: the options describe another cluster, so this is another run with the stored faults"]
+    if not given.consumer_properties.items() <= stored.consumer_properties.items():
+        return replace(_with_consumers(stored, given.consumer_properties), **changes, workload=None), [
+            another_run(source, "--consumer-property")]
     if duration_us != stored.duration_us or changes["workload_kind"] != stored_kind:
         option = "--duration" if duration_us != stored.duration_us else "--workload"
-        return replace(stored, **changes, workload=None), [
-            f"{source}: {option} differs from the stored one, so this is another run with the stored faults"]
+        return replace(stored, **changes, workload=None), [another_run(source, option)]
     return replace(stored, **{**changes, "workload_kind": ""}), []
+
+
+def another_run(source: str, option: str) -> str:
+    """Return the note that an option changes the stored run."""
+    return f"{source}: {option} differs from the stored one, so this is another run with the stored faults"
+
+
+def _with_consumers(stored: RunSpec, given: dict[str, str]) -> RunSpec:
+    """Return the stored spec with the given consumer properties, and without those that its seed generated.
+
+    The generated ones fit only the stored protocol: KIP-848 refuses session.timeout.ms, for example.
+    """
+    generated = {name for name in stored.consumer_properties if stored.sources.get(name) == GENERATED}
+    own = {name: value for name, value in stored.consumer_properties.items() if name not in generated}
+    return replace(stored, consumer_properties=own | given,
+                   sources={name: origin for name, origin in stored.sources.items() if name not in generated})
 
 
 def with_generated_faults(generating: RunSpec, faults: list[dict[str, Any]], source: str) -> tuple[RunSpec, list[str]]:

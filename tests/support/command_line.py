@@ -29,13 +29,13 @@ def in_process(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[st
     return call
 
 
-def spec_of(*arguments: object, each_topic: bool = False) -> RunOptions:
+def spec_of(*arguments: object, each_topic: bool = False, has_seed: bool = True) -> RunOptions:
     """Parse the options of `run`, `campaign` and `advise` without running anything."""
     @click.command()
     @live_options
     @spec_options
     def command(**options: object) -> RunOptions:
-        return build_spec(1, options, each_topic=each_topic)
+        return build_spec(1, options, has_seed, each_topic)
 
     asked: RunOptions = command.main(list(map(str, arguments)), standalone_mode=False)
     return asked

@@ -16,7 +16,8 @@ from fencepost.histories.errors import EXIT_CODES, InputError
 
 #: Shared options that `advise` does not offer, with their fixed values.
 _FIXED: dict[str, Any] = {
-    "schedule": None, "bugs": (), "no_excuses": True, "workload_kind": "plain", "transaction_version": None}
+    "schedule": None, "bugs": (), "no_excuses": True, "workload_kind": "plain", "transaction_version": None,
+    "has_own_workload": True}
 #: Shared options that `advise` redefines or removes.
 _OWN = ("duration", "faults", "verbose", "as_json")
 #: An enumerated failure is small already, so a few runs remove most of what is not needed.

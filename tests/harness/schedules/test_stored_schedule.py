@@ -34,6 +34,7 @@ def saved(path: Path, data: Any) -> Path:
 @pytest.mark.parametrize("options", [
     ("--seed", 0, "--bug", "KAFKA-1211"), ("--seed", 3), ("--seed", 4, "--mode", "zk", "--duration", "4s"),
     ("--seed", 5, "--mode", "migration"), ("--seed", 6, "--brokers", 4, "--clients", 2, "--no-excuses"),
+    ("--seed", 7, "--consumer-property", "group.protocol=consumer", "--transaction-version", 1),
 ])
 def test_the_spec_and_the_faults_give_the_same_spec(
     options: tuple[Any, ...], tmp_path: Path, capsys: pytest.CaptureFixture[str]
@@ -65,6 +66,19 @@ def test_another_run_is_announced(
     assert other["faults"] == stored["faults"]
     assert other["workload"] != stored["workload"]
     assert said in capsys.readouterr().err
+
+
+def test_a_consumer_property_changes_a_stored_run(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    stored = spec_of("--seed", 7001, "--workload", "transactions")
+    assert "session.timeout.ms" in stored["consumer_properties"]
+    path = saved(tmp_path / "spec.json", stored)
+    other = spec_of("--schedule", path, "--consumer-property", "group.protocol=consumer")
+    assert other["consumer_properties"] == {"group.protocol": "consumer"}
+    assert [other[name] for name in ("faults", "shape", "properties")] == [
+        stored[name] for name in ("faults", "shape", "properties")]
+    assert "--consumer-property differs" in capsys.readouterr().err
+    assert spec_of("--schedule", path, "--transaction-version", 1)["workload"] == stored["workload"]
+    assert "--transaction-version differs" in capsys.readouterr().err
 
 
 def test_the_command_gives_the_same_digest(fencepost: Command) -> None:

@@ -85,7 +85,6 @@ def test_a_zombie_worker_cannot_commit_and_its_input_is_processed_once():
 def test_the_options_choose_the_workload():
     assert uses_transactions(spec_of("--workload", "transactions", "--mode", "zk").spec)
     assert uses_transactions(spec_of("--producer-property", "transactional.id=pay").spec)
-    assert not uses_transactions(spec_of("--producer-property", "transactional.id=pay", "--workload", "plain").spec)
     with pytest.raises(InputError, match=r"did you mean transactional\.id"):
         spec_of("--producer-property", "transaction.id=pay")
 

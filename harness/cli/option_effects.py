@@ -1,0 +1,40 @@
+"""Finds options that the workload cannot use. A valid run would otherwise seem to have tested them."""
+
+from typing import Any
+
+from fencepost.harness.cli.configuration_files import consumer_options
+from fencepost.harness.simulation.spec import PLAIN, RunSpec, uses_transactions
+from fencepost.histories.errors import InputError
+
+_TRANSACTIONAL_ID = "transactional.id"
+#: The properties that only the members of a group use.
+_OF_MEMBERS = ("group.protocol", "group.remote.assignor", "partition.assignment.strategy", "enable.auto.commit")
+#: The operations that start a member.
+_JOINS = ("poll", "subscribe", "commit-offsets")
+
+
+def check_effects(spec: RunSpec, options: dict[str, Any], schedule: str) -> list[str]:
+    """Raise InputError for an option that has no effect, and return a note for such a property in a file.
+
+    options: `has_own_workload` means that the command, not the user, has set --workload.
+    schedule: the name of the file that the spec's workload comes from, if it has one.
+    """
+    if options.get("has_own_workload"):
+        return []
+    is_plain = options.get("workload_kind") == PLAIN
+    if options.get("transaction_version") and not uses_transactions(spec):
+        raise InputError(
+            "--transaction-version: --workload plain has no transactions; leave one of them out" if is_plain else
+            f"--transaction-version: the workload of {schedule} has no transactions; add --workload transactions")
+    if spec.workload is not None and not any(
+            each["f"] in _JOINS or (each["f"] == "txn" and "topics" in each) for each in spec.workload):
+        for given in consumer_options(options)[1]:
+            if given.name in _OF_MEMBERS:
+                raise InputError(f"--consumer-property {given.name}: the workload of {schedule} has no consumer; "
+                                 "add a poll to it, or leave the property out")
+    if not is_plain or _TRANSACTIONAL_ID not in spec.producer_properties:
+        return []
+    origin = spec.sources.get(_TRANSACTIONAL_ID, schedule)
+    if origin == "--producer-property" and options["producer_property"]:
+        raise InputError(f"{origin} {_TRANSACTIONAL_ID}: --workload plain has no transactions; leave one of them out")
+    return [f"{origin}: {_TRANSACTIONAL_ID} has no effect, because --workload plain has no transactions"]
