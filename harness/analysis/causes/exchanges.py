@@ -258,13 +258,8 @@ class Exchanges:
             and fields_of(one).get("broker", one.node) == request.destination), None)
         if start is not None and registration is not None and registration.index < start.index:
             yield Remark(UNUSUAL, f"the request was meant for the process before its restart {at(start)}")
-        if error_of(self.response(request)) == "INCONSISTENT_TOPIC_ID":
-            for one in getattr(content, "partitions", ()):
-                key = f"{one.topic}-{one.partition}"
-                log = past.logs(key).after(request.read_event - 1).get(request.destination)
-                if log is not None and (deletion := past.deletion(log.topic_id, request.read_event)):
-                    yield Remark(CONTRARY - 1, f"it still had the log of {key} from the topic that was deleted "
-                                               f"{at(deletion)}")
+        if name_of(request) == "LeaderAndIsr":
+            yield from self._refused_states(request)
         newest = max((getattr(one, "controller_epoch", 0) for one in getattr(content, "partitions", ())), default=0)
         if newest > content.controller_epoch and name_of(request) == "LeaderAndIsr" and (
                 not content.is_kraft_controller):
@@ -272,6 +267,21 @@ class Exchanges:
                           if epoch_of(one, "controller_epoch") == newest), None)
             yield Remark(CONTRARY, f"the partition's state had controller epoch {newest}, above the controller's own "
                                    f"({content.controller_epoch})", claim)
+
+    def _refused_states(self, request: Message) -> Iterator[Remark]:
+        """Compare the partitions of a refused LeaderAndIsr with the replicas that the broker had."""
+        past, error = self._past, error_of(self.response(request))
+        for state in request.content.partitions if error else ():
+            key = f"{state.topic}-{state.partition}"
+            log = past.logs(key).after(request.read_event - 1).get(request.destination)
+            if log is None:
+                continue
+            if error == "INCONSISTENT_TOPIC_ID" and (deletion := past.deletion(log.topic_id, request.read_event)):
+                yield Remark(CONTRARY - 1, f"it still had the log of {key} from the topic that was deleted "
+                                           f"{at(deletion)}")
+            elif log.role == "leader" and log.epoch == state.leader_epoch and set(log.isr) != set(state.isr):
+                yield Remark(UNUSUAL, f"the request changed the ISR of {key} from {list(log.isr)} to "
+                                      f"{list(state.isr)}, but the leader epoch stayed {log.epoch}")
 
     def is_resent_state(self, request: Message) -> bool:
         """Return whether a new controller sends every broker the state that it found. Most brokers have it already."""
