@@ -39,7 +39,9 @@ lint: $(VENV)/.installed-dev
 
 soak: $(VENV)/.installed-dev
 	FENCEPOST_SOAK_EXAMPLES=$(SOAK_EXAMPLES) $(BIN)/python -m pytest -q tests/checkers/linearizability/test_agreement.py \
-	  tests/checkers/linearizability/test_near_linear.py \
+	  tests/checkers/linearizability/test_near_linear.py tests/checkers/linearizability/test_compiled.py \
+	  tests/checkers/linearizability/test_check.py tests/checkers/anomalies/transactions/test_cycles.py \
+	  tests/checkers/test_anomaly_models.py tests/checkers/anomalies/test_weak_consistency.py \
 	  tests/project/test_documents_property.py tests/harness/advice/test_guarantees.py
 	$(BIN)/python -m pytest -q -n auto --dist loadfile -m soak
 	$(BIN)/python tests/support/isolation_axioms.py 1000

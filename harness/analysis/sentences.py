@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from typing import Any
 
@@ -30,6 +31,9 @@ _SENTENCES = {
     "request-unanswered": "{who} never answered a {request} of node {from}",
     "app-records": "the records of batch {batch} for {key} were hashed",
     "app-log": "{who} ended with {key} up to offset {end_offset}",
+    "consumer-group-changed": "{who} changed group {key}",
+    "consumer-state": "{who} changed its membership of group {key}",
+    "consumer-rebalanced": "{who} changed its partitions in group {key}",
     "derived-state": "{who} reported its derived state ({what})",
     "promise": "{who} promised the {what} {promised}",
     "raft-state": "{who} became {state} in quorum epoch {leader_epoch}",
@@ -148,8 +152,9 @@ def event_sentence(event: Event, describer: Describer) -> str:
         return disk_loss_words(value, who, str(event.key).partition("/")[0])
     if event.f == "txn-state-written":
         return transaction_sentences.state_sentence(who, event)
-    if (sentence := group_sentence(who, event)) is not None:
-        return sentence
+    with suppress(KeyError):  # a history from another version may lack a field
+        if (sentence := group_sentence(who, event)) is not None:
+            return sentence
     if event.f == "metadata-write":
         value = {**value, "records": records_words(value["records"])}
     kind = f"{event.f} refused" if event.error else event.f

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 from client_history import ClientHistory
 from command_line import Command, in_process
+from examples_budget import examples
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from locations import ROOT
@@ -73,7 +74,7 @@ JSON = st.recursive(
     max_leaves=12)
 
 
-@settings(max_examples=400, deadline=None)
+@settings(max_examples=examples(400), deadline=None)
 @given(st.sampled_from(["kafka", "list-append", "rw-register"]), st.sampled_from(["send", "poll", "txn", "assign"]),
        st.lists(st.tuples(st.sampled_from(["ok", "info", "fail"]), JSON, JSON), max_size=3), JSON)
 def test_whatever_a_history_holds_it_is_checked_or_rejected(

@@ -5,6 +5,7 @@ from random import Random
 from typing import Any
 
 import pytest
+from examples_budget import examples
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -240,7 +241,7 @@ def random_scripts(seed: int) -> dict[str, Script]:
     return scripts
 
 
-@settings(max_examples=500, deadline=None)
+@settings(max_examples=examples(500), deadline=None)
 @given(st.integers(0, 2**32))
 def test_sequential_consistency_agrees_with_brute_force(seed: int) -> None:
     scripts = random_scripts(seed)

@@ -27,7 +27,7 @@ from fencepost.checkers.linearizability.search.explanation import build_countere
 from fencepost.checkers.linearizability.search.interface import Progress
 from fencepost.checkers.linearizability.search.portfolio import SearchablePart, SearchEngine
 
-EXAMPLES = int(os.environ.get("FENCEPOST_SOAK_EXAMPLES", "150"))
+EXAMPLES = int(os.environ.get("FENCEPOST_SOAK_EXAMPLES", "40"))
 ENGINES = (pure.ENGINE, *((compiled.ENGINE,) if compiled.is_available() else ()))
 
 

@@ -4,6 +4,7 @@ import itertools
 from typing import Any
 
 import pytest
+from examples_budget import examples
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -55,7 +56,7 @@ def register_histories(draw: st.DrawFn) -> list[Operation]:
     return operations
 
 
-@settings(max_examples=400, deadline=None)
+@settings(max_examples=examples(400), deadline=None)
 @given(register_histories(), st.sampled_from([models.CAS_REGISTER, models.ETCD]))
 def test_the_search_agrees_with_brute_force(operations: list[Operation], model: Model) -> None:
     assert (linearizable(operations, model).verdict == "valid") is brute_force(operations, model)
@@ -71,7 +72,7 @@ def mutex_histories(draw: st.DrawFn) -> list[Operation]:
     return operations
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=examples(200), deadline=None)
 @given(mutex_histories())
 def test_the_search_agrees_with_brute_force_on_a_lock(operations: list[Operation]) -> None:
     assert (linearizable(operations, models.MUTEX).verdict == "valid") is brute_force(operations, models.MUTEX)

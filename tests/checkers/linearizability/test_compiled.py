@@ -12,6 +12,7 @@ from importlib import metadata
 from typing import Any
 
 import pytest
+from examples_budget import examples
 from linearizability_cases import CASES, HintedRegister, brute_force, check_order, random_register_history
 from locations import ROOT
 
@@ -77,7 +78,7 @@ def run(search: Search) -> Progress:
 def test_every_compiled_search_agrees_with_brute_force() -> None:
     for model, make in CASES:
         rng = random.Random(4)
-        for _ in range(1_600):
+        for _ in range(examples(1_600)):
             operations = make(rng)
             _agree(operations, model, brute_force(operations, model))
 

@@ -35,8 +35,8 @@ def any_order(random: Random, state: Any, number: int) -> tuple[str, Any, list[A
     return "dequeue", None, [random.choice(state[0]) if state[0] else None]
 
 
-#: About a hundred of each kind; `make soak` sets FENCEPOST_SOAK_EXAMPLES for thousands of each.
-EXAMPLES = 3 * int(os.environ.get("FENCEPOST_SOAK_EXAMPLES", "500"))
+#: About thirty of each kind; `make soak` sets FENCEPOST_SOAK_EXAMPLES for thousands of each.
+EXAMPLES = 3 * int(os.environ.get("FENCEPOST_SOAK_EXAMPLES", "170"))
 #: name -> (model, initial value, generator of operations, the minimum fraction of histories to decide).
 KINDS: dict[str, tuple[str, Any, Propose, float]] = {
     "register": ("register", 0, register_without_refusals, 0.9),

@@ -123,4 +123,4 @@ def test_a_campaign_needs_each_kind_of_fault_that_it_names(kinds: str, seeds: li
         SeedOutcome(1, UNKNOWN, trouble=NO_FAULT_INJECTED), SeedOutcome(2, UNKNOWN, trouble="the model crashed"),
         SeedOutcome(3, VALID)]
     order = CampaignConfig(RunSpec(0, draw_from=kinds), 0, len(seeds), 1, Path("store"))
-    assert Campaign(order, {seed: outcomes[seed] for seed in seeds}).verdict == verdict
+    assert Campaign(order, [outcomes[seed] for seed in seeds]).verdict == verdict

@@ -45,7 +45,7 @@ def test_only_the_rules_of_both_kinds_of_log_share_a_name():
 @pytest.mark.parametrize("mode", [*KAFKA_MODES, ENSEMBLE])
 def test_each_rule_of_a_mode_has_a_checker_in_that_mode(mode):
     suites = [CheckerSet({**NODES, "mode": mode, "transactions": True, "reports_rebalances": True, **target})
-              for target in ({}, {"target": "kafka"})]
+              for target in ({}, {"target": "kafka"}, {"application": {"allow": []}})]
     checked = {rule for suite in suites for checker in suite.checkers for rule in checker.rules}
     assert [rule.name for rule in RULES if mode in rule.modes and rule not in checked] == []
 

@@ -217,7 +217,7 @@ def test_bugs_as_json(fencepost):
     assert code == 0
     bugs = json.loads(out)
     assert {"bug_id", "mode", "what_went_wrong", "source", "rules", "also", "consumer_config", "kafka_config",
-            "faults", "workload"} == bugs[0].keys()
+            "faults", "workload", "consumer_properties"} == bugs[0].keys()
     settings = {bug["bug_id"]: bug["consumer_config"] for bug in bugs if bug["consumer_config"]}
     assert settings == {
         "ZK-OFFSETS": {"offsets.storage": "zookeeper"}, "DUAL-COMMIT": {"dual.commit.enabled": "true"}}
@@ -225,6 +225,6 @@ def test_bugs_as_json(fencepost):
 
 
 def test_an_unknown_bug_gets_the_nearest_known_one(fencepost):
-    code, _, err = fencepost("run", "--seed", 1, "--bug", "KAFKA-7359")
+    code, _, err = fencepost("run", "--seed", 1, "--bug", "KAFKA-73955")
     assert code == 254
     assert "there is no such bug; did you mean KAFKA-7395? (`fencepost bugs` lists them all)" in err

@@ -42,7 +42,8 @@ def test_operations_are_known_ones_in_the_order_of_their_times() -> None:
     # Only faults unregister brokers and change the voters. Life cycles add the others.
     assert {o["f"] for o in generated()} == set(OPERATIONS) - {
         "unregister-broker", "add-controller", "remove-controller", "alter-client", "describe-client", "describe-acls",
-        "unsubscribe", "delete-offsets", "delete-group", "list-offsets", "init-transactions", "txn"}
+        "unsubscribe", "delete-offsets", "delete-group", "list-offsets", "init-transactions", "txn",
+        "describe-group", "create-partitions"}
 
 
 def test_topics_and_acls_are_created_first_with_the_users_settings() -> None:

@@ -8,6 +8,7 @@ from typing import Any
 import networkx as nx
 import pytest
 from client_history import ClientHistory
+from examples_budget import examples
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from transaction_history import one_by_one
@@ -83,7 +84,7 @@ def is_found(kind: str, found: set[str]) -> bool:
     return kind.startswith("G-nonadjacent") and any(other.startswith(("G0", "G1c")) for other in found)
 
 
-@settings(max_examples=600, deadline=None)
+@settings(max_examples=examples(600), deadline=None)
 @given(graphs())
 def test_every_kind_of_cycle_is_found_in_its_component_or_implied(graph: DependencyGraph) -> None:
     cycles = list(find_cycles(graph, Unlimited()))
@@ -104,7 +105,7 @@ def assert_is_real(graph: DependencyGraph, cycle: Cycle) -> None:
     assert cycle.kind == kind_of(tuple(cycle.edges))
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=examples(300), deadline=None)
 @given(graphs())
 def test_without_worse_cycles_the_nonadjacent_ones_are_found_too(graph: DependencyGraph) -> None:
     cycles = list(find_cycles(graph, Unlimited()))
@@ -113,7 +114,7 @@ def test_without_worse_cycles_the_nonadjacent_ones_are_found_too(graph: Dependen
         assert {cycle.kind for cycle in cycles if "nonadjacent" in cycle.kind} or not any("nonadj" in k for k in kinds)
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=examples(300), deadline=None)
 @given(graphs())
 def test_what_is_found_is_the_shortest(graph: DependencyGraph) -> None:
     adjacency = {before: list(out) for before, out in graph.edges.items()}
@@ -123,7 +124,7 @@ def test_what_is_found_is_the_shortest(graph: DependencyGraph) -> None:
         assert len(shortest_cycle(within, component, Effort(10**6))) == min(lengths)
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=examples(300), deadline=None)
 @given(graphs(), st.data())
 def test_edges_that_can_return(graph: DependencyGraph, data: st.DataObject) -> None:
     adjacency = {before: list(out) for before, out in graph.edges.items()}
@@ -134,7 +135,7 @@ def test_edges_that_can_return(graph: DependencyGraph, data: st.DataObject) -> N
     assert list(returning(adjacency, edges)) == able
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=examples(300), deadline=None)
 @given(st.lists(st.tuples(st.integers(0, 9), st.integers(0, 4), st.sampled_from(["ok", "info"])), max_size=7))
 def test_the_paths_of_real_time_are_real_time(intervals: list[tuple[int, int, str]]) -> None:
     transactions = {
@@ -183,7 +184,7 @@ def lagging_store(rng: Random, transactions: int) -> list[Call]:
     return history.calls()
 
 
-@settings(max_examples=100, deadline=None)
+@settings(max_examples=examples(100), deadline=None)
 @given(st.integers(0, 2**32))
 def test_steps_in_time_are_true_and_never_follow_each_other(seed: int) -> None:
     calls = lagging_store(Random(seed), 60)

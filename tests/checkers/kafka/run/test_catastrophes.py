@@ -8,6 +8,7 @@ import pytest
 from partition_history import KEY, PartitionHistory
 from written_history import WrittenHistory
 
+from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.suite.checker_set import CheckerSet, run_checkers
 from fencepost.checkers.suite.registry import RULES
 from fencepost.harness.runs.run import run
@@ -123,8 +124,31 @@ STAYING = {
 }
 
 
+#: These rules need long histories, which the tests of their checkers have. Here a stand-in reports them.
+REPORTED = {
+    "LegalTargetAssignment", "ValidPartitionEpoch", "ValidStableGroupState", "OneOwnerPerEpoch", "EpochsMonotone",
+    "ReplayEqualsMemory", "NoRecordAfterRevocation", "TxnStateMatchesLog", "NoLostWrite", "NoDuplicateWrite",
+    "NoReorderedWrite", "NoSkippedInput", "NoRepeatedInput"}
+
+
 def test_every_rule_without_assumptions_has_a_case_here() -> None:
-    assert set(STAYING) == {rule.name for rule in RULES if not rule.assumes}
+    assert {*STAYING, *REPORTED} == {rule.name for rule in RULES if not rule.assumes}
+
+
+def test_only_findings_of_rules_without_assumptions_stay_violations() -> None:
+    class StandIn(BaseChecker):
+        name, consumes = "stand-in", frozenset({"node-started"})
+        rules = tuple(rule for rule in RULES if rule.name in {*REPORTED, "TopicIdConsistency"})
+
+        def feed(self, event: Event) -> None:
+            for rule in self.rules:
+                self.report(rule, "broken", event)
+
+    header = {**WrittenHistory().header, "beyond": ["wiped-disk"]}
+    events = [*destroyed("wiped-disk", METADATA_LOST, RECORDS_LOST),
+              Event(3, 1, OBSERVE, "node-started", None, 3, None, None, None, {"incarnation": 1})]
+    (result,) = run_checkers(header, events, [StandIn])
+    assert {violation.rule for violation in result.violations} == REPORTED
 
 
 @pytest.mark.parametrize("rule", STAYING)
