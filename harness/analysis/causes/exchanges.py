@@ -216,7 +216,8 @@ class Exchanges:
     def _ended_epoch(self, response: Message) -> Iterator[Remark]:
         """Remark on a response to a transaction coordinator that has begun another epoch since its request."""
         request = response.answers
-        epoch = request and next((fact for name, fact in leaves(request.content) if name == "coordinator_epoch"), None)
+        facts = () if request is None else leaves(request.content)
+        epoch = next((fact for name, fact in facts if name == "coordinator_epoch"), None)
         if request is None or epoch is None:
             return
         producers = producers_of(request)
