@@ -249,6 +249,11 @@ class Replication(BaseChecker):
         if self._is_exempt(rule, leader, theirs):
             return
         offset = first_difference(ours.entries, theirs.entries)
+        # A truncated log ends at its last batch, which is before the records that the member had compacted away.
+        while theirs.end <= offset < end and theirs.compacted.get(offset) is ours.entries[offset]:
+            offset += 1
+        if offset >= end:
+            return
         entry = ours.entries[offset]
         held = theirs.entries[offset] if offset < theirs.end else None
         if self._is_settled(partition, (entry,) if held is None else (entry, held), event):

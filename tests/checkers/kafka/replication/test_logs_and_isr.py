@@ -473,3 +473,12 @@ def test_with_zookeeper_an_isr_is_written_over_the_state_that_its_leader_knew(
     history.proposes(1, known, known, (1,), (0,))
     history.commit(history.change((1,), leader=leader))
     assert {rule: count for rule, count in history.rules().items() if rule == "IsrComparedAndSet"} == rules
+
+
+@pytest.mark.parametrize(("high_watermark", "is_broken"), [(1, False), (2, True)])
+def test_a_truncated_member_need_not_have_what_it_had_compacted(high_watermark: int, is_broken: bool) -> None:
+    history = led()
+    history.reaches(1, 0, high_watermark, (1, 2, 3))
+    history.about("log-compacted", 2, {"end_offset": 2, "removed": [0]})
+    history.truncates(2, 0, 0)
+    assert ("WeakIsr" in history.rules()) is is_broken
