@@ -179,6 +179,7 @@ SEQUENCES = _sequences(
     (interrupted_changes.paused_controller, 2, 3, 1, 0),  # KAFKA-14154
     (interrupted_changes.change_while_leaderless, 1, 1, _NO, 0),  # ELR-CLEARED
     (stale_state.missed_change, 1, 1, _NO, 0),  # KAFKA-14616
+    (zookeeper.half_synchronised, _NO, 0, 2, 1),  # ZOOKEEPER-3911
     *((example, 0, 0, 0, 0) for example in (
         kraft.successive_leaders, kraft.moved_leadership, kraft.last_replica_standing, kraft.deaf_leader,
         kraft.zombie_consumer, interrupted_changes.cut_coordinator, stale_senders.dead_leader,
@@ -188,7 +189,7 @@ SEQUENCES = _sequences(
         stale_state.uncommitted_change, stale_state.busy_controller)),
     *((example, _NO, 0, 0, 0) for example in (
         zookeeper.zombie_requests, zookeeper.unseen_bounce, zookeeper.late_requests, zookeeper.lost_answers,
-        zookeeper.half_synchronised, zookeeper.quick_restart, zookeeper.lost_sessions, zombies.replaced_receiver,
+        zookeeper.quick_restart, zookeeper.lost_sessions, zombies.replaced_receiver,
         handovers.slow_follower_disk)),
 )
 #: The hand-written sequences of a migration. A seed with sequences has each with the probability `weight` / 6.
