@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from fencepost.checkers.core.rule import ENSEMBLE
 from fencepost.checkers.kafka.run.catastrophes import BeyondPromises
 from fencepost.checkers.kafka.run.served_clients import ServedClients
+from fencepost.checkers.kafka.transactions.exactly_once import ExactlyOnce
 from fencepost.harness.analysis.outages.totals import outage_lines
 from fencepost.harness.analysis.skips import skip_line
 from fencepost.harness.text.plain import say
@@ -131,7 +132,7 @@ def print_verdict(page: Printer, data: dict[str, Any], verbose: bool = False, la
 
 
 def print_evidence(page: Printer, data: dict[str, Any], verbose: bool) -> None:
-    """Print why a run is unknown and which kinds of operation never succeeded; with `verbose`, what was not checked."""
+    """Print why a run is unknown and what its workload did not test; with `verbose`, what was not checked."""
     # Results that an earlier version stored have no `evidence`.
     evidence = data.get("evidence") or {"left_out": {}, "gaps": [
         f"{checker['checker']}: {note}" for checker in data["checkers"] if checker["verdict"] == "unknown"
@@ -139,7 +140,7 @@ def print_evidence(page: Printer, data: dict[str, Any], verbose: bool) -> None:
     page.listed("unknown", evidence["gaps"], 2)
     if data["verdict"] == "valid":
         page.listed("note", [
-            note for checker in data["checkers"] if checker["checker"] == ServedClients.name
+            note for checker in data["checkers"] if checker["checker"] in (ServedClients.name, ExactlyOnce.name)
             for note in checker["notes"]], 2)
     if verbose and evidence["left_out"]:
         page.listed("left out", [", ".join(f"{what}: {number}" for what, number in evidence["left_out"].items())], 2)

@@ -52,9 +52,17 @@ class ExactlyOnce(TransactionChecker):
         checked = sum(self._check_group(group, transactions, visible) for group, transactions in groups.items())
         if checked:
             return super().finish()
-        if groups and self.is_real:
-            self.gap("no output of the pipeline was read at read_committed, so exactly-once processing was not tested")
+        if groups:
+            self._untested("no output of the pipeline was read at read_committed, so exactly-once processing was not "
+                           "tested")
         return self.not_applicable()
+
+    def _untested(self, reason: str) -> None:
+        """A real run is UNKNOWN. A simulated run gets a note, because its observations test the other rules."""
+        if self.is_real:
+            self.gap(reason)
+        else:
+            self.notes.append(reason)
 
     def _check_group(self, group: str, transactions: list[Transaction], visible: dict[str, Read]) -> int:
         """Return the number of inputs with an output."""
@@ -75,8 +83,8 @@ class ExactlyOnce(TransactionChecker):
         if final is not None and self._is_settled(group, transactions, final):
             for partition, offset in final.completion.value["offsets"].items():
                 self._check_partition(group, partition, max(offset, 0), transactions, outputs, final)
-        elif self.is_real and outputs:
-            self.gap(f"the offsets and the outputs of group {group} were not all read after its last transaction")
+        elif outputs:
+            self._untested(f"the offsets and the outputs of group {group} were not all read after its last transaction")
         return len(outputs)
 
     def _cause(self, partition: str, *transactions: Transaction) -> Cause:
@@ -106,8 +114,8 @@ class ExactlyOnce(TransactionChecker):
                 cause=self._cause(partition, output.writer))
         inputs: FinalReadCommitted | None = self.state.transactions.final_reads.get(partition)
         if inputs is None:
-            if self.is_real and committed:
-                self.gap(f"the input {partition} was not read back at read_committed")
+            if committed:
+                self._untested(f"the input {partition} was not read back at read_committed")
             return
         skipped = [(offset, record) for record, offset in inputs.offsets.items()
                    if offset < committed and (partition, offset) not in outputs]

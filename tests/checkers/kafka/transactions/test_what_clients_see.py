@@ -135,6 +135,14 @@ def test_each_input_below_the_committed_offset_has_one_output(history, words):
     assert result.verdict == ("invalid" if words else "valid")
 
 
+@pytest.mark.parametrize(("outcome", "committed", "is_tested"), [("fail", -1, False), ("ok", 1, True)])
+def test_a_simulated_run_says_if_its_pipeline_had_no_output(outcome, committed, is_tested):
+    header = {key: value for key, value in REAL.items() if key != "target"}
+    result = result_of(header, pipeline(outcome, committed=committed).events, ExactlyOnce)
+    assert ["was not tested" in note for note in result.notes] == [True] * (not is_tested)
+    assert not result.gaps
+
+
 def test_the_output_for_an_aborted_input_is_expected_at_read_uncommitted():
     history = pipeline("ok", committed=1, inputs=0, isolation_level="read_uncommitted")
     history.txn("fail", ("in-0", "i0", 0))
