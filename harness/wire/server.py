@@ -132,6 +132,8 @@ class WireServer:
                     self._catch_up()
                 yield self.execution
                 if is_serving:
+                    # A stall during the block counts as lag too.
+                    self._catch_up()
                     self._run_due()
                     self._update_ports()
             finally:
