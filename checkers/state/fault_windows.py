@@ -4,14 +4,15 @@ A node is *healthy* while its process runs, is not paused, and no fault affects 
 addition, no fault affects a link between them. Example: broker 2 was disconnected from voter 101 from 5 s to 8 s. The
 group {2, 101} is healthy since 8 s, and {2, 102} since the start.
 
-A fault lasts for its `duration_us`, or until the heal. Its effect can last longer, so the window is extended: by the
-latency of a slow link, by the delay of an fsync, and by the error of a wall clock.
+A fault lasts for its `duration_us`, or until its `ended-early` or the heal. Its effect can last longer, so the window
+is extended: by the latency of a slow link, by the delay of an fsync, and by the error of a wall clock.
 """
 
 from collections.abc import Iterable, Sequence
 from itertools import chain, combinations, permutations, repeat
 from typing import Any
 
+from fencepost.checkers.state.fault_ends import ENDED_EARLY, FaultEnds
 from fencepost.checkers.state.voters import VoterSets
 from fencepost.histories.event import FAULT, Event
 from fencepost.histories.fault_traits import Trait, has_trait
@@ -35,10 +36,11 @@ class FaultWindows:
 
     def __init__(self, voters: VoterSets) -> None:
         self._voters = voters
+        self._directories: FaultEnds[int] = FaultEnds()
         #: broker -> when its last failed log directory is repaired
-        self.directory_repaired_us: dict[int, int] = {}
-        #: node or directed link -> (the end of its fault window, the kind of fault)
-        self._windows: dict[Place, tuple[int, str]] = {}
+        self.directory_repaired_us = self._directories.until_us
+        #: By node or directed link.
+        self._windows: FaultEnds[Place] = FaultEnds()
         self._down: dict[int, str] = {}
         #: node -> when its process last started or resumed
         self._started_us: dict[int, int] = {}
@@ -49,6 +51,9 @@ class FaultWindows:
         if event.type == FAULT:
             if event.f == "heal":
                 self._heal(event)
+            elif event.f == ENDED_EARLY:
+                self._windows.end_early(event)
+                self._directories.end_early(event)
             elif event.f not in MARKS and event.error is None and isinstance(event.value, dict):
                 self._fault(event, event.value)
         elif event.f in VoterSets.CONSUMES:
@@ -67,26 +72,24 @@ class FaultWindows:
         duration_us = value.get("duration_us", 0)
         after_us = sum(value.get(name) or 0 for name in ("latency_us", "delay_us"))
         after_us += abs(value.get("offset_us") or 0) + duration_us * abs(value.get("rate_ppm") or 0) // 1_000_000
-        until_us = FOREVER_US if value.get("remains") else event.time_us + duration_us + after_us
+        until_us = FOREVER_US - after_us if value.get("remains") else event.time_us + duration_us
         if has_trait(event.f, Trait.FAILS_LOG_DIRECTORY):
-            for node in value.get("nodes", ()):
-                self.directory_repaired_us[node] = max(self.directory_repaired_us.get(node, 0), until_us)
+            self._directories.add(event, value.get("nodes", ()), until_us, after_us)
             return
         links = value.get("links")
         places: Iterable[Place] = value.get("nodes", ()) if links is None else [(one, two) for one, two in links]
-        for place in places:
-            self._windows[place] = max(self._windows.get(place, (0, "")), (until_us, event.f))
+        self._windows.add(event, places, until_us, after_us)
 
     def _heal(self, event: Event) -> None:
         outside = (event.value or {}).get("outside", ())
-        for place, (until_us, kind) in self._windows.items():
+        for place in self._windows.until_us:
             ends = place if isinstance(place, tuple) else (place,)
             if not any(node in outside for node in ends):
-                self._windows[place] = (min(until_us, event.time_us), kind)
-        for node, until_us in self.directory_repaired_us.items():
-            self.directory_repaired_us[node] = min(until_us, event.time_us)
+                self._windows.end(place, event.time_us)
+        for node in self.directory_repaired_us:
+            self._directories.end(node, event.time_us)
         for node in outside:
-            self._windows[node] = (FOREVER_US, "a permanent fault")
+            self._windows.replace(node, FOREVER_US, "a permanent fault")
 
     def is_up(self, node: int) -> bool:
         """Whether the process runs and is not paused."""
@@ -99,10 +102,7 @@ class FaultWindows:
             return FOREVER_US
         since_us = max(map(self._started_us.get, members, repeat(0)), default=0)
         places: Iterable[Place] = chain(members, permutations(members, 2))
-        for window in map(self._windows.get, places):
-            if window is not None and window[0] > since_us:
-                since_us = window[0]
-        return since_us
+        return max(since_us, max(map(self._windows.until_us.get, places, repeat(0)), default=0))
 
     def earliest_majority(self, members: Sequence[int], *others: int) -> tuple[int, tuple[int, ...]]:
         """Find the majority of `members` that, together with `others`, is healthy first. Return (time, majority)."""
@@ -118,8 +118,8 @@ class FaultWindows:
         """List the faults that are active at that time, for a message."""
         found = [f"node {abs(node)} {state}" for node, state in sorted(self._down.items())]
         affected: dict[str, dict[int, None]] = {}
-        for place, (until_us, kind) in self._windows.items():
-            if until_us > time_us:
+        for place, kind in self._windows.kinds.items():
+            if self._windows.until_us[place] > time_us:
                 affected.setdefault(kind, {}).update(dict.fromkeys(place if isinstance(place, tuple) else (place,)))
         found += [f"{kind} on nodes {sorted(nodes)}" for kind, nodes in sorted(affected.items())]
         return "; ".join(found) or "nothing"

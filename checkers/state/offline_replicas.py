@@ -4,6 +4,7 @@ The fault affects only these replicas. The broker may keep running: it must serv
 failure.
 """
 
+from fencepost.checkers.state.fault_ends import ENDED_EARLY, FaultEnds
 from fencepost.histories.event import FAULT, Event
 from fencepost.histories.fault_traits import Trait, has_trait
 
@@ -14,19 +15,23 @@ class OfflineReplicas:
     CONSUMES = frozenset({"node-started"})
 
     def __init__(self) -> None:
-        #: (topic-partition, broker) -> when its directory is repaired
-        self._until_us: dict[tuple[str, int], int] = {}
+        #: When the directories are repaired, by (topic-partition, broker).
+        self._repairs: FaultEnds[tuple[str, int]] = FaultEnds()
+        self._offline: set[tuple[str, int]] = set()
 
     def take(self, event: Event) -> None:
         if has_trait(event.f, Trait.FAILS_LOG_DIRECTORY) and event.error is None and event.node is not None:
-            for key in event.value["partitions"]:
-                self._until_us[key, event.node] = event.time_us + event.value["duration_us"]
+            replicas = [(key, event.node) for key in event.value["partitions"]]
+            self._repairs.add(event, replicas, event.time_us + event.value["duration_us"])
+            self._offline.update(replicas)
+        elif event.f == ENDED_EARLY:
+            self._repairs.end_early(event)
         elif event.type == FAULT and event.f == "heal":
-            self._until_us.clear()
-        elif event.f == "node-started" and self._until_us:
-            self._until_us = {replica: until_us for replica, until_us in self._until_us.items()
-                              if replica[1] != event.node or until_us > event.time_us}
+            self._offline.clear()
+        elif event.f == "node-started" and self._offline:
+            self._offline = {replica for replica in self._offline
+                             if replica[1] != event.node or self._repairs.until_us[replica] > event.time_us}
 
     def has(self, name: str, broker: int) -> bool:
         """Whether the broker's replica of a partition (`orders-0/<topic id>`) is offline."""
-        return (name.partition("/")[0], broker) in self._until_us
+        return (name.partition("/")[0], broker) in self._offline

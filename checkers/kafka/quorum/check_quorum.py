@@ -19,6 +19,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import Epochs, RaftState
 from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.fault_ends import ENDED_EARLY, FaultEnds
 from fencepost.checkers.state.fault_windows import FOREVER_US
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.voters import VOTERS, VoterSets
@@ -83,7 +84,7 @@ class StaleLeader(BaseChecker):
     needs = frozenset({"raft-state", "raft-fetch"})
     consumes = frozenset({
         "raft-fetch", "node-started", "node-stopped", "node-paused", "node-resumed", "heal", "quiet-end",
-        *VoterSets.CONSUMES,
+        ENDED_EARLY, *VoterSets.CONSUMES,
         *DELAY_FAULTS, *CLOCK_FAULTS,
     })
 
@@ -92,9 +93,11 @@ class StaleLeader(BaseChecker):
         timing = header.get("timing") or {}
         self._fetch_timeout_us = timing.get("controller_quorum_fetch_timeout_us", DEFAULT_FETCH_TIMEOUT_US)
         self._leaders: dict[int, Leadership] = {}
-        #: node -> until when its clock is moved. A process that runs during that time is exempt until it stops.
-        self._clock_moved: dict[int, int] = {}
-        self._stalled_until_us: dict[int, int] = {}
+        #: The nodes whose clock is or was moved while their process ran. That process is exempt until it stops.
+        self._clock_moved: set[int] = set()
+        self._clock_faults: FaultEnds[int] = FaultEnds()
+        self._stalls: FaultEnds[int] = FaultEnds()
+        self._stalled_until_us = self._stalls.until_us
         #: node -> the extra time that each fsync takes
         self._delay_us: dict[int, int] = {}
         self._last: Event | None = None
@@ -129,8 +132,8 @@ class StaleLeader(BaseChecker):
                 leader.exempt_until_us = stalled_until_us if event.f == "node-resumed" else FOREVER_US
         else:
             self._leaders.pop(node, None)
-            if self._clock_moved.get(node, 0) <= event.time_us:
-                self._clock_moved.pop(node, None)
+            if self._clock_faults.until_us.get(node, 0) <= event.time_us:
+                self._clock_moved.discard(node)
 
     def _on_state(self, event: Event, node: int) -> None:
         epoch = Epochs(event).leader_epoch
@@ -143,6 +146,10 @@ class StaleLeader(BaseChecker):
     def _on_fault(self, event: Event) -> None:
         if event.f == "heal":
             self._end_stalls(event.time_us)
+        elif event.f == ENDED_EARLY:
+            self._clock_faults.end_early(event)
+            self._stalls.end_early(event)
+            self._shorten_exemptions(event.time_us)
         if event.error is not None or event.f not in DELAY_FAULTS | CLOCK_FAULTS:
             return
         value = event.value or {}
@@ -152,23 +159,25 @@ class StaleLeader(BaseChecker):
             if leader is not None:
                 self._check_deadline(event, node, leader)
             if event.f in CLOCK_FAULTS:
-                until_us = event.time_us + value.get("duration_us", 0)
-                self._clock_moved[node] = max(until_us, self._clock_moved.get(node, 0))
+                self._clock_faults.add(event, (node,), event.time_us + value.get("duration_us", 0))
+                self._clock_moved.add(node)
                 self._leaders.pop(node, None)
                 continue
             # The last fsync may begin just before the end.
             if self._stalled_until_us.get(node, 0) <= event.time_us:
                 self._delay_us.pop(node, None)
             delay_us = self._delay_us[node] = self._delay_us.get(node, 0) + value.get("delay_us", 0)
-            until_us = event.time_us + value.get("duration_us", 0) + delay_us
-            self._stalled_until_us[node] = max(until_us, self._stalled_until_us.get(node, 0))
+            self._stalls.add(event, (node,), event.time_us + value.get("duration_us", 0), delay_us)
             if leader is not None:
-                leader.exempt_until_us = max(leader.exempt_until_us, until_us)
+                leader.exempt_until_us = max(leader.exempt_until_us, self._stalled_until_us[node])
 
     def _end_stalls(self, now_us: int) -> None:
         """End the disk faults. An fsync that has already begun still takes the extra time."""
-        for node, until_us in self._stalled_until_us.items():
-            self._stalled_until_us[node] = min(until_us, now_us + self._delay_us.pop(node, 0))
+        for node in self._stalled_until_us:
+            self._stalls.end(node, now_us + self._delay_us.pop(node, 0))
+        self._shorten_exemptions(now_us)
+
+    def _shorten_exemptions(self, now_us: int) -> None:
         for node, leader in self._leaders.items():
             if leader.exempt_until_us < FOREVER_US:
                 leader.exempt_until_us = min(leader.exempt_until_us, self._stalled_until_us.get(node, now_us))

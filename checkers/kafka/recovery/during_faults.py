@@ -55,6 +55,7 @@ from fencepost.checkers.kafka.recovery.time_limits import (
     SuspendedTime,
     describe_missed_deadline,
 )
+from fencepost.checkers.state.fault_ends import ENDED_EARLY, FaultEnds
 from fencepost.checkers.state.fault_windows import FOREVER_US, FaultWindows
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.shared import SharedState
@@ -92,7 +93,7 @@ class DuringFaults(BaseChecker):
         self._contested_us = 0
         #: The winner of the quorum's last election; voter -> until when a fault slows its controller
         self._elected_voter = -1
-        self._slow_until_us: dict[int, int] = {}
+        self._slowed: FaultEnds[int] = FaultEnds()
         #: partition -> (working leader, leader epoch); partition -> (coordinator that has loaded it, epoch)
         self._leaders: dict[str, tuple[int, int]] = {}
         self._loaded: dict[str, tuple[int, int]] = {}
@@ -159,7 +160,9 @@ class DuringFaults(BaseChecker):
     def _on_disruption(self, event: Event) -> None:
         self._due_us = 0
         if has_trait(event.f, Trait.HITS_CONTROLLER) and has_trait(event.f, Trait.SLOWS_PROCESS) and not event.error:
-            self._slow_until_us.update(dict.fromkeys(event.value["nodes"], event.time_us + event.value["duration_us"]))
+            self._slowed.add(event, event.value["nodes"], event.time_us + event.value["duration_us"])
+        elif event.f == ENDED_EARLY:
+            self._slowed.end_early(event)
         if self._is_zookeeper_mode and involves_any(event, self._quorum):
             self._failover.allow(event.time_us, self._limits_us["quorum"], self.state, self._quorum,
                                  {broker: self._managed_since_us(broker) for broker in self._brokers})
@@ -375,7 +378,7 @@ class DuringFaults(BaseChecker):
             if self._is_zookeeper_mode:
                 settled_us = self._healthy_since_us() + limits_us["connections"] + limits_us["quorum"]
                 return max(since_us, settled_us) + limits_us["brokers"]
-            slow_us = self._slow_until_us.get(self._elected_voter, 0)
+            slow_us = self._slowed.until_us.get(self._elected_voter, 0)
             return max(since_us, self._contested_us, slow_us, self._healthy_since_us()) + limits_us["quorum"]
         if self._controller is None or (name and self._may_be_deleted(name)):
             return FOREVER_US

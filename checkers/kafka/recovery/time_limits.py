@@ -3,6 +3,7 @@
 from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, Event
+from fencepost.histories.vocabulary import MARKS
 
 CONTROLLER = Rule(
     "ControllerBoundedTime",
@@ -70,7 +71,7 @@ class SuspendedTime:
         """Suspend the limit from this event to `until_us`. A time in the past ends the suspension."""
         self.count(event.time_us)
         self._until_us = until_us
-        if event.type == FAULT and until_us > event.time_us:
+        if event.type == FAULT and event.f not in MARKS and until_us > event.time_us:
             self.causes[event.f] = None
 
     def count(self, time_us: int) -> None:

@@ -7,6 +7,7 @@ recover, so the start of every run is checked.
 from collections.abc import Iterable
 from typing import Any
 
+from fencepost.checkers.state.fault_ends import ENDED_EARLY, FaultEnds
 from fencepost.checkers.state.fault_windows import FOREVER_US
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import FAULT, Event
@@ -31,13 +32,15 @@ class Health:
         self._started_us: dict[int | None, int] = {}
         #: The end of the last disturbance that can affect any node, and of the last one that affected a certain node.
         self._everywhere_us = 0
-        self._disturbed_us: dict[int | None, int] = {}
+        self._disturbed: FaultEnds[int] = FaultEnds()
 
     def take(self, event: Event) -> None:
         """Learn from an event."""
         value = event.value
         if event.type == FAULT:
-            if event.f not in MARKS and event.error is None:
+            if event.f == ENDED_EARLY:
+                self._disturbed.end_early(event)
+            elif event.f not in MARKS and event.error is None:
                 self._take_fault(event, value)
         elif event.f == "node-started":
             self._stopping.discard(event.node)
@@ -51,8 +54,7 @@ class Health:
     def _take_fault(self, event: Event, value: dict[str, Any]) -> None:
         """A fault on a node's links counts for the node, which may wait for one peer instead of serving another."""
         until_us = FOREVER_US if value.get("remains") else event.time_us + value.get("duration_us", 0)
-        for node in value.get("nodes") or ():
-            self._disturbed_us[node] = max(self._disturbed_us.get(node, 0), until_us)
+        self._disturbed.add(event, value.get("nodes") or (), until_us)
 
     def disturb(self, time_us: int) -> None:
         """Note an event after which all nodes need time to recover."""
@@ -68,7 +70,7 @@ class Health:
             repaired_us = faults.directory_repaired_us.get(node)
             if repaired_us is not None and self._started_us.get(node, 0) < repaired_us:
                 return False
-            since_us = max(since_us, self._disturbed_us.get(node, 0))
+            since_us = max(since_us, self._disturbed.until_us.get(node, 0))
         return since_us == 0 or time_us > since_us + sum(self._recovery_us[part] for part in ("connections", *parts))
 
 

@@ -138,3 +138,13 @@ def test_a_stopped_leader_has_no_deadline():
 def test_the_fetch_timeout_comes_from_the_header():
     timing = {"controller_quorum_fetch_timeout_us": 10 * FETCH_TIMEOUT_US}
     assert led_alone_for(1_000 * MS, timing=timing).rules() == []
+
+
+@pytest.mark.parametrize(("ended", "rules"), [(0, [RULE]), (1, [])])
+def test_a_disk_stall_that_has_ended_early_exempts_no_longer(ended, rules):
+    history = WrittenHistory()
+    history.state(1, "leader", 5, at_us=0)
+    history.fault("stalled-disk", {"fault": 0, "nodes": [1], "duration_us": 2_000 * MS}, at_us=100 * MS)
+    history.fault("ended-early", {"ended": ended}, at_us=500 * MS)
+    history.state(1, "resigned", 5, leader=1, at_us=1_500 * MS)
+    assert history.rules() == rules

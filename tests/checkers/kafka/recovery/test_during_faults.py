@@ -80,6 +80,17 @@ def test_a_healthy_majority_has_a_controller_in_time(until_us: int, broken: bool
         assert "node 1 is down; kill on nodes [1]" in violation.message
 
 
+@pytest.mark.parametrize("kind", ["slow-node", "slow-controller"])
+@pytest.mark.parametrize(("until_us", "broken"), [(13_900_000, []), (14_100_000, ["ControllerBoundedTime"])])
+def test_the_time_limit_counts_from_the_early_end_of_a_fault(kind: str, until_us: int, broken: list[str]) -> None:
+    history = running()
+    history.observe("node-stopped", 1, {"how": "kill"}, at_us=10 * SECOND)
+    history.state(2, "leader", 2)
+    fault(history, kind, 11 * SECOND, 20 * SECOND, 2, fault=0)
+    history.fault("ended-early", {"ended": 0}, at_us=12 * SECOND)
+    assert found(history, until_us) == broken
+
+
 def test_a_controller_that_claims_in_time_ends_the_wait() -> None:
     history = running()
     history.observe("node-stopped", 1, {"how": "kill"}, at_us=10 * SECOND)

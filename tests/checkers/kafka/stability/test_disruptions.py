@@ -100,3 +100,13 @@ def test_a_timeout_without_slack_may_expire() -> None:
     history = cluster("kraft", timing={**timing, "replica_fetch_wait_max_us": timing["replica_lag_time_max_us"]})
     change(history, isr=[3, 1])
     assert broken(history) == []
+
+
+@pytest.mark.parametrize("ended", [0, 1])
+def test_a_fault_that_ended_early_long_ago_explains_nothing(ended: int) -> None:
+    history = cluster("kraft")
+    history.fault("slow-node", {"fault": 0, "nodes": [2], "duration_us": 90_000_000}, at_us=5_000_000)
+    history.fault("ended-early", {"ended": ended})
+    history.now_us = 60_000_000
+    change(history, isr=[3, 1])
+    assert broken(history) == ["NoNeedlessDisruption"] * (ended == 0)

@@ -1,0 +1,53 @@
+"""A fault that its `until` has ended suspends no rule afterwards."""
+
+from typing import Any
+
+import pytest
+from written_history import WrittenHistory
+
+from fencepost.checkers.state.fault_windows import FaultWindows
+from fencepost.checkers.state.offline_replicas import OfflineReplicas
+from fencepost.checkers.state.voters import VoterSets
+
+SECOND = 1_000_000
+
+
+def with_fault(kind: str, **more: Any) -> WrittenHistory:
+    """Fault 0 is to affect node 1 from 1 s to 9 s."""
+    history = WrittenHistory()
+    history.fault(kind, {"fault": 0, "nodes": [1], "duration_us": 8 * SECOND, **more}, at_us=SECOND, node=1)
+    return history
+
+
+def windows_of(history: WrittenHistory) -> FaultWindows:
+    windows = FaultWindows(VoterSets({}))
+    for event in history.recorder.events:
+        windows.take(event)
+    return windows
+
+
+@pytest.mark.parametrize(("ended", "since_s"), [(0, 5), (1, 9), (2, 9)])
+def test_a_window_lasts_until_its_last_fault_has_ended(ended: int, since_s: int) -> None:
+    history = with_fault("link", links=[[1, 2]])
+    history.fault("hold", {"fault": 1, "nodes": [1], "links": [[1, 2]], "duration_us": 3 * SECOND}, at_us=2 * SECOND)
+    history.fault("ended-early", {"ended": ended}, at_us=3 * SECOND)
+    windows = windows_of(history)
+    assert windows.healthy_since([1, 2]) == since_s * SECOND
+    assert windows.describe(4 * SECOND) == f"{'link' if ended else 'hold'} on nodes [1, 2]"
+
+
+def test_the_effect_of_a_fault_outlasts_its_early_end() -> None:
+    history = with_fault("slow-fsync", delay_us=SECOND)
+    history.fault("ended-early", {"ended": 0}, at_us=3 * SECOND)
+    assert windows_of(history).healthy_since([1]) == 4 * SECOND
+
+
+@pytest.mark.parametrize("ended", [0, 1])
+def test_a_log_directory_is_repaired_at_the_early_end(ended: int) -> None:
+    history, offline = with_fault("log-directory-failure", partitions=["a-0"]), OfflineReplicas()
+    history.fault("ended-early", {"ended": ended}, at_us=3 * SECOND)
+    history.start(1)
+    for event in history.recorder.events:
+        offline.take(event)
+    assert offline.has("a-0/id", 1) == bool(ended)
+    assert windows_of(history).directory_repaired_us == {1: (9 if ended else 3) * SECOND}
