@@ -42,6 +42,7 @@ class ReplicaFetcher:
         self.wake()
         self._partitions[partition.name] = partition
         self._delayed.pop(partition.name, None)
+        self._sent.pop(partition.name, None)
         if not self._running:
             self._running = True
             self._node.schedule(0, self._fetch)
@@ -60,36 +61,43 @@ class ReplicaFetcher:
         """Do nothing: the fetcher does not depend on the time of the last response."""
 
     def _fetch(self) -> None:
-        now_us = self._node.now_us
-        ready = [
-            self.request_for(partition) for name, partition in self._partitions.items()
-            if not partition.fetching_stopped and self._delayed.get(name, 0) <= now_us]
+        ready = self._ready_requests()
         if ready:
             wait_us = self._config.replica_fetch_wait_max_us
             request = FollowerFetchRequest(self._node.node_id, self._manager.broker_epoch, wait_us, tuple(ready))
             on_idle_end = self._on_idle_end if len(ready) == len(self._partitions) else None
-            self._node.request(
-                self._leader_id, "fetch", request, self._config.replica_socket_timeout_us, self._on_response,
-                on_idle_end=on_idle_end)
+            self._node.network.request(
+                self._node, self._leader_id, "fetch", request, self._config.replica_socket_timeout_us,
+                self._on_response, (), on_idle_end)
         elif any(not partition.fetching_stopped for partition in self._partitions.values()):
             self._node.schedule(self._config.replica_fetch_backoff_us, self._fetch)
         else:
             self._running = False
 
+    def _ready_requests(self) -> list[FetchRequest]:
+        """Return the parts of the next fetch. A partition's last one is reused if nothing has changed."""
+        ready = []
+        last, delayed, broker_epoch = self._sent, self._delayed, self._manager.broker_epoch
+        for name, partition in self._partitions.items():
+            if partition.fetching_stopped or (name in delayed and delayed[name] > self._node.now_us):
+                continue
+            sent, log = last.get(name), partition.log
+            if (
+                sent is None or sent.fetch_offset != log.end_offset
+                or log.latest_epoch != sent.last_fetched_epoch != -1 or sent.replica_epoch != broker_epoch
+                or sent.current_leader_epoch != partition.leader_epoch or sent.log_start_offset != log.deleted_offset
+            ):
+                sent = last[name] = self.request_for(partition)
+            ready.append(sent)
+        return ready
+
     def request_for(self, partition: Partition) -> FetchRequest:
-        """Return the partition's part of a fetch request; the last one is reused if nothing has changed."""
-        log, broker_epoch, last_epoch = partition.log, self._manager.broker_epoch, self.last_fetched_epoch(partition)
-        sent = self._sent.get(partition.name)
-        if (
-            sent is not None and sent.fetch_offset == log.end_offset and sent.last_fetched_epoch == last_epoch
-            and sent.current_leader_epoch == partition.leader_epoch and sent.replica_epoch == broker_epoch
-            and sent.log_start_offset == log.deleted_offset and sent.topic_id == partition.topic_id
-        ):
-            return sent
-        request = self._sent[partition.name] = FetchRequest(
-            partition.topic, partition.index, partition.topic_id, self._node.node_id, broker_epoch,
-            partition.leader_epoch, log.end_offset, last_epoch, log.deleted_offset, 0, self._max_bytes)
-        return request
+        """Return the partition's part of a fetch request."""
+        log = partition.log
+        return FetchRequest(
+            partition.topic, partition.index, partition.topic_id, self._node.node_id, self._manager.broker_epoch,
+            partition.leader_epoch, log.end_offset, self.last_fetched_epoch(partition), log.deleted_offset, 0,
+            self._max_bytes)
 
     def last_fetched_epoch(self, partition: Partition) -> int:
         """Return the epoch with which the leader detects a divergence (KIP-595, since 2.7)."""
@@ -126,9 +134,11 @@ class ReplicaFetcher:
         elif answer.batches and answer.batches[0].base_offset < partition.log.end_offset:
             partition.truncate_to(answer.batches[0].base_offset)
         else:
-            partition.append_as_follower(answer.batches)
+            if answer.batches:
+                partition.append_as_follower(answer.batches)
             known = partition.high_watermark
-            partition.set_follower_high_watermark(answer.high_watermark)
+            if answer.high_watermark != known:
+                partition.set_follower_high_watermark(answer.high_watermark)
             if answer.log_start_offset:
                 partition.log.delete_records(min(answer.log_start_offset, partition.high_watermark))
             if partition.high_watermark != known:

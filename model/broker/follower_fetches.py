@@ -8,10 +8,12 @@ answer.
 A response omits unchanged partitions, as incremental fetch sessions do (KIP-227). It includes a high watermark that was
 not yet sent on this connection, but that alone does not end the wait.
 
+Most parts of a request are the same objects as in the last one, and are not checked again (`FollowerState.request`).
 To save simulation time, the empty fetches of a follower that is in every ISR are not simulated one by one until
 something changes (`kernel.long_poll`).
 """
 
+from operator import attrgetter
 from typing import TYPE_CHECKING
 
 from fencepost.model.broker.partition import Partition
@@ -26,6 +28,7 @@ if TYPE_CHECKING:
 
 #: The request and response for each partition that has changed.
 Answers = list[tuple[FetchRequest, FetchResponse]]
+_NAME = attrgetter("name")
 
 
 class ParkedFetch:
@@ -34,7 +37,7 @@ class ParkedFetch:
     changes: the value of `FollowerFetches.changes` when it was parked; -1 if its response already has content.
     """
 
-    __slots__ = ("_names", "changes", "idle_poll", "reply", "request", "timer")
+    __slots__ = ("changes", "idle_poll", "reply", "request", "timer")
 
     def __init__(self, request: FollowerFetchRequest, reply: Reply, changes: int) -> None:
         self.request = request
@@ -42,13 +45,10 @@ class ParkedFetch:
         self.timer: Timer | None = None
         self.idle_poll: IdlePoll | None = None
         self.changes = changes
-        self._names: frozenset[str] | None = None
 
     def waits_for(self, name: str) -> bool:
         """Return whether the topic-partition is one of those fetched."""
-        if self._names is None:
-            self._names = frozenset(part.name for part in self.request.partitions)
-        return name in self._names
+        return name in map(_NAME, self.request.partitions)
 
 
 class FollowerFetches:
@@ -98,7 +98,10 @@ class FollowerFetches:
         If not, each fetch must be simulated, because it could add the follower to an ISR.
         """
         partitions = self._manager.partitions
-        return all(request.replica_id in partitions[part.name].isr for part in request.partitions)
+        for part in request.partitions:  # noqa: SIM110 - a generator costs twice as much
+            if request.replica_id not in partitions[part.name].isr:
+                return False
+        return True
 
     def _on_wake(self, arrived_us: int, left_us: int, parked: ParkedFetch) -> None:
         """Turn an idle long poll back into a parked fetch with a timer."""
@@ -115,10 +118,14 @@ class FollowerFetches:
 
     def _note_skipped_fetches(self, parked: ParkedFetch, arrived_us: int) -> None:
         """Account for the fetches that an idle long poll skipped; the last one arrived at `arrived_us`."""
+        partitions, wall_us = self._manager.partitions, arrived_us + self._node.wall_offset_us
         for part in parked.request.partitions:
-            partition = self._manager.partitions.get(part.name)
-            if partition is not None:
-                partition.note_repeated_fetch(part.replica_id, arrived_us)
+            partition = partitions.get(part.name)
+            if partition is not None and (follower := partition.followers.get(part.replica_id)) is not None:
+                if wall_us > follower.last_fetch_us:
+                    follower.last_fetch_us = wall_us
+                if wall_us > follower.last_caught_up_us:
+                    follower.last_caught_up_us = wall_us
 
     def note_change(self) -> None:
         """Wake the idle long polls after a change of a role or a high watermark."""
@@ -134,38 +141,43 @@ class FollowerFetches:
         """
         answers: Answers = []
         urgent = False
-        partitions = self._manager.partitions
+        manager, replica_id, connection = self._manager, request.replica_id, reply.connection
+        partitions, now_us = manager.partitions, self._node.wall_us
+        is_stale = count and manager.image.is_stale_incarnation(replica_id, request.replica_epoch)
         for part in request.partitions:
             partition = partitions.get(part.name)
             if partition is None:
-                error = self._manager.missing_error(part.topic, part.partition, part.topic_id)
-                answers.append((part, FetchResponse(error)))
+                answers.append((part, FetchResponse(manager.missing_error(part.topic, part.partition, part.topic_id))))
                 urgent = True
                 continue
-            if partition.is_idle(part, reply.connection):
-                if count:
-                    partition.note_fetch(part)
+            follower = partition.followers.get(replica_id)
+            if follower is None or follower.request is not part or is_stale:
+                answer = partition.fetch(part, count)
+            elif part.fetch_offset == partition.log.end_offset:
+                if count:  # all that `note_fetch` would change
+                    follower.last_fetch_us = now_us
+                    if now_us > follower.last_caught_up_us:
+                        follower.last_caught_up_us = now_us
+                    if replica_id not in partition.isr:
+                        partition.maybe_expand_isr(replica_id)
+                if follower.last_sent != (connection, partition.high_watermark):
+                    answers.append((part, partition.read(part, partition.high_watermark)))
                 continue
-            answer = partition.fetch(part, count)
-            if answer.error is not None or answer.batches or answer.diverging is not None:
+            else:
+                answer = partition.fetch(part) if count else partition.read(part, partition.high_watermark)
+            if answer.batches or answer.error is not None or answer.diverging is not None:
                 urgent = True
-            elif not self._has_new_high_watermark(partition, part, reply):
+            elif follower is not None and follower.last_sent == (connection, partition.high_watermark):
                 continue
             answers.append((part, answer))
         return answers, urgent
 
     def _answer(self, reply: Reply, answers: Answers) -> None:
         for part, answer in answers:
-            partition = self._manager.partitions.get(part.name)
-            if partition is not None and answer.error is None and part.replica_id in partition.followers:
-                partition.followers[part.replica_id].last_sent = (reply.connection, answer.high_watermark)
+            if answer.error is None:
+                follower = self._manager.partitions[part.name].followers[part.replica_id]
+                follower.last_sent = (reply.connection, answer.high_watermark)
         reply.send(FollowerFetchResponse(tuple(answers)))
-
-    @staticmethod
-    def _has_new_high_watermark(partition: Partition, part: FetchRequest, reply: Reply) -> bool:
-        """Return whether the current high watermark has not been sent to the follower on this connection."""
-        follower = partition.followers.get(part.replica_id)
-        return follower is None or follower.last_sent != (reply.connection, partition.high_watermark)
 
     def _expire(self, replica_id: int) -> None:
         parked = self._parked.pop(replica_id, None)

@@ -40,6 +40,8 @@ class Partition(PartitionLog):
             self.followers = {
                 replica: self.followers.get(replica) or FollowerState(NEVER_US) for replica in self.tracked_followers()
             }
+            for follower in self.followers.values():
+                follower.request = None
             self.observe_isr("metadata")
         self.maybe_advance_high_watermark()
 
@@ -138,65 +140,52 @@ class Partition(PartitionLog):
             error = errors.UNKNOWN_LEADER_EPOCH if has_epoch else errors.NOT_LEADER_OR_FOLLOWER
         return error
 
-    def is_idle(self, request: FetchRequest, connection: object) -> bool:
-        """Return whether a follower's fetch is valid, commits nothing, and finds nothing new for this connection.
-
-        Most fetches are like this, and this fast path avoids building a response.
-        """
-        log = self.log
-        return (
-            request.fetch_offset == log.end_offset == self.high_watermark
-            and request.current_leader_epoch == self.leader_epoch and self.role == LEADER
-            and (request.last_fetched_epoch == log.latest_epoch or self.divergence(request) is None)
-            and request.topic_id == self.topic_id and (follower := self.followers.get(request.replica_id)) is not None
-            and follower.last_sent == (connection, self.high_watermark)
-            and not self._manager.image.is_stale_incarnation(request.replica_id, request.replica_epoch))
-
     def fetch(self, request: FetchRequest, count: bool = True) -> FetchResponse:
         """Answer a fetch with a diverging epoch or with records. If `count`, also update the follower's state.
 
         OFFSET_OUT_OF_RANGE includes the end offset; Kafka's follower needs a second request for that. The response has
         the high watermark from before this fetch, even if the fetch advances it (Partition.readRecords).
         """
+        log, high_watermark = self.log, self.high_watermark
         error = self.fetch_error(request)
         if error is not None:
-            return FetchResponse(error, self.high_watermark, self.log.start_offset, leader_epoch=self.leader_epoch)
-        if request.current_leader_epoch not in (-1, self.leader_epoch):
+            return FetchResponse(error, high_watermark, log.start_offset, leader_epoch=self.leader_epoch)
+        has_epoch = request.current_leader_epoch == self.leader_epoch
+        if not has_epoch and request.current_leader_epoch != -1:
             self._observe("request-accepted", {
                 "topic_id": self.topic_id, "request": "Fetch", "from": request.replica_id,
                 "local_leader_epoch": self.leader_epoch}, leader_epoch=request.current_leader_epoch)
         diverging = self.divergence(request)
         if (
-            request.fetch_offset < self.log.start_offset or diverging == UNDEFINED
-            or (request.replica_id < 0 and request.fetch_offset < self.log.deleted_offset)
-            or (diverging is None and request.fetch_offset > self.log.end_offset)
+            request.fetch_offset < log.start_offset
+            or (request.replica_id < 0 and request.fetch_offset < log.deleted_offset)
+            or (request.fetch_offset > log.end_offset if diverging is None else diverging == UNDEFINED)
         ):
-            return FetchResponse(
-                errors.OFFSET_OUT_OF_RANGE, self.high_watermark, self.log.start_offset, (), (-1, self.log.end_offset))
-        high_watermark = self.high_watermark
+            return FetchResponse(errors.OFFSET_OUT_OF_RANGE, high_watermark, log.start_offset, (), (-1, log.end_offset))
         if count and self.may_count_fetch(diverging):
             if self._manager.image.is_stale_incarnation(request.replica_id, request.replica_epoch):
-                return FetchResponse(errors.NOT_LEADER_OR_FOLLOWER, high_watermark, self.log.start_offset)
-            self.note_fetch(request)
+                return FetchResponse(errors.NOT_LEADER_OR_FOLLOWER, high_watermark, log.start_offset)
+            self.note_fetch(request, has_epoch and diverging is None)
         if diverging is not None:
-            return FetchResponse(
-                None, high_watermark, self.log.start_offset, (), diverging, leader_epoch=self.leader_epoch)
-        return self._read(request, high_watermark)
+            return FetchResponse(None, high_watermark, log.start_offset, (), diverging, leader_epoch=self.leader_epoch)
+        return self.read(request, high_watermark)
 
-    def _read(self, request: FetchRequest, high_watermark: int) -> FetchResponse:
+    def read(self, request: FetchRequest, high_watermark: int) -> FetchResponse:
+        """Return the response to a fetch that has passed the checks of `fetch`."""
         log = self.log
         if request.replica_id >= 0:
             end_offset, stable_offset = log.end_offset, -1
         else:
             end_offset, stable_offset = self.readable_end(request.read_committed), self.last_stable_offset
-        intact_end = log.intact_end(request.fetch_offset, end_offset)
-        if intact_end <= request.fetch_offset < end_offset:
-            return FetchResponse(errors.CORRUPT_MESSAGE, high_watermark, log.start_offset)
-        batches = log.read(request.fetch_offset, request.max_bytes, intact_end)
         response = FetchResponse(
-            None, high_watermark, log.deleted_offset, batches, None, -1, self.leader_epoch, stable_offset)
-        if batches and request.read_committed:
-            response.aborted = log.transactions.aborted_between(request.fetch_offset, batches[-1].end_offset)
+            None, high_watermark, log.deleted_offset, (), None, -1, self.leader_epoch, stable_offset)
+        if request.fetch_offset < end_offset:
+            intact_end = log.intact_end(request.fetch_offset, end_offset)
+            if intact_end <= request.fetch_offset:
+                return FetchResponse(errors.CORRUPT_MESSAGE, high_watermark, log.start_offset)
+            batches = response.batches = log.read(request.fetch_offset, request.max_bytes, intact_end)
+            if batches and request.read_committed:
+                response.aborted = log.transactions.aborted_between(request.fetch_offset, batches[-1].end_offset)
         return response
 
     def readable_end(self, read_committed: bool) -> int:
@@ -205,9 +194,12 @@ class Partition(PartitionLog):
 
     def divergence(self, request: FetchRequest) -> tuple[int, int] | None:
         """Return (epoch, end offset) where the sender's log diverges; `UNDEFINED` for an unknown epoch; else None."""
-        if request.last_fetched_epoch < 0:
+        log = self.log
+        if request.last_fetched_epoch < 0 or (
+            request.last_fetched_epoch == log.latest_epoch and request.fetch_offset <= log.end_offset
+        ):
             return None
-        epoch, end_offset = self.log.end_offset_for_epoch(request.last_fetched_epoch)
+        epoch, end_offset = log.end_offset_for_epoch(request.last_fetched_epoch)
         if (epoch, end_offset) == UNDEFINED:
             return UNDEFINED
         if epoch < request.last_fetched_epoch or end_offset < request.fetch_offset:
@@ -218,25 +210,18 @@ class Partition(PartitionLog):
         """Return whether the fetch offset proves what the follower has. It does not if logs diverge (KAFKA-13141)."""
         return diverging is None
 
-    def note_repeated_fetch(self, replica: int, at_us: int) -> None:
-        """Record that the follower fetched again at `at_us` (monotonic) and was still caught up."""
-        follower = self.followers.get(replica)
-        if follower is not None:
-            wall_us = at_us + self._node.wall_offset_us
-            if wall_us > follower.last_fetch_us:
-                follower.last_fetch_us = wall_us
-            if wall_us > follower.last_caught_up_us:
-                follower.last_caught_up_us = wall_us
+    def note_fetch(self, request: FetchRequest, is_valid: bool = False) -> None:
+        """Update the follower's state from its fetch. This may expand the ISR and advance the high watermark.
 
-    def note_fetch(self, request: FetchRequest) -> None:
-        """Update the follower's state from its fetch. This may expand the ISR and advance the high watermark."""
+        is_valid: it has this leader epoch and does not diverge, so it needs no checks if it is repeated.
+        """
         replica, end_offset = request.replica_id, self.log.end_offset
         follower = self.followers.get(replica)
         if follower is None:
             return
         # The evidence must not use `is_stale_incarnation`, because a bug may override that check.
         registered = self._manager.image.brokers.get(replica)
-        if registered is not None and not registered.fenced and -1 < request.replica_epoch < registered.broker_epoch:
+        if registered is not None and registered.broker_epoch > request.replica_epoch > -1 and not registered.fenced:
             self._observe("request-accepted", {
                 "topic_id": self.topic_id, "request": "Fetch", "from": replica,
                 "local_broker_epoch": registered.broker_epoch}, broker_epoch=request.replica_epoch)
@@ -247,6 +232,7 @@ class Partition(PartitionLog):
         elif request.fetch_offset >= follower.last_fetch_leader_end_offset:
             follower.last_caught_up_us = max(follower.last_caught_up_us, follower.last_fetch_us)
         has_progressed = request.fetch_offset != follower.end_offset
+        follower.request = request if is_valid else None
         follower.end_offset = request.fetch_offset
         follower.deleted_offset = request.log_start_offset
         follower.broker_epoch = request.replica_epoch

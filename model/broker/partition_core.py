@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from fencepost.model.broker.storage.replica_log import ReplicaLog
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
+from fencepost.model.protocol.data import FetchRequest
 from fencepost.model.protocol.records import Record, RecordBatch
 
 LEADER = "leader"
@@ -24,7 +25,7 @@ class FollowerState:
 
     __slots__ = (
         "broker_epoch", "deleted_offset", "end_offset", "last_caught_up_us", "last_fetch_leader_end_offset",
-        "last_fetch_us", "last_sent",
+        "last_fetch_us", "last_sent", "request",
     )
 
     def __init__(self, caught_up_us: int) -> None:
@@ -35,6 +36,8 @@ class FollowerState:
         self.broker_epoch = -1
         #: (connection, high watermark) of the last response in the incremental fetch session.
         self.last_sent: tuple[Any, int] | None = None
+        #: The fetch that this state is from, if it passed every check. The follower repeats it until its log changes.
+        self.request: FetchRequest | None = None
 
 
 class PendingIsr(NamedTuple):
@@ -102,13 +105,14 @@ class PartitionCore:
 
     def effective_min_isr(self) -> int:
         """min.insync.replicas of the topic or broker, at most the number of replicas."""
-        configured = self._manager.image.config("topic", self.topic, "min.insync.replicas")
+        configured = self._manager.image.configs.get(("topic", self.topic, "min.insync.replicas"))
         wanted = self._config.min_insync_replicas if configured is None else int(configured)
-        return min(wanted, max(1, len(self.replicas)))
+        replicas = len(self.replicas) or 1
+        return wanted if wanted < replicas else replicas
 
     def flush_messages(self) -> int:
         """Return the number of unsynced records that triggers a sync: flush.messages, or the broker's default."""
-        configured = self._manager.image.config("topic", self.topic, "flush.messages")
+        configured = self._manager.image.configs.get(("topic", self.topic, "flush.messages"))
         return self._config.log_flush_interval_messages if configured is None else int(configured)
 
     def flush_us(self) -> int:
@@ -122,7 +126,9 @@ class PartitionCore:
     @property
     def last_stable_offset(self) -> int:
         """The offset below which all records are committed and all transactions have ended (the LSO)."""
-        return max(self.log.start_offset, self.log.transactions.last_stable_offset(self.high_watermark))
+        log = self.log
+        offset = log.transactions.last_stable_offset(self.high_watermark)
+        return offset if offset > log.start_offset else log.start_offset
 
     @property
     def maximal_isr(self) -> tuple[int, ...]:
@@ -154,15 +160,15 @@ class PartitionCore:
         self._node.observe("derived-state", self.name, value)
 
     def _observe(self, f: str, value: dict[str, Any], **epochs: int) -> None:
-        recorder = self._node.simulation.recorder
-        recorder.observe(self._node.now_us, f, self._node.node_id, self.name, value, None, epochs)
+        node = self._node
+        node.simulation.recorder.observe(node.scheduler.now_us, f, node.node_id, self.name, value, None, epochs)
 
 
 def record_id(record: Record) -> str:
     """A record's name in the history: the client's value, or key and value for internal topics."""
     if record.key is None:
         return str(record.value)
-    return f"{record.key}={record.value}"
+    return f"{record.key!s}={record.value!s}"
 
 
 def record_names(batch: RecordBatch) -> dict[str, Any]:
@@ -173,4 +179,4 @@ def record_names(batch: RecordBatch) -> dict[str, Any]:
         return {"records": [batch.payload.name], "count": batch.end_offset - batch.base_offset}
     if batch.marker is not None and batch.records:
         return {"records": [f"{batch.marker.outcome} {batch.producer_id}/{batch.producer_epoch}"]}
-    return {"records": [record_id(record) for record in batch.records]}
+    return {"records": list(map(record_id, batch.records))}

@@ -173,12 +173,14 @@ class PartitionIsr(PartitionCore):
     def maybe_advance_high_watermark(self) -> None:
         """Advance the high watermark to the lowest end offset among the replicas that it waits for."""
         candidate = self.log.end_offset
-        if self.high_watermark >= candidate or self.role != LEADER or not self.has_enough_replicas():
+        if self.high_watermark >= candidate or self.role != LEADER:
             return
         for replica, follower in self.followers.items():
             if follower.end_offset < candidate and self.counts_for_high_watermark(replica):
                 candidate = follower.end_offset
-        if candidate > self.high_watermark:
+                if candidate <= self.high_watermark:
+                    return
+        if self.has_enough_replicas():
             self.high_watermark = candidate
             value = {
                 "topic_id": self.topic_id, "high_watermark": candidate, "role": LEADER, "isr": list(self.isr),
@@ -198,7 +200,9 @@ class PartitionIsr(PartitionCore):
 
     def set_follower_high_watermark(self, leader_high_watermark: int) -> None:
         """Set a follower's high watermark to the leader's, clamped to its own log. It can decrease."""
-        high_watermark = max(self.log.start_offset, min(leader_high_watermark, self.log.end_offset))
+        log, high_watermark = self.log, leader_high_watermark
+        if not log.start_offset <= high_watermark <= log.end_offset:
+            high_watermark = max(log.start_offset, min(high_watermark, log.end_offset))
         if high_watermark != self.high_watermark:
             self.high_watermark = high_watermark
             value = {"topic_id": self.topic_id, "high_watermark": high_watermark, "role": FOLLOWER}

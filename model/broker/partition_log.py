@@ -91,13 +91,12 @@ class PartitionLog(PartitionProducers):
         self.waiting.append(DelayedProduce(
             required_offset, self.leader_epoch, answer, context, self._node.now_us + timeout_us, batch))
         self._node.schedule(timeout_us, self._expire_waiting)
-        self.complete_waiting()
+        if self.high_watermark >= required_offset:
+            self.complete_waiting()
 
     def complete_waiting(self) -> None:
         """Answer every produce that the high watermark has passed."""
-        if not self.waiting:
-            return
-        done = [entry for entry in self.waiting if self.high_watermark >= entry.required_offset]
+        done = self.waiting and [entry for entry in self.waiting if self.high_watermark >= entry.required_offset]
         if not done:
             return
         self.waiting = [entry for entry in self.waiting if self.high_watermark < entry.required_offset]
@@ -119,7 +118,7 @@ class PartitionLog(PartitionProducers):
 
     def _expire_waiting(self) -> None:
         now_us = self._node.now_us
-        expired = [entry for entry in self.waiting if entry.deadline_us <= now_us]
+        expired = self.waiting and [entry for entry in self.waiting if entry.deadline_us <= now_us]
         if expired:
             self.waiting = [entry for entry in self.waiting if entry.deadline_us > now_us]
             for entry in expired:
@@ -137,6 +136,11 @@ class PartitionLog(PartitionProducers):
 
     def _observe_follower_append(self, batches: tuple[RecordBatch, ...], end_offset: int) -> None:
         """Record one event for each run of consecutive records of one epoch. A payload has an event of its own."""
+        first = batches[0]
+        if len(batches) == 1 and first.base_offset == end_offset and not first.is_thinned:
+            value = {"topic_id": self.topic_id, "base_offset": end_offset, **record_names(first), "role": FOLLOWER}
+            self._observe("log-append", value, leader_epoch=first.leader_epoch)
+            return
         runs: list[tuple[int, dict[str, Any]]] = []
         for batch in batches:
             for base_offset, next_offset, names in _pieces(batch):

@@ -175,6 +175,8 @@ class ReplicaLog:
         if from_offset >= end_offset or max_bytes <= 0:
             return ()
         batches = self._file.entries
+        if batches and batches[-1].base_offset == from_offset and batches[-1].end_offset <= end_offset:
+            return (batches[-1],)  # most readers lack only this one
         begin = end = self._file.index_of(from_offset)
         while end < len(batches) and batches[end].end_offset <= end_offset:
             max_bytes -= batches[end].size_bytes

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from fencepost.model.broker.follower_fetches import FollowerFetches
+from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol.data import FollowerFetchRequest
 
 _REQUEST = FollowerFetchRequest(replica_id=2, replica_epoch=7, max_wait_us=50_000, partitions=())
@@ -37,8 +38,9 @@ def _answered_after(second: _Reply) -> _Reply:
         due.append(lambda: callback(*args))
         return [0, 0, callback, args, None, 0]
 
-    fetches: Any = FollowerFetches(
-        SimpleNamespace(schedule=schedule), SimpleNamespace(partitions={}))  # type: ignore[arg-type]
+    node: Any = SimpleNamespace(schedule=schedule, wall_us=0)
+    manager: Any = SimpleNamespace(partitions={}, image=MetadataImage())
+    fetches: Any = FollowerFetches(node, manager)
     first = _Reply()
     fetches.handle(_REQUEST, first)
     fetches.handle(_REQUEST, second)
