@@ -11,6 +11,8 @@ from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
 
 _IMPLY_DESCRIBE = ("READ", "WRITE", "DELETE", "ALTER", "DESCRIBE", "ALL")
+#: Real clients can name any number of resources.
+_MOST_DECISIONS = 4096
 
 
 class Authorizer:
@@ -22,18 +24,31 @@ class Authorizer:
         self._enabled = bool(config.authorizer_class_name)
         self._open_without_acl = config.allow_everyone_if_no_acl_found
         self._super_users = config.super_user_names
+        #: The decisions for `_acls`, which are the image's ACLs at `_version`. None: the resource has no ACL.
+        self._decisions: dict[tuple[str, str, str, str], bool | None] = {}
+        self._acls = dict(image.acls)
+        self._version = image.version
 
     def authorise(self, principal: str, operation: str, resource_type: str, resource_name: str) -> bool:
         """Return whether the operation is allowed. The decision is recorded if the resource has an ACL."""
         if not self._enabled or principal in self._super_users:
             return True
-        entries = [acl for acl in self._image.acls if acl[3] == resource_type and acl[4] in (resource_name, "*")]
-        if not entries:
+        image, question = self._image, (principal, operation, resource_type, resource_name)
+        if self._version != image.version:
+            self._version = image.version
+            if self._acls != image.acls:
+                self._acls, self._decisions = dict(image.acls), {}
+        if question not in self._decisions:
+            if len(self._decisions) >= _MOST_DECISIONS:
+                self._decisions.clear()
+            entries = [acl for acl in image.acls if acl[3] == question[2] and acl[4] in (question[3], "*")]
+            self._decisions[question] = self.is_allowed(principal, operation, entries) if entries else None
+        allowed = self._decisions[question]
+        if allowed is None:
             return self._open_without_acl
-        allowed = self.is_allowed(principal, operation, entries)
         value = {"principal": principal, "operation": operation, "allowed": allowed,
-                 "metadata_offset": self._image.acls_offset(resource_type, resource_name)}
-        self._node.observe("authorised", key=f"{resource_type}:{resource_name}", value=value)
+                 "metadata_offset": image.acls_offset(resource_type, resource_name)}
+        self._node.observe("authorised", f"{resource_type}:{resource_name}", value)
         return allowed
 
     def is_allowed(self, principal: str, operation: str, entries: list[tuple[str, str, str, str, str]]) -> bool:

@@ -5,6 +5,7 @@ A subclass for each mode supplies the metadata image, the controller's id and th
 
 from collections.abc import Callable
 from dataclasses import replace
+from functools import lru_cache
 from typing import Any
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
@@ -21,7 +22,7 @@ from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
-from fencepost.model.metadata.image import MetadataImage
+from fencepost.model.metadata.image import MetadataImage, PartitionRegistration
 from fencepost.model.metadata.records import CLUSTER_NAME
 from fencepost.model.protocol import consumer_group, data, errors, group
 from fencepost.model.protocol.controller import AdminRequest, AdminResponse
@@ -57,7 +58,13 @@ class _PartlyRefused(Reply):
     def send(self, response: group.OffsetCommitResponse) -> None:
         super().send(replace(response, refused=self._refused))
 
+
 _Topics = dict[str, tuple[str, tuple[data.PartitionMetadata, ...]]]
+
+
+@lru_cache(maxsize=1024)  # all brokers describe the same states again and again
+def _partition_metadata(state: PartitionRegistration) -> data.PartitionMetadata:
+    return data.PartitionMetadata(state.leader, state.leader_epoch, state.isr)
 
 
 class ExtraHandlers:
@@ -80,8 +87,8 @@ class KafkaApis:
         self._node = node
         self._config = config
         self.image = image
-        #: A version of the image, and its topics. Responses share the dict.
-        self._all_topics: tuple[int, _Topics] = -1, {}
+        #: A version of the image, and its unfenced brokers and its topics. Responses share the dict.
+        self._described: tuple[int, tuple[int, ...], _Topics] = -1, (), {}
         self.authorizer = composer(Authorizer)(node, config, image)
         self.replica_manager = composer(ReplicaManager)(node, config, composer, image, isr_channel)
         self.coordinator = composer(GroupCoordinator)(
@@ -201,23 +208,19 @@ class KafkaApis:
 
     def _handle_metadata(self, request: data.MetadataRequest, reply: Reply) -> None:
         image = self.image
-        if self._all_topics[0] != image.version:
-            self._all_topics = image.version, self._describe_topics()
-        topics = self._all_topics[1]
+        if self._described[0] != image.version:
+            unfenced = sorted([broker_id for broker_id, broker in image.brokers.items() if not broker.fenced])
+            self._described = image.version, tuple(unfenced), self._describe_topics()
+        _, brokers, topics = self._described
         if request.topics is not None:
             topics = {name: topics[name] for name in request.topics if name in topics}
-        brokers = tuple(sorted(broker.broker_id for broker in image.brokers.values() if not broker.fenced))
         reply.send(data.MetadataResponse(None, brokers, self.controller_id(), topics, self.metadata_offset()))
 
     def _describe_topics(self) -> _Topics:
         image = self.image
         return {
-            name: (image.topics[name], tuple(
-                data.PartitionMetadata(partition.leader, partition.leader_epoch, partition.isr)
-                for partition in image.topic_partitions(image.topics[name])
-            ))
-            for name in sorted(image.topics)
-        }
+            name: (topic_id, tuple(map(_partition_metadata, image.topic_partitions(topic_id))))
+            for name, topic_id in sorted(image.topics.items())}
 
     def _handle_describe(self, request: data.DescribeRequest, reply: Reply) -> None:
         image = self.image
@@ -267,7 +270,7 @@ class KafkaApis:
             reply.send(group.SyncGroupResponse(errors.GROUP_AUTHORIZATION_FAILED))
 
     def _handle_heartbeat(self, request: group.GroupHeartbeatRequest, reply: Reply) -> None:
-        if self._may_read_group(request.principal, request.group):
+        if self.authorizer.authorise(request.principal, "READ", "group", request.group):
             self.coordinator.handle_heartbeat(request, reply)
         else:
             reply.send(group.GroupResponse(errors.GROUP_AUTHORIZATION_FAILED))

@@ -24,18 +24,18 @@ class PartitionLog(PartitionProducers):
     ) -> RecordBatch:
         """Return the batch as this leader would append it now: at the log end, in its epoch, with its clock's time."""
         base_offset, epoch = self.log.end_offset, self.leader_epoch
-        records = tuple([
-            Record(base_offset + index, epoch, None if keys is None else keys[index], value, producer_id,
-                   producer_epoch, is_transactional)
-            for index, value in enumerate(values)])
+        records: list[Record] = []
+        for index, value in enumerate(values):
+            offset, key = base_offset + index, None if keys is None else keys[index]
+            records.append(Record(offset, epoch, key, value, producer_id, producer_epoch, is_transactional))
         if payload is None:
             count, size_bytes, timestamp_us = len(values), len(values) * BYTES_PER_RECORD, self._node.wall_us
         else:
             count, size_bytes, timestamp_us = payload.record_count, len(payload.data), payload.max_timestamp_us
         marker = values[0] if values and isinstance(values[0], Marker) else None
         return RecordBatch(
-            base_offset, base_offset + count, epoch, records, size_bytes, timestamp_us, producer_id, producer_epoch,
-            base_sequence, is_transactional, marker, payload)
+            base_offset, base_offset + count, epoch, tuple(records), size_bytes, timestamp_us, producer_id,
+            producer_epoch, base_sequence, is_transactional, marker, payload)
 
     def append_as_leader(self, batch: RecordBatch) -> None:
         """Append the result of `next_batch`. With a single replica, the high watermark advances at once."""

@@ -126,11 +126,10 @@ class BrokerServer(KafkaApis):
         return -1 if registration is None else registration.broker_epoch
 
     def publish(self, changes: list[tuple[str, Any]]) -> None:
-        partitions = [key for table, key in changes if table == "partitions"]
-        brokers = [key for table, key in changes if table == "brokers"]
-        if partitions or brokers:
-            self.replica_manager.apply_delta(partitions, self.image)
-        if any(table == "topics" for table, _ in changes):
+        tables = dict(changes)
+        if "partitions" in tables:
+            self.replica_manager.apply_delta([key for table, key in changes if table == "partitions"], self.image)
+        if "topics" in tables:
             before, self._published_topics = self._published_topics, dict(self.image.topics)
             for topic, topic_id in before.items():
                 if self.image.topics.get(topic) != topic_id:

@@ -35,6 +35,7 @@ from fencepost.model.protocol.group import (
 )
 
 AnyKey = OffsetKey | GroupKey | ConsumerKey
+_NO_OFFSET = OffsetValue(-1, -1, "", -1, 0)
 
 
 class GroupOffsets(GroupLoader):
@@ -188,12 +189,15 @@ class GroupOffsets(GroupLoader):
         if partitions is None:
             partitions = tuple(sorted(partition for group_id, partition in offsets if group_id == request.group))
         unstable = self.pending_partitions(shard, request.group, partitions) if request.require_stable else ()
-        found = [(one, None if one in unstable else offsets.get((request.group, one))) for one in partitions]
+        found, epochs, metadata = [], [], []
+        for one in partitions:
+            value = (None if one in unstable else offsets.get((request.group, one))) or _NO_OFFSET
+            found.append((one, value.offset))
+            epochs.append(value.leader_epoch)
+            metadata.append(value.metadata)
         response = OffsetFetchResponse(
-            errors.UNSTABLE_OFFSET_COMMIT if unstable else None,
-            tuple((partition, -1 if value is None else value.offset) for partition, value in found), shard.epoch,
-            tuple(-1 if value is None else value.leader_epoch for _, value in found), unstable,
-            tuple("" if value is None else value.metadata for _, value in found))
+            errors.UNSTABLE_OFFSET_COMMIT if unstable else None, tuple(found), shard.epoch, tuple(epochs), unstable,
+            tuple(metadata))
         if request.confirm_leadership and not unstable and not self.begin_confirmation(shard):
             reply.send(OffsetFetchResponse(errors.COORDINATOR_NOT_AVAILABLE, (), shard.epoch))
             return

@@ -10,6 +10,7 @@ from fencepost.model.broker.authorizer import Authorizer
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.records import AccessControlEntryRecord as Acl
+from fencepost.model.metadata.records import RemoveAccessControlEntryRecord
 from fencepost.model.protocol.controller import AdminRequest
 
 CONFIG = dataclasses.replace(
@@ -54,6 +55,16 @@ def test_a_decision_is_recorded_if_the_resource_has_an_acl() -> None:
     events = [event for event in simulation.recorder.events if event.f == "authorised"]
     assert [(event.key, event.value["allowed"], event.value["metadata_offset"]) for event in events] == [
         ("topic:orders", False, 5)]
+
+
+def test_a_decision_follows_a_change_of_the_acls() -> None:
+    image, deny = MetadataImage(), Acl("User:x", "READ", "DENY", "topic", "orders")
+    authorizer = Authorizer(two_nodes()[2], CONFIG, image)
+    decisions = [authorizer.authorise("User:x", "READ", "topic", "orders")]
+    for offset, record in enumerate((deny, RemoveAccessControlEntryRecord(*deny))):
+        image.apply(record, offset)
+        decisions.append(authorizer.authorise("User:x", "READ", "topic", "orders"))
+    assert decisions == [True, False, True]
 
 
 def test_the_administrator_is_the_first_super_user() -> None:
