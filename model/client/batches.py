@@ -56,7 +56,7 @@ class ProducerBatches:
     @property
     def in_flight(self) -> int:
         """The number of batches in flight."""
-        return sum(batch.state == IN_FLIGHT for batch in self.all)
+        return [batch.state for batch in self.all].count(IN_FLIGHT)
 
     @property
     def are_in_doubt(self) -> bool:
@@ -65,10 +65,17 @@ class ProducerBatches:
 
     def next_to_send(self, most_in_flight: int) -> ProducerBatch | None:
         """Return the batch that may be sent now, or None."""
-        rest = next((batch for batch in self.all[:self.due] if batch.state in (WAITING, PREPARING)), None)
-        if rest is None or rest.state == PREPARING or self.refusal is not None or self.in_flight >= most_in_flight:
-            return None
-        return None if rest.sent and rest is not self.open[0] else rest
+        for batch in self.all[:self.due]:
+            if batch.state == PREPARING:
+                break
+            if batch.state == WAITING:
+                if self.refusal is not None or (len(self.all) > 1 and self._must_wait(batch, most_in_flight)):
+                    break
+                return batch
+        return None
+
+    def _must_wait(self, batch: ProducerBatch, most_in_flight: int) -> bool:
+        return self.in_flight >= most_in_flight or (batch.sent > 0 and batch is not self.open[0])
 
     def begin_epoch(self) -> None:
         """Renumber the unacknowledged batches from sequence 0."""

@@ -54,6 +54,14 @@ class ClientNode(Node):
     busy_until_us: the application starts no operation before this time.
     """
 
+    # With those of `Node` there are too many attributes for Python's compact instance dictionaries.
+    __slots__ = (
+        "_alarm", "_clients", "_group_administrator", "_next", "_open", "_operations", "_produced", "_recorder",
+        "_runners", "_second_consumer", "_transactions", "_when_polling", "administrator", "background", "bootstrap",
+        "busy_until_us", "composer", "config", "connections", "consumer", "consumers_made", "coordinators", "index",
+        "metadata", "principal", "process", "producer", "producer_config", "stream", "transactional_producers",
+    )
+
     def __init__(
         self, node_id: int, name: str, simulation: Simulation, network: Network, index: int, config: ClientConfig,
         bootstrap: tuple[int, ...], recorder: Recorder, clients: int,
@@ -116,7 +124,7 @@ class ClientNode(Node):
     @property
     def is_free(self) -> bool:
         """Whether the application has no other work, and so is in its poll loop."""
-        return self._open is None and self.now_us >= self.busy_until_us
+        return self._open is None and self.scheduler.now_us >= self.busy_until_us
 
     @property
     def is_polling(self) -> bool:
@@ -205,8 +213,9 @@ class ClientNode(Node):
         if self._when_polling:
             self.schedule(max(0, self.busy_until_us - self.now_us), self._resume_polling)
         if self._next < len(self._operations):
-            begin_us = max(self._operations[self._next]["at_us"], self.busy_until_us)
-            self._alarm = self.schedule(max(0, begin_us - self.now_us), self.begin_next)
+            at_us, now_us = self._operations[self._next]["at_us"], self.scheduler.now_us
+            begin_us = at_us if at_us > self.busy_until_us else self.busy_until_us
+            self._alarm = self.schedule(begin_us - now_us if begin_us > now_us else 0, self.begin_next)
 
     def begin_next(self) -> None:
         """Start the next operation, if there still is one."""
@@ -229,7 +238,7 @@ class ClientNode(Node):
         """Record the invocation. The operation's runner calls this once, before its first request."""
         operation.key, operation.value = key, value
         if operation.owner is None:
-            self._recorder.client(self.now_us, INVOKE, operation.f, self.process, key, value)
+            self._recorder.client(self.scheduler.now_us, INVOKE, operation.f, self.process, key, value)
         operation.timer = self.schedule(timeout_us, self.abandon, operation, errors.TIMED_OUT)
 
     def complete(
@@ -247,7 +256,7 @@ class ClientNode(Node):
             return
         self._open = None
         self._recorder.client(
-            self.now_us, type_, operation.f, self.process, operation.key, whole, error, epochs if epochs else None)
+            self.scheduler.now_us, type_, operation.f, self.process, operation.key, whole, error, epochs or None)
         if type_ == INFO:
             self._retire(operation)
         self._schedule_next()
@@ -314,12 +323,12 @@ class ClientNode(Node):
     ) -> None:
         """Send a request, and track the state of the connection."""
         if channel == "join":  # a join lasts a whole rebalance, and has a connection of its own
-            super().request(destination, channel, request, timeout_us, callback, *context)
+            self.network.request(self, destination, channel, request, timeout_us, callback, context, None)
             return
         self.connections.note_request(destination)
-        super().request(
-            destination, channel, request, timeout_us, self._on_answer, destination, callback, context,
-            on_idle_end=on_idle_end)
+        self.network.request(
+            self, destination, channel, request, timeout_us, self._on_answer, (destination, callback, context),
+            on_idle_end)
 
     def _on_answer(
         self, response: Any, broker: int, callback: Callable[..., None], context: tuple[Any, ...]
@@ -334,7 +343,7 @@ class ClientNode(Node):
 
     def _on_metadata(self, response: MetadataResponse | None, then: Callable[..., None], args: tuple[Any, ...]) -> None:
         if response is not None:
-            self.metadata.update(response, self.now_us)
+            self.metadata.update(response, self.scheduler.now_us)
         then(*args)
 
     def try_later(self, operation: Operation, step: Callable[..., None], *args: Any) -> None:
@@ -348,7 +357,7 @@ class ClientNode(Node):
         """Call `then(leader, leader epoch, *args)` when the leader is known, if the operation is still open."""
         if not operation.is_open:
             return
-        leader, epoch = self.metadata.leader_of(topic, partition, self.now_us)
+        leader, epoch = self.metadata.leader_of(topic, partition, self.scheduler.now_us)
         if leader >= 0:
             operation.absences = operation.lookups = 0
             then(leader, epoch, *args)

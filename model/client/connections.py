@@ -51,13 +51,13 @@ class Connections:
 
     def note_answer(self, broker: int, answered: bool) -> None:
         """Record a response, or a broken connection."""
-        peer, config = self._peers[broker], self._client.config
+        peer = self._peers[broker]
         peer.in_flight -= 1
         peer.is_ready, peer.is_connecting = answered, False
         if answered:
             peer.failures = 0
         else:
-            peer.retry_us = self._client.now_us + config.backoff_us(peer.failures) // 2
+            peer.retry_us = self._client.now_us + self._client.config.backoff_us(peer.failures) // 2
             peer.failures += 1
 
     def least_loaded(self, brokers: Sequence[int]) -> int:
@@ -65,9 +65,18 @@ class Connections:
         first = self._client.stream.below(len(brokers))
         order = [*brokers[first:], *brokers[:first]]
         peers = self._peers
-        ready = [broker for broker in order if peers[broker].is_ready]
-        if ready:
-            return min(ready, key=lambda broker: peers[broker].in_flight)
+        best = None
+        for broker in order:
+            peer = peers[broker]
+            if peer.is_ready:
+                if not peer.in_flight:
+                    return broker
+                if best is None or peer.in_flight < peers[best].in_flight:
+                    best = broker
+        return self._best_unconnected(order) if best is None else best
+
+    def _best_unconnected(self, order: list[int]) -> int:
+        peers = self._peers
         connecting = [broker for broker in order if peers[broker].is_connecting]
         if connecting:
             return connecting[0]

@@ -9,6 +9,7 @@ Not modelled: fetching from followers (KIP-392).
 """
 
 from dataclasses import replace
+from itertools import filterfalse
 from typing import TYPE_CHECKING, Any
 
 from fencepost.histories.event import FAIL, OK
@@ -151,7 +152,7 @@ class Consumer:
     def _find_positions(self, operation: Operation, member: Membership) -> None:
         if not operation.is_open:
             return
-        missing = tuple(tp for tp in member.readable if tp not in member.positions)
+        missing = tuple(filterfalse(member.positions.__contains__, member.readable))
         if missing:
             self._client.coordinators.find(member.group, operation, self._ask_positions, operation, member, missing)
         else:
@@ -354,7 +355,7 @@ class Consumer:
         """Record the invocation of `fetch_offsets`."""
         data, client = operation.data, self._client
         value = {
-            "partitions": [partition_name((topic, index)) for topic, index in data["partitions"]],
+            "partitions": list(map(partition_name, data["partitions"])),
             "require_stable": data.get("require_stable", True),
         }
         client.invoke(operation, data["group"], value, client.config.default_api_timeout_us)
@@ -368,7 +369,7 @@ class Consumer:
             return
         principal = client.administrator if operation.f == "final-offsets" else client.principal
         request = messages.OffsetFetchRequest(
-            data["group"], tuple((topic, index) for topic, index in data["partitions"]),
+            data["group"], tuple(map(tuple, data["partitions"])),
             data.get("require_stable", True), principal)
         client.request(
             coordinator, "group", request, client.config.request_timeout_us // 3, self._on_offsets, coordinator,

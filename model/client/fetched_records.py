@@ -38,7 +38,8 @@ def visible_records(response: FetchResponse, position: int, read_committed: bool
             if not batch.marker.committed:
                 aborting.discard(batch.producer_id)
         elif not (batch.is_transactional and batch.producer_id in aborting):
-            records += [record for record in batch.records if record.offset >= position]
+            is_whole = batch.base_offset >= position
+            records += batch.records if is_whole else [record for record in batch.records if record.offset >= position]
         if limit is not None and len(records) >= limit:
             return Fetched(records[:limit], records[limit - 1].offset + 1, batch.leader_epoch)
         if batch.end_offset > position:

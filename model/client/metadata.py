@@ -6,7 +6,7 @@ higher leader epoch for the same topic id. It accepts everything else.
 Not modelled: racks, replicas and the list of brokers. Clients use their bootstrap list, which has all brokers.
 """
 
-from fencepost.model.protocol.data import MetadataResponse
+from fencepost.model.protocol.data import MetadataResponse, PartitionMetadata
 
 #: (leader, leader epoch) of an unknown partition.
 UNKNOWN = (-1, -1)
@@ -20,8 +20,8 @@ class Metadata:
     def __init__(self, max_age_us: int) -> None:
         self._max_age_us = max_age_us
         self._updated_us = 0
-        #: The topics of the last response, while the same response would change nothing.
-        self._topics: object = None
+        #: The topics of the last response, each while the same description would change nothing.
+        self._topics: dict[str, object] = {}
         self._topic_ids: dict[str, str] = {}
         #: topic -> (leader, leader epoch) by partition
         self._leaders: dict[str, list[tuple[int, int]]] = {}
@@ -31,27 +31,27 @@ class Metadata:
     def update(self, response: MetadataResponse, now_us: int) -> None:
         """Update the cache from a response that lists all topics."""
         self._updated_us = now_us
-        if response.topics == self._topics:
+        last = self._topics
+        if response.topics == last:
             return
-        self._topics = response.topics
-        leaders: dict[str, list[tuple[int, int]]] = {}
-        for topic, (topic_id, partitions) in response.topics.items():
-            known = self._leaders.get(topic, ()) if self._topic_ids.get(topic) == topic_id else ()
-            leaders[topic] = [
-                (partition.leader, partition.leader_epoch)
-                if self._is_newest_epoch(topic_id, index, partition.leader_epoch)
-                else known[index] if index < len(known) else UNKNOWN
-                for index, partition in enumerate(partitions)
-            ]
-        self._topic_ids = {topic: topic_id for topic, (topic_id, _) in response.topics.items()}
-        self._leaders = leaders
+        self._topics = dict(response.topics)
+        leaders, topic_ids = {}, {}
+        for topic, described in response.topics.items():
+            topic_ids[topic] = described[0]
+            leaders[topic] = self._leaders[topic] if described == last.get(topic) else self._merged(topic, *described)
+        self._leaders, self._topic_ids = leaders, topic_ids
 
-    def _is_newest_epoch(self, topic_id: str, index: int, leader_epoch: int) -> bool:
-        """Return whether no higher epoch was seen for the partition; if so, remember this one."""
-        if leader_epoch < self._epochs.get((topic_id, index), -1):
-            return False
-        self._epochs[(topic_id, index)] = leader_epoch
-        return True
+    def _merged(self, topic: str, topic_id: str, partitions: tuple[PartitionMetadata, ...]) -> list[tuple[int, int]]:
+        """Return the topic's leaders. A partition keeps the known one if a higher epoch was seen for it."""
+        known = self._leaders[topic] if self._topic_ids.get(topic) == topic_id else ()
+        leaders = []
+        for index, (leader, leader_epoch, _) in enumerate(partitions):
+            if leader_epoch >= self._epochs.get((topic_id, index), -1):
+                self._epochs[topic_id, index] = leader_epoch
+                leaders.append((leader, leader_epoch))
+            else:
+                leaders.append(known[index] if index < len(known) else UNKNOWN)
+        return leaders
 
     def partitions_of(self, topic: str) -> int | None:
         """How many partitions the topic has, None when it is not known."""
@@ -72,7 +72,7 @@ class Metadata:
     def leader_of(self, topic: str, partition: int, now_us: int) -> tuple[int, int]:
         """Return (leader, leader epoch), or `UNKNOWN` if the entry is missing, expired or invalidated."""
         leaders = self._leaders.get(topic, ())
-        if partition >= len(leaders) or self.is_expired(now_us):
+        if partition >= len(leaders) or now_us - self._updated_us > self._max_age_us:
             return UNKNOWN
         return leaders[partition]
 
@@ -81,4 +81,4 @@ class Metadata:
         leaders = self._leaders.get(topic, ())
         if partition < len(leaders):
             self._leaders[topic][partition] = UNKNOWN
-            self._topics = None
+            self._topics[topic] = None

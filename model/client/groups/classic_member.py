@@ -229,7 +229,8 @@ class ClassicMember(GroupMember):
         if self.is_closed or self._joining or generation != self.generation:
             return
         error = errors.DISCONNECTED if response is None else response.error
-        self.note_answer(coordinator, error)
+        if error is not None:
+            self.note_answer(coordinator, error)
         if self.generation == NO_GENERATION:
             return
         if error == errors.REBALANCE_IN_PROGRESS and self._on_rebalance_begun():

@@ -56,6 +56,7 @@ class GroupMember(Membership):
     def _has_stopped_polling(self) -> bool:
         if self._client.is_free:
             self._polled_us = self._client.now_us
+            return False
         return self._client.now_us - self._polled_us > self._client.config.max_poll_interval_us
 
     def _observe_heartbeats(self, is_sending: bool) -> None:
