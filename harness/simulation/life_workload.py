@@ -7,6 +7,7 @@ In every seed, the topic that tests the recovered cluster is deleted and created
 """
 
 from collections.abc import Callable
+from operator import itemgetter
 from typing import Any
 
 from fencepost.harness.simulation.life_cycles import NAME, LifeCycles
@@ -50,7 +51,7 @@ def with_life_cycles(
             reads += _reads_during(operation, rng, clients)
     plain = thinned(plain, len(writes) + len(reads) // 2, rng, times)
     operations = [*plain, *writes, *reads, *_late_recreation(plain), *_final_reads(writes, rng, times)]
-    return sorted(operations, key=lambda operation: operation["at_us"])
+    return sorted(operations, key=itemgetter("at_us"))
 
 
 def _lives(life: Callable[[], Operations], rng: Stream, clients: int, times: Phases) -> Operations:
@@ -83,8 +84,8 @@ def _busy_partitions(plain: Operations) -> list[list[Any]]:
 def thinned(plain: Operations, number: int, rng: Stream, times: Phases) -> Operations:
     """Return the operations without `number` of those in `_THINNED`, but with at least three quarters of them."""
     places = [
-        place for place, operation in enumerate(plain) if _is_load(operation, times)
-        and operation["f"] in _THINNED and not operation.keys() & {"restart", "busy_us", "batches"}]
+        place for place, operation in enumerate(plain) if operation["f"] in _THINNED and _is_load(operation, times)
+        and operation.keys().isdisjoint(("restart", "busy_us", "batches"))]
     dropped = set(rng.sample(places, min(number, len(places) // 4)))
     return [operation for place, operation in enumerate(plain) if place not in dropped]
 

@@ -28,6 +28,7 @@ field `quiet` says whether it is "load" or a "service" test. Its field `pause_us
 
 from collections.abc import Mapping, Sequence
 from itertools import chain, pairwise
+from operator import itemgetter
 from typing import Any, Protocol
 
 from fencepost.harness.simulation.invalid_requests import generate_invalid_requests
@@ -67,6 +68,7 @@ _MIX = (
 _ACKS = ((-1, 8), (1, 1), (0, 1))
 #: The purpose of an operation in the recovery period.
 _RECOVERY_LOAD, _SERVICE = {"quiet": "load"}, {"quiet": "service"}
+_time = itemgetter("at_us")
 
 Operations = list[dict[str, Any]]
 
@@ -102,14 +104,16 @@ def generate_workload(
     operations = generator.preparations(times.faults_us * _CREATE_AT // 10)
     mean_us = 1_000_000 // (rng.weighted(_LOADS) if varies else _LOAD)
     at_us, are_denials_deleted = times.faults_us * 6 // 10, False
-    while at_us < services_us(times):
+    end_us = services_us(times)
+    while at_us < end_us:
         quiet = at_us >= times.heal_us
         if quiet and not are_denials_deleted:
             operations += generator.denial_deletions(at_us)
             are_denials_deleted = True
         generated = generator.recovery_operation(at_us) if quiet else generator.operations(at_us)
         operations += generated
-        at_us += sum(rng.between(1, 2 * mean_us) for _ in generated) * (2 if quiet else 1)
+        for _ in generated:
+            at_us += (1 + rng.below(2 * mean_us)) * (2 if quiet else 1)
     operations += generate_invalid_requests(
         rng, TOPICS, shape.broker_ids(), shape.clients, times.faults_us, times.heal_us)
     operations += late_services(shape.clients, client, times, config.replica_fetch_wait_max_us)
@@ -271,6 +275,7 @@ class _WorkloadGenerator:
         self._idle = {
             (topic, index): rng.between(*_IDLE_CYCLE_US) if varies else 0 for topic, index in idle}
         self._idle_from_us = begin_us
+        self._partitions = [(topic, index) for topic, index in partitions_of(TOPICS)]
         #: The number of partitions of each extra topic that should exist.
         self._extra: dict[str, int] = {}
         self._denials: Operations = []
@@ -319,9 +324,7 @@ class _WorkloadGenerator:
         rng = self._rng
         operation = {"at_us": at_us, "client": client, "f": f}
         if f == "produce":
-            active = [[topic, index] for topic, index in partitions_of(TOPICS)
-                      if not self._is_idle(topic, index, at_us)]
-            return {**operation, **self._produce(*rng.choice(active))}
+            return operation | self._produce(*rng.choice(self._active_partitions(at_us)))
         if f in ("poll", "commit-offsets", "subscribe"):
             return {**operation, **membership(client)}
         if f == "fetch-offsets":
@@ -340,11 +343,12 @@ class _WorkloadGenerator:
             return {**operation, "key": partition, "replicas": rng.sample(self._shape.broker_ids(), self._factor)}
         return operation
 
-    def _is_idle(self, topic: str, partition: int, at_us: int) -> bool:
-        cycle_us = self._idle.get((topic, partition))
-        if cycle_us is None or at_us >= self._idle_from_us:
-            return cycle_us is not None
-        return cycle_us > 0 and at_us % cycle_us > cycle_us // 5
+    def _active_partitions(self, at_us: int) -> list[tuple[str, int]]:
+        active = list(self._partitions)
+        for partition, cycle_us in self._idle.items():
+            if at_us >= self._idle_from_us or (cycle_us > 0 and at_us % cycle_us > cycle_us // 5):
+                active.remove(partition)
+        return active
 
     def _produce(self, topic: str, partition: int) -> dict[str, Any]:
         rng = self._rng
@@ -428,10 +432,6 @@ def _pipelined(rng: RandomSource, operation: dict[str, Any], client: ClientConfi
         return operation
     linger_us = rng.choice((0, client.request_timeout_us // 60, client.request_timeout_us // 15))
     return {**operation, "batches": rng.between(2, 5), "linger_us": linger_us}
-
-
-def _time(operation: dict[str, Any]) -> int:
-    return int(operation["at_us"])
 
 
 def partitions_of(topics: Sequence[str]) -> list[list[Any]]:
