@@ -98,12 +98,18 @@ class Learner:
             self.peer.node.schedule(self.peer.config.tick_time_us // _PAUSES_PER_TICK, self._connect)
 
     def _check_leader(self) -> None:
+        """Check the leader every half tick, but skip the checks that come too early for either limit."""
         if not self._active:
             return
         if self.has_lost_leader():
             self.peer.look_for_leader()
-        else:
-            self.peer.node.schedule(self.peer.config.tick_time_us // 2, self._check_leader)
+            return
+        config, half_tick_us = self.peer.config, self.peer.config.tick_time_us // 2
+        left_us = min(config.sync_limit_ticks, config.init_limit_ticks) * config.tick_time_us - self._silent_us()
+        self.peer.node.schedule(max(1, left_us // half_tick_us) * half_tick_us, self._check_leader)
+
+    def _silent_us(self) -> int:
+        return self.peer.node.now_us - (self._heard_us if self._registered else self._began_us)
 
     def _send(self, message: Any) -> None:
         if self._connection is not None:
@@ -130,8 +136,7 @@ class Learner:
         """Return whether the leader has been silent for syncLimit ticks, or initLimit ticks before serving begins."""
         config = self.peer.config
         ticks = config.sync_limit_ticks if self._serving else config.init_limit_ticks
-        since_us = self._heard_us if self._registered else self._began_us
-        return self.peer.node.now_us - since_us >= ticks * config.tick_time_us
+        return self._silent_us() >= ticks * config.tick_time_us
 
     def is_acceptable_epoch(self, epoch: int) -> bool:
         """Return whether the epoch is not older than the one that this learner has already accepted."""
