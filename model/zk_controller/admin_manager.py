@@ -7,7 +7,8 @@ configurations and ACLs. A sequential znode under /config/changes or /kafka-acl-
 
 The model is more careful than 3.9 in two ways, so that no update is lost. It writes topic and configuration znodes by
 compare-and-set. And it acknowledges a deletion when the topic's znode is gone, not when this broker's cache has dropped
-the topic (in between, a creation would get TOPIC_ALREADY_EXISTS).
+the topic (in between, a creation would get TOPIC_ALREADY_EXISTS). It reads that znode once its own controller is
+no longer working on the topic.
 """
 
 from typing import Any, Protocol
@@ -221,8 +222,13 @@ class ZkAdminManager:
             self._await_deletion(name, topic_id, self._deadline_us(), done)
 
     def _await_deletion(self, name: str, topic_id: str, deadline_us: int, done: AdminCallback) -> None:
-        self._client.request_all(
-            [zk.GetDataOp(znodes.topic_path(name))], self._check_deletion, name, topic_id, deadline_us, done)
+        controller = self._controller.parts
+        is_pending = controller.is_active and controller.context.topics.get(name) == topic_id
+        if is_pending and self._node.now_us < deadline_us:
+            self._node.schedule(POLL_US, self._await_deletion, name, topic_id, deadline_us, done)
+        else:
+            self._client.request_all(
+                [zk.GetDataOp(znodes.topic_path(name))], self._check_deletion, name, topic_id, deadline_us, done)
 
     def _check_deletion(
         self, outcomes: list[ZkOutcome], name: str, topic_id: str, deadline_us: int, done: AdminCallback
