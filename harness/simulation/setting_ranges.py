@@ -64,7 +64,7 @@ SERVER_RANGES: dict[str, Ranges] = {
 #: Segments so short, and a cleaner so busy, that the internal topics are compacted many times in a run.
 COMPACTION_RANGES: Ranges = {"log.roll.ms": (20, 1000), "log.cleaner.backoff.ms": (100, 1500)}
 ENSEMBLE_RANGES: Ranges = {
-    "tickTime": (100, 300), "initLimit": (3, 15), "syncLimit": (2, 8), "snapCount": (20, 400),
+    "tickTime": (100, 300), "initLimit": (3, 15), "syncLimit": (2, 8), "snapCount": (10, 200),
     "fastleader.minNotificationInterval": (5, 80), "fastleader.maxNotificationInterval": (100, 1500)}
 #: These times are in Kafka's scale, because the profile shortens the settings of clients.
 CONSUMER_RANGES: Ranges = {

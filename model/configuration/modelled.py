@@ -294,7 +294,7 @@ class ZooKeeperConfig:
     sync_limit_ticks: int = _number("syncLimit", 5, low=1)
     min_session_timeout_us: int = _ms("minSessionTimeout", -1, low=-1)
     max_session_timeout_us: int = _ms("maxSessionTimeout", -1, low=-1)
-    snap_count: int = _number("snapCount", 100_000, 200, low=2)
+    snap_count: int = _number("snapCount", 100_000, 100, low=2)
     min_notification_interval_us: int = _ms("fastleader.minNotificationInterval", 200, 20, low=1)
     max_notification_interval_us: int = _ms("fastleader.maxNotificationInterval", 60_000, 1000, low=1)
     client_spin_delay_us: int = _ms("fencepost.zookeeper.client.spin.delay.ms", 1000, 100)

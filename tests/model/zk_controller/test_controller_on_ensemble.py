@@ -16,7 +16,7 @@ from fencepost.model.kernel.randomness import Stream
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.cluster_metadata import ClusterMetadata
 from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient
-from fencepost.model.zk_controller.persistent_paths import create_chroot
+from fencepost.model.zk_controller.persistent_paths import create_chroot, create_persistent_paths
 from fencepost.model.zookeeper.client import ClientTimeouts, ZooKeeperClient
 from fencepost.model.zookeeper.peer import QuorumPeer
 from fencepost.model.zookeeper.transactions import Transaction
@@ -258,3 +258,29 @@ def test_after_any_faults_the_controller_and_the_ensemble_agree(seed):
     chaos = Chaos(seed)
     chaos.run(40)
     chaos.check()
+
+
+def test_processes_that_start_together_create_the_missing_paths_and_a_later_one_writes_nothing() -> None:
+    ensemble = Ensemble()
+    ensemble.settle()
+    host = ensemble.client()
+    ensemble.ask(host, "create", znodes.BROKERS, None)
+    answers: list[str | None] = []
+
+    def start() -> None:
+        node = ensemble.client()
+        client = KafkaZkClient(
+            node, 10, lambda listener: ZooKeeperClient(node, node.timeouts, node.servers, "", listener))
+        client.start()
+        create_persistent_paths(client, answers.append)
+
+    for _ in range(3):
+        start()
+    ensemble.run(SECOND)
+    assert answers == [None] * 3
+    assert all(ensemble.ask(host, "exists", path).error is None for path in znodes.PERSISTENT_PATHS)
+    before = ensemble.ask(host, "create", "/before", None).stat.czxid
+    start()
+    ensemble.run(SECOND)
+    assert answers == [None] * 4
+    assert ensemble.ask(host, "create", "/after", None).stat.czxid == before + 3  # after two new sessions
