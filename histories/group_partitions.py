@@ -6,7 +6,6 @@ OFFSETS_TOPIC = "__consumer_offsets"
 TRANSACTIONS_TOPIC = "__transaction_state"
 
 
-@lru_cache
 def java_hash(text: str) -> int:
     """Return Java's String.hashCode: a signed 32-bit hash of the UTF-16 code units."""
     value = 0
@@ -16,6 +15,7 @@ def java_hash(text: str) -> int:
     return value - (1 << 32) if value >= 1 << 31 else value
 
 
+@lru_cache(maxsize=1024)
 def group_partition(group_id: str, partitions: int) -> int:
     """Return the group's partition: the hash of its id without the sign bit, modulo the number of partitions."""
     return (java_hash(group_id) & 0x7FFFFFFF) % partitions

@@ -56,8 +56,10 @@ class ConsumerRequests:
 
     def complete(self, partition: Partition, role_changed: bool) -> None:
         """Answer the fetches that can now read something, or all of them if the role changed."""
+        if partition.name not in self._waiting:
+            return
         still = []
-        for request, reply, timer in self._waiting.pop(partition.name, ()):
+        for request, reply, timer in self._waiting.pop(partition.name):
             if role_changed or partition.readable_end(request.read_committed) > request.fetch_offset:
                 cancel(timer)
                 self._send(partition, request, self.read_after_wait(partition, request), reply)

@@ -60,7 +60,8 @@ class Directories:
 
     def offline_logs(self) -> list[str]:
         """Return the logs in failed directories, including those whose data is lost."""
-        return [log for index in sorted(self._node.disk.failed_directories) for log in self.logs_in(index)]
+        failed = self._node.disk.failed_directories
+        return [log for index in sorted(failed) for log in self.logs_in(index)] if failed else []
 
     def is_offline(self, log: str) -> bool:
         """Return whether the log is in a failed directory."""

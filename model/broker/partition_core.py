@@ -5,11 +5,13 @@ of producers (`partition_producers`); appends, truncation and delayed produces (
 (`partition`).
 """
 
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from fencepost.model.broker.storage.replica_log import ReplicaLog
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
+from fencepost.model.kernel.scheduler import Timer
 from fencepost.model.protocol.data import FetchRequest
 from fencepost.model.protocol.records import Record, RecordBatch
 
@@ -48,7 +50,8 @@ class PendingIsr(NamedTuple):
     partition_epoch: int
 
 
-class DelayedProduce(NamedTuple):
+@dataclass(slots=True)
+class DelayedProduce:
     """A produce with acks=all that waits for the high watermark. batch: None for a duplicate."""
 
     required_offset: int
@@ -57,6 +60,7 @@ class DelayedProduce(NamedTuple):
     context: tuple[Any, ...]
     deadline_us: int
     batch: RecordBatch | None
+    timer: Timer
 
 
 class VerificationGuard:
@@ -173,10 +177,18 @@ def record_id(record: Record) -> str:
 
 def record_names(batch: RecordBatch) -> dict[str, Any]:
     """Return the fields of an observation that name a batch's records. A whole payload has one name and a count."""
+    if batch.names is None:
+        batch.names = _names(batch)  # type: ignore[misc]  # mypy misses the inherited slot
+    if batch.payload is None or batch.is_thinned:
+        return {"records": batch.names[:]}
+    return {"records": batch.names[:], "count": batch.end_offset - batch.base_offset}
+
+
+def _names(batch: RecordBatch) -> list[str]:
     if batch.payload is not None and batch.is_thinned:
-        return {"records": [f"{batch.payload.name}#{offset - batch.base_offset}" for offset in batch.record_offsets]}
+        return [f"{batch.payload.name}#{offset - batch.base_offset}" for offset in batch.record_offsets]
     if batch.payload is not None:
-        return {"records": [batch.payload.name], "count": batch.end_offset - batch.base_offset}
+        return [batch.payload.name]
     if batch.marker is not None and batch.records:
-        return {"records": [f"{batch.marker.outcome} {batch.producer_id}/{batch.producer_epoch}"]}
-    return {"records": list(map(record_id, batch.records))}
+        return [f"{batch.marker.outcome} {batch.producer_id}/{batch.producer_epoch}"]
+    return list(map(record_id, batch.records))

@@ -5,6 +5,7 @@ from typing import Any
 from fencepost.model.broker.partition_core import FOLLOWER, LEADER, DelayedProduce, record_names
 from fencepost.model.broker.partition_producers import PartitionProducers
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD
+from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.records import Marker, Payload, Record, RecordBatch
 
@@ -88,9 +89,9 @@ class PartitionLog(PartitionProducers):
         self, batch: RecordBatch | None, required_offset: int, timeout_us: int, answer: Any, *context: Any
     ) -> None:
         """Call `answer(error or None, *context)` when the high watermark reaches `required_offset`, or on failure."""
+        timer = self._node.schedule(timeout_us, self._expire_waiting)
         self.waiting.append(DelayedProduce(
-            required_offset, self.leader_epoch, answer, context, self._node.now_us + timeout_us, batch))
-        self._node.schedule(timeout_us, self._expire_waiting)
+            required_offset, self.leader_epoch, answer, context, self._node.now_us + timeout_us, batch, timer))
         if self.high_watermark >= required_offset:
             self.complete_waiting()
 
@@ -102,6 +103,7 @@ class PartitionLog(PartitionProducers):
         self.waiting = [entry for entry in self.waiting if self.high_watermark < entry.required_offset]
         enough = self.has_enough_replicas()
         for entry in done:
+            cancel(entry.timer)
             if enough and entry.batch is not None:
                 value = {
                     "topic_id": self.topic_id, "base_offset": entry.batch.base_offset, "acks": -1,
@@ -118,7 +120,7 @@ class PartitionLog(PartitionProducers):
 
     def _expire_waiting(self) -> None:
         now_us = self._node.now_us
-        expired = self.waiting and [entry for entry in self.waiting if entry.deadline_us <= now_us]
+        expired = [entry for entry in self.waiting if entry.deadline_us <= now_us]
         if expired:
             self.waiting = [entry for entry in self.waiting if entry.deadline_us > now_us]
             for entry in expired:

@@ -5,6 +5,7 @@ A simulated client's records are Python values, and each counts as `BYTES_PER_RE
 """
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import NamedTuple
 
 #: Sequence numbers wrap around after this one.
@@ -50,8 +51,20 @@ class Payload(NamedTuple):
     max_timestamp_us: int
 
 
-class RecordBatch(NamedTuple):
+class _Named:
+    """names: the names of the records in the history, once a replica has needed them. A changed copy has none."""
+
+    __slots__ = ("names",)
+
+    def __post_init__(self) -> None:
+        self.names: list[str] | None = None
+
+
+@dataclass(slots=True)
+class RecordBatch(_Named):
     """The records of one append. They have the offsets from `base_offset` up to the exclusive `end_offset`.
+
+    All replicas share one object, so it is never changed. It is not frozen, because that makes it slow to create.
 
     records: empty for a payload without keys. Compaction removes records, but keeps the offsets of the batch.
     base_sequence: the sequence number of the first record; -1 for a plain producer, a coordinator or a marker.

@@ -10,6 +10,7 @@ of each leader epoch, which Kafka does not (see `Compaction.marks_epoch_start`).
 """
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from fencepost.model.broker.storage.replica_log import ReplicaLog
 from fencepost.model.protocol.records import Record, RecordBatch
@@ -84,7 +85,7 @@ class Compaction:
     def _with_horizon(self, batch: RecordBatch) -> RecordBatch:
         if batch.delete_horizon_us is not None:
             return batch
-        return batch._replace(delete_horizon_us=self._now_us + self._retention_us)
+        return replace(batch, delete_horizon_us=self._now_us + self._retention_us)
 
     def _is_needed(self, batch: RecordBatch, previous: RecordBatch | None) -> bool:
         """Return whether a batch without records stays. previous: the last batch that stays before it."""
@@ -117,4 +118,4 @@ class Compaction:
 def _thinned(batch: RecordBatch, records: tuple[Record, ...]) -> RecordBatch:
     """Return the batch with only these of its records, and its size in proportion."""
     size_bytes = max(1, batch.size_bytes * len(records) // max(1, len(batch.records)))
-    return batch._replace(records=records, size_bytes=size_bytes, is_thinned=True)
+    return replace(batch, records=records, size_bytes=size_bytes, is_thinned=True)

@@ -62,7 +62,8 @@ class GroupMembership(GroupRebalance):
     ) -> str | None:
         """Return `member_error`. If a bug lets an unknown member pass, the handler fails, as in Kafka."""
         error = self.member_error(group, member_id, instance_id)
-        observe_unfenced(self._node, group, request, member_id, instance_id, error, reply)
+        if instance_id is not None:
+            observe_unfenced(self._node, group, request, member_id, instance_id, error, reply)
         return errors.UNKNOWN_SERVER_ERROR if error is None and member_id not in group.members else error
 
     def is_other_generation(self, group: Group, generation: int) -> bool:

@@ -1,5 +1,7 @@
 """A replica's log keeps, serves and loses whole batches, and derives its producers and transactions from them."""
 
+from dataclasses import replace
+
 import pytest
 from kernel_nodes import two_nodes
 from record_batches import batch, marker, transactional
@@ -66,7 +68,7 @@ def test_five_batches_of_a_producer_are_remembered_whatever_their_size() -> None
     producers = log_of(*sent).producers
     assert [producers.duplicate_of(each) for each in sent] == [None, *sent[1:]]
     assert producers.duplicate_of(batch(0, "part", producer_id=7, producer_epoch=0, base_sequence=250)) is None
-    assert producers.duplicate_of(sent[5]._replace(producer_epoch=1)) is None
+    assert producers.duplicate_of(replace(sent[5], producer_epoch=1)) is None
 
 
 def test_sequence_numbers_wrap_around() -> None:
