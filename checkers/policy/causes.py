@@ -29,7 +29,7 @@ REPLACED_LEADER = Reason(
 RETRY_DUPLICATE = Reason(
     "duplicate-without-idempotence", "A producer without idempotence sent a batch again.", True)
 READ_UNCOMMITTED = Reason("read-uncommitted", "A pipeline at `read_uncommitted` processed an aborted record.", True)
-LOST_WITH_LOG = Reason("lost-with-log", "One of a transaction's logs had an expected loss.")
+LOST_WITH_LOG = Reason("lost-with-log", "An expected loss took a transaction's records, markers, state or input.")
 UNCLEAN_ELECTION = Reason("unclean-election-asked-for", "An administrator requested an unclean election.")
 QUORUM_WIPED = Reason("quorum-lost-its-disks", "So many voters lost their disks that a majority lacks the metadata.")
 WIPED_DISK = Reason("wiped-disk", "A voter or ZooKeeper server lost a vote, an epoch or its log with its disk.")

@@ -74,7 +74,7 @@ class Transactions:
 
     all: the transactions, in the order of their completions. writers: record -> the transaction that sent it.
     plain: the records of plain producers -> their `produce`. initialised: the `init-transactions` that succeeded.
-    final_reads: by partition. final_offsets: by group. unclean: partition -> a request for an unclean election.
+    final_reads: by partition. final_offsets: by group. unclean: partition -> its first unclean election request.
     timed_out: the last `txn` or `init-transactions` that blocked its client until a timeout.
     """
 
@@ -99,7 +99,7 @@ class Transactions:
             if event.f == "produce":
                 self.plain.update(dict.fromkeys(event.value["records"], event))
             elif event.f == "elect-leader" and event.value.get("election_type") == "unclean":
-                self.unclean[event.key or ""] = event
+                self.unclean.setdefault(event.key or "", event)
             return
         call = Call(self._open.pop(event.process), event)
         if event.error == "TIMED_OUT" and event.f in ("txn", "init-transactions"):

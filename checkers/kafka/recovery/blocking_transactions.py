@@ -7,12 +7,12 @@ permanently, or if an expected loss has taken one of its markers or its coordina
 
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.recovery.services import COMMITTED, CONSUMED, FETCHED, JOINED
+from fencepost.checkers.kafka.transactions.losses import NEVER, Subject, loss_behind
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
-from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
 
 def blocked_by_transaction(
@@ -22,19 +22,21 @@ def blocked_by_transaction(
 
     identity: the service's partition. late_us: when its tests began. is_cut_off: some partition needs failed nodes.
     """
+    found = []
     for record in state.transaction_logs.open_at_end() if rule in (FETCHED, CONSUMED) else ():
         if record.partition.name == identity or record.partition.topic == OFFSETS_TOPIC:
             words = f"A transaction is still open at offset {record.entry.offset} of {record.partition.key}"
-            return Cause(_reason(state, record.partition, is_cut_off), words, (record.event.index,))
+            key = state.transaction_logs.ids.get(record.producer_id, "")
+            found.append(Cause(_reason(state, key, [record.partition.key], is_cut_off), words, (record.event.index,)))
     timed_out = state.transactions.timed_out
-    if rule in (JOINED, COMMITTED, CONSUMED) and timed_out is not None and timed_out.time_us > late_us:
+    if not found and rule in (JOINED, COMMITTED, CONSUMED) and timed_out is not None and timed_out.time_us > late_us:
         words = f"A client could not poll until {seconds(timed_out.time_us)}, because it waited for {timed_out.key}"
-        return Cause(_reason(state, None, is_cut_off), words, (timed_out.index,))
-    return NO_CAUSE
+        found.append(Cause(_reason(state, timed_out.key or "", [], is_cut_off), words, (timed_out.index,)))
+    return min(found, key=lambda cause: cause.reason is None, default=NO_CAUSE)
 
 
-def _reason(state: SharedState, partition: PartitionLedger | None, is_cut_off: bool) -> causes.Reason | None:
-    logs = [each for each in state.ledger.partitions.values() if each is partition or each.topic == TRANSACTIONS_TOPIC]
-    if any(loss.excused for log in logs for loss in log.known_losses):
+def _reason(state: SharedState, transactional_id: str, partitions: list[str], is_cut_off: bool) -> causes.Reason | None:
+    loss = loss_behind(state, Subject(partitions, {transactional_id: NEVER}))
+    if loss is not None and loss.reason == causes.LOST_WITH_LOG:
         return causes.LOST_WITH_LOG
     return causes.NODE_MISSING if is_cut_off else None

@@ -1,16 +1,18 @@
 """The base class of the checkers of transactions, and the rules that several of them report."""
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Any
 
 from fencepost.checkers.core.observations import ACKS_ALL, has_transactions
 from fencepost.checkers.core.rule import INTACT_CLOCKS, INTACT_RECORDS, Assumption, Rule
 from fencepost.checkers.kafka.black_box.settings import setting_that_permits_loss
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.transactions.losses import NEVER, Subject, loss_behind, over_by
 from fencepost.checkers.kafka.transactions.version_1 import known_flaw
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.transactions import Transaction
+from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 
 #: What the rules with a deadline rest on.
@@ -45,38 +47,39 @@ class TransactionChecker(BaseChecker):
         """Whether the history is that of a real cluster."""
         return self.header.get("target") == "kafka"
 
-    def cause_of(self, *transactions: Transaction) -> Cause:
-        """Return the cause of a finding about these transactions."""
-        partitions = [partition for each in transactions for partition in each.partitions]
+    def cause_of(
+        self, *transactions: Transaction, shared: Collection[str] = (), offset: tuple[str, int] | None = None,
+        shown_by: Event | None = None,
+    ) -> Cause:
+        """Return the cause of a finding about these transactions. `Subject` explains the other arguments."""
+        places = [partition for each in transactions for partition in each.partitions]
         if any(each.did.offsets for each in transactions):
-            partitions.append(OFFSETS_TOPIC)
-        return self.cause_in(partitions, [each.id for each in transactions])
+            places.append(OFFSETS_TOPIC)
+        if offset is not None:
+            places.append(offset[0])
+        ids: dict[str, int] = {}
+        for each in transactions:
+            ids[each.id] = max(ids.get(each.id, 0), over_by(self.state, each))
+        return self._cause_for(Subject(places, ids, shared, offset, _index(shown_by)))
 
-    def cause_in(self, partitions: Iterable[str], ids: Iterable[str]) -> Cause:
-        """Return the cause of a finding about these partitions (or whole topics) and transactional ids.
+    def cause_in(self, partitions: Iterable[str], ids: Iterable[str], shown_by: Event | None = None) -> Cause:
+        """Return the cause of a finding about these transactional ids in these partitions (or whole topics)."""
+        return self._cause_for(Subject(list(partitions), dict.fromkeys(ids, NEVER), shown_by=_index(shown_by)))
 
-        A transaction is only as durable as each log that it is written to, including its coordinator's. So an expected
-        loss in one of them makes the finding expected too.
-        """
-        ids = list(dict.fromkeys(ids))
-        states = self.state.transaction_logs.states
-        homes = [states[each][0].partition.key if each in states else TRANSACTIONS_TOPIC for each in ids]
-        return self._loss({*partitions, *homes}) or known_flaw(self.state, ids, self.is_real) or NO_CAUSE
+    def _cause_for(self, subject: Subject) -> Cause:
+        """A transaction is only as durable as each log that it is written to, including its coordinator's."""
+        loss = self._real_loss(subject) if self.is_real else loss_behind(self.state, subject)
+        return loss or known_flaw(self.state, list(subject.ids), self.is_real) or NO_CAUSE
 
-    def _loss(self, involved: set[str]) -> Cause | None:
-        if self.is_real:
-            for key, asked in self.state.transactions.unclean.items():
-                if key in involved or key.rpartition("-")[0] in involved:
-                    return Cause(causes.UNCLEAN_ELECTION, events=(asked.index,))
-            setting = setting_that_permits_loss(self.header, ACKS_ALL)
-            return None if setting is None else Cause(explanation=f"With {setting}, a log may have lost records")
-        for partition in self.state.ledger.partitions.values():
-            if partition.key not in involved and partition.topic not in involved:
-                continue
-            loss = next(iter(partition.known_losses), None)
-            if loss is not None:
-                return Cause(causes.LOST_WITH_LOG if loss.excused else None,
-                             f"{partition.key} had lost committed records", (loss.start.event.index,))
-            if partition.forked:
-                return Cause(causes.UNSEEN_BOUNCE, f"The replicas of {partition.key} had diverged")
-        return None
+    def _real_loss(self, subject: Subject) -> Cause | None:
+        """A real cluster does not show which records an unclean election took."""
+        involved = {*subject.places, *subject.shared, *([TRANSACTIONS_TOPIC] if subject.ids else ())}
+        for key, asked in self.state.transactions.unclean.items():
+            if asked.index < subject.shown_by and (key in involved or key.rpartition("-")[0] in involved):
+                return Cause(causes.UNCLEAN_ELECTION, events=(asked.index,))
+        setting = setting_that_permits_loss(self.header, ACKS_ALL)
+        return None if setting is None else Cause(explanation=f"With {setting}, a log may have lost records")
+
+
+def _index(event: Event | None) -> int:
+    return NEVER if event is None else event.index

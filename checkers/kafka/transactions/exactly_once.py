@@ -18,8 +18,8 @@ from fencepost.checkers.kafka.transactions.base import TransactionChecker
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.transactions import Call, FinalReadCommitted, Read, Transaction
-from fencepost.histories.event import FAIL
-from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.event import FAIL, Event
+from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 
 EXACTLY_ONCE = Rule(
     "ExactlyOnceTransform", "Each input below a pipeline's committed offset has exactly one committed output, and no "
@@ -73,11 +73,13 @@ class ExactlyOnce(TransactionChecker):
                     outputs.setdefault((partition, offset), []).append(_Output(record, transaction, visible[record]))
         for (partition, offset), (first, *others) in outputs.items():
             if others:
+                both_read = max(first.read.event, others[0].read.event, key=lambda event: event.index)
                 self.report(
                     EXACTLY_ONCE, f"Group {group} processed offset {offset} of {partition} more than once: the "
                     f"{first.writer} committed the output {first.record}, and the {others[0].writer} committed "
                     f"{others[0].record}", others[0].read.event, (*first.writer.events, *others[0].writer.events),
-                    key=partition, cause=self._cause(partition, first.writer, others[0].writer))
+                    key=partition,
+                    cause=self._cause(group, partition, first.writer, others[0].writer, shown_by=both_read))
         self._check_aborted_inputs(group, outputs)
         final = self.state.transactions.final_offsets.get(group)
         if final is not None and self._is_settled(group, transactions, final):
@@ -87,9 +89,11 @@ class ExactlyOnce(TransactionChecker):
             self._untested(f"the offsets and the outputs of group {group} were not all read after its last transaction")
         return len(outputs)
 
-    def _cause(self, partition: str, *transactions: Transaction) -> Cause:
-        written = [each for transaction in transactions for each in transaction.partitions]
-        return self.cause_in([partition, OFFSETS_TOPIC, *written], [each.id for each in transactions])
+    def _cause(self, group: str, partition: str, *writers: Transaction, shown_by: Event | None = None) -> Cause:
+        """Any loss in the input, or of the group's offsets or generation, can move the position of a worker."""
+        count = sum(name.startswith(OFFSETS_TOPIC) for name in self.state.metadata.partitions)
+        home = f"{OFFSETS_TOPIC}-{group_partition(group, count)}" if count else OFFSETS_TOPIC
+        return self.cause_of(*writers, shared=(partition, home), shown_by=shown_by)
 
     def _is_settled(self, group: str, transactions: list[Transaction], offsets: Call) -> bool:
         """Whether the final reads show all outputs of the group, and began after its last transaction."""
@@ -111,7 +115,7 @@ class ExactlyOnce(TransactionChecker):
                 EXACTLY_ONCE, f"The {output.writer} committed the output {output.record} for offset {offset} of "
                 f"{partition}, but the final offset of group {group} is {committed}. The next worker will process that "
                 "input again", final.completion, output.writer.events, key=partition,
-                cause=self._cause(partition, output.writer))
+                cause=self._cause(group, partition, output.writer))
         inputs: FinalReadCommitted | None = self.state.transactions.final_reads.get(partition)
         if inputs is None:
             if committed:
@@ -126,7 +130,7 @@ class ExactlyOnce(TransactionChecker):
                 EXACTLY_ONCE, f"The final offset of group {group} for {partition} is {committed}, but {record} at "
                 f"offset {offset} has no committed output" + (f", like {len(skipped) - 1} more" if skipped[1:] else ""),
                 final.completion, [index for each in passing[:3] for index in each.events], key=partition,
-                cause=self._cause(partition, *passing, *(() if writer is None else (writer,))))
+                cause=self._cause(group, partition, *passing, *(() if writer is None else (writer,))))
 
     def _check_aborted_inputs(self, group: str, outputs: dict[tuple[str, int], list[_Output]]) -> None:
         """Report the first aborted input that a worker at read_uncommitted transformed. `reads` reports the others."""

@@ -100,7 +100,8 @@ class TransactionReads(TransactionChecker):
             else:
                 continue
             reported.add(writer)
-            self.report(rule, words, read.event, writer.events, key=read.partition, cause=self.cause_of(writer))
+            self.report(rule, words, read.event, writer.events, key=read.partition,
+                        cause=self.cause_of(writer, shown_by=read.event))
 
     def _check_skips(self, visible: dict[str, Read]) -> None:
         history = self.state.transactions
@@ -131,7 +132,7 @@ class TransactionReads(TransactionChecker):
             SKIPPED, f"Process {read.event.process} read offsets {first} to {last} of {read.partition} at "
             f"read_committed, but did not get {record} at offset {offset}. That record is committed, and process "
             f"{other.event.process} read it", read.event, (other.event.index,), key=read.partition,
-            cause=self.cause_in([read.partition], []) if writer is None else self.cause_of(writer))
+            cause=self.cause_of(*filter(None, [writer]), offset=(read.partition, offset)))
 
     def _check_atomicity(self, transaction: Transaction, visible: dict[str, Read]) -> None:
         sends, finals = transaction.did.sends, self.state.transactions.final_reads

@@ -207,7 +207,7 @@ class TransactionTimeouts(AfterFaults):
             self.report_stuck(
                 rule, f"The transaction of {key} was in the state {state.name} from {seconds(state.event.time_us)} to "
                 f"{seconds(until.time_us)}, although {what}, and the faults had ended at {seconds(heal.time_us)}",
-                until, [state.event.index], key, self.cause_in(involved, [key]))
+                until, [state.event.index], key, self.cause_in(involved, [key], shown_by=until))
 
     def _check_known(self, record: Appended) -> None:
         logs, partition = self.state.transaction_logs, record.partition

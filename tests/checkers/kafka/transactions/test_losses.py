@@ -1,0 +1,131 @@
+"""An expected loss explains only the findings that rest on something that it took."""
+
+import pytest
+from partition_history import KEY, PartitionHistory
+
+from fencepost.checkers.kafka.recovery.blocking_transactions import blocked_by_transaction
+from fencepost.checkers.kafka.recovery.services import CONSUMED, JOINED
+from fencepost.checkers.kafka.transactions.reads import TransactionReads
+from fencepost.checkers.policy.causes import LOST_WITH_LOG
+from fencepost.checkers.policy.policy import Policy
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.event import INFO, Event
+
+PRODUCERS = {"billing": 1, "audit": 2}
+STATES = "__transaction_state-0"
+
+
+class Logs(PartitionHistory):
+    """Broker 1 alone leads orders-0 and the log of the coordinator of both ids."""
+
+    def __init__(self) -> None:
+        super().__init__(transactions=True)
+        self.commit(
+            ("TopicRecord", {"name": "__transaction_state", "topic_id": "s"}),
+            ("PartitionRecord", {
+                "topic_id": "s", "partition": 0, "replicas": [1, 2, 3], "isr": [1, 2], "leader": 1, "leader_epoch": 0,
+                "partition_epoch": 0}))
+        self.topic_ids, self.lengths = {KEY: "orders@1f", STATES: "s"}, {KEY: 0, STATES: 0}
+        for key in self.topic_ids:
+            self.lead(key, 1, 0, [1, 2])
+        for each in PRODUCERS:
+            self.state(each)
+
+    def lead(self, key: str, node: int, epoch: int, isr: list[int]) -> None:
+        end = self.lengths[key]
+        value = {"topic_id": self.topic_ids[key], "isr": isr, "high_watermark": end, "end_offset": end, "min_isr": 2}
+        self.observe("leader-start", node, key, value, leader_epoch=epoch, partition_epoch=epoch)
+
+    def append(self, key: str, record: str, nodes: tuple[int, ...], **more: object) -> None:
+        for node in nodes:
+            self.observe("log-append", node, key, {
+                "topic_id": self.topic_ids[key], "base_offset": self.lengths[key], "records": [record],
+                "role": "leader" if node == 1 else "follower", **more}, leader_epoch=0)
+        self.lengths[key] += 1
+
+    def replicate(self, key: str) -> None:
+        self.observe("high-watermark", 1, key, {
+            "topic_id": self.topic_ids[key], "high_watermark": self.lengths[key], "role": "leader"}, leader_epoch=0)
+
+    def state(self, transactional_id: str, nodes: tuple[int, ...] = (1, 2, 3)) -> None:
+        self.append(STATES, f"{transactional_id}={len(self.events)}", nodes)
+        self.observe("txn-state-written", 1, transactional_id, {
+            "state": "Ongoing", "why": "add", "partition": STATES, "record_offset": self.lengths[STATES] - 1},
+            producer_id=PRODUCERS[transactional_id], producer_epoch=0)
+        self.replicate(STATES)
+
+    def record(self, transactional_id: str, nodes: tuple[int, ...] = (1, 2, 3)) -> None:
+        self.append(KEY, f"r{len(self.events)}", nodes, transactional=True, producer=[PRODUCERS[transactional_id], 0])
+        self.replicate(KEY)
+
+    def lose(self, key: str, transactional_id: str) -> None:
+        """Write for that id without broker 3, which then wins an unclean election."""
+        (self.state if key == STATES else self.record)(transactional_id, (1, 2))
+        self.commit(self.change((1, 2), topic_id=self.topic_ids[key]))
+        self.add("invoke", "elect-leader", process=9, key=key, value={"election_type": "unclean"})
+        self.commit(self.change((3,), 3, topic_id=self.topic_ids[key]))
+        self.lengths[key] -= 1
+        self.lead(key, 3, 1, [3])
+
+    def transaction(self, transactional_id: str, answer: str = "ok", error: str | None = None) -> Event:
+        self.add("invoke", "txn", process=1, key=transactional_id, value={})
+        return self.add(answer, "txn", process=1, key=transactional_id, error=error,
+                        value={"producer": "p", "sends": [[KEY, "r", 0]]})
+
+    def shared_state(self) -> SharedState:
+        state = SharedState(self.header, Policy(self.header))
+        for event in self.events:
+            for _, take in state.updates(event.f, False):
+                take(event)
+        assert [loss.excused for each in state.ledger.partitions.values() for loss in each.known_losses] == [True]
+        return state
+
+    def checker(self) -> TransactionReads:
+        return TransactionReads(self.header, self.shared_state())
+
+
+@pytest.mark.parametrize("key", [KEY, STATES])
+@pytest.mark.parametrize(("victim", "reason"), [("billing", LOST_WITH_LOG), ("audit", None)])
+def test_a_loss_explains_only_the_ids_whose_records_or_states_it_took(key, victim, reason):
+    logs = Logs()
+    logs.lose(key, victim)
+    assert logs.checker().cause_in([KEY], ["billing"]).reason == reason
+
+
+def test_a_loss_does_not_explain_what_was_shown_before_it():
+    logs = Logs()
+    before = logs.transaction("billing")
+    logs.lose(KEY, "billing")
+    after = logs.transaction("billing")
+    assert logs.checker().cause_in([KEY], ["billing"], shown_by=before).reason is None
+    assert logs.checker().cause_in([KEY], ["billing"], shown_by=after).reason == LOST_WITH_LOG
+
+
+def test_a_loss_does_not_explain_a_transaction_that_was_over_before_the_lost_records():
+    logs = Logs()
+    logs.transaction("billing")
+    logs.transaction("billing")
+    logs.lose(STATES, "billing")
+    logs.transaction("billing")
+    checker = logs.checker()
+    assert [checker.cause_of(each).reason for each in checker.state.transactions.all] == [None, *[LOST_WITH_LOG] * 2]
+
+
+def test_any_loss_explains_a_finding_about_a_lost_offset_or_a_shared_log():
+    logs = Logs()
+    logs.record("audit")
+    logs.lose(KEY, "audit")
+    checker = logs.checker()
+    assert [checker.cause_of(offset=(KEY, offset)).reason for offset in range(3)] == [None, LOST_WITH_LOG, None]
+    assert checker.cause_of(shared=[KEY]).reason == LOST_WITH_LOG
+
+
+@pytest.mark.parametrize(("victim", "reason"), [("billing", LOST_WITH_LOG), ("audit", None)])
+@pytest.mark.parametrize("rule", [CONSUMED, JOINED])
+def test_a_blocked_group_is_expected_only_if_the_blocking_transaction_lost_its_state(victim, reason, rule):
+    logs = Logs()
+    logs.record("billing")
+    logs.lose(STATES, victim)
+    logs.transaction("billing", INFO, "TIMED_OUT")
+    cause = blocked_by_transaction(logs.shared_state(), rule, f"{KEY}/orders@1f", 0, False)
+    assert (cause.reason, "still open" in cause.explanation) == (reason, rule is CONSUMED)
