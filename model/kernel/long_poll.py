@@ -48,6 +48,10 @@ class IdlePoll:
         self._client_wait_us = timer[TIME_US] - scheduler.now_us
         cancel(timer)
 
+    def next_round_us(self) -> int:
+        """Return the time until the request of the next round arrives."""
+        return self._round_us - (self._connection.links.scheduler.now_us - self._began_us) % self._round_us
+
     def end(self) -> int:
         """End the idle period and restart the client's timeout. Return when the current round's request arrived."""
         connection = self._connection

@@ -76,12 +76,13 @@ class LeaderState:
     end_offsets: voter -> the offset of its last valid fetch, or -1. For the leader itself, its synced end offset.
     followers: (node id, directory id) -> the progress of every replica with a directory id, voter or not.
     fetched: the other voters that have fetched in the current CheckQuorum window.
+    fetched_us: voter -> the time of its last fetch. observed_us: that of the last one that the history has.
     last_response: replica -> the connection and the high watermark of the last fetch response to it.
     """
 
     __slots__ = (
-        "end_offsets", "epoch_start_offset", "fetched", "followers", "high_watermark", "last_response", "observed_us",
-        "pending")
+        "end_offsets", "epoch_start_offset", "fetched", "fetched_us", "followers", "high_watermark", "last_response",
+        "observed_us", "pending")
 
     def __init__(self, voters: tuple[int, ...], epoch_start_offset: int) -> None:
         self.epoch_start_offset = epoch_start_offset
@@ -89,6 +90,7 @@ class LeaderState:
         self.end_offsets = dict.fromkeys(voters, -1)
         self.followers: dict[tuple[int, str], Follower] = {}
         self.fetched: dict[int, bool] = {}
+        self.fetched_us: dict[int, int] = {}
         self.observed_us: dict[int, int] = {}
         self.pending: list[RaftBatch] = []
         self.last_response: dict[int, tuple[Connection, int | None]] = {}
@@ -195,14 +197,17 @@ class LeaderRole(ElectionRole):
             self._refuse_fetch(fetch.reply, errors.NOT_LEADER_OR_FOLLOWER)
 
     def _send_begin_quorum_epoch(self) -> None:
-        """Send BeginQuorumEpoch to all other voters, twice per fetch timeout."""
+        """Twice per fetch timeout, send BeginQuorumEpoch to the voters that have not fetched since (KAFKA-16926)."""
         if self.state != LEADER:
             return
         self._note_idle_voters()
-        for voter in map(self._voter, self.other_voters):
-            request = BeginQuorumEpochRequest(self.node_id, self.epoch, voter.node_id, voter.directory_id)
-            self._ask_voter(voter, request, self._on_quorum_response)
-        self._begin_epoch.reset(self.config.controller_quorum_fetch_timeout_us // 2)
+        period_us, fetched_us = self.config.controller_quorum_fetch_timeout_us // 2, self._leader.fetched_us
+        for node_id in self.other_voters:
+            if node_id not in fetched_us or self.node.now_us - fetched_us[node_id] >= period_us:
+                voter = self._voter(node_id)
+                request = BeginQuorumEpochRequest(self.node_id, self.epoch, node_id, voter.directory_id)
+                self._ask_voter(voter, request, self._on_quorum_response)
+        self._begin_epoch.reset(period_us)
 
     # --- CheckQuorum ----------------------------------------------------------------------------------------------
 
@@ -224,7 +229,7 @@ class LeaderRole(ElectionRole):
         if voter == self.node_id or not self.is_voter_replica(voter, directory_id):
             return
         leader.fetched[voter] = True
-        now_us = self.node.scheduler.now_us
+        now_us = leader.fetched_us[voter] = self.node.scheduler.now_us
         if len(leader.fetched) >= self.required_fetchers():
             self._reset_check_quorum(0 if at_us is None else now_us - at_us)
         last_us = leader.observed_us.get(voter)
@@ -322,8 +327,9 @@ class LeaderRole(ElectionRole):
         if leader.high_watermark is None or end_offset > leader.high_watermark:
             leader.high_watermark = end_offset
             for fetch in self._parked:
-                if fetch.idle_poll is not None:
-                    fetch.idle_poll.wake()
+                if fetch.idle_poll is not None and fetch.timer is None:
+                    # The current round still answers with the old high watermark, so it can stay idle.
+                    fetch.timer = self.thread.schedule(fetch.idle_poll.next_round_us(), self._begin_round, fetch)
             self._set_high_watermark(end_offset)
             self._notify_own_leadership()
             self.node.at_point("raft.high-watermark")
@@ -371,8 +377,15 @@ class LeaderRole(ElectionRole):
             if fetch.idle_poll is None:
                 fetch.timer = self.thread.schedule(request.max_wait_us, self._time_out_parked, fetch)
 
+    def _begin_round(self, fetch: ParkedFetch) -> None:
+        """Wake an idle poll whose next request arrives now, and sees a new high watermark."""
+        if fetch.idle_poll is not None:
+            fetch.high_watermark = self._leader.high_watermark
+            fetch.idle_poll.wake()
+
     def _on_wake(self, arrived_us: int, left_us: int, fetch: ParkedFetch) -> None:
         """Give a fetch that is no longer idle a timer for its remaining wait."""
+        cancel(fetch.timer)
         fetch.idle_poll = None
         if self.state == LEADER:
             self._note_fetching_voter(fetch.request.replica_id, fetch.request.directory_id, arrived_us)

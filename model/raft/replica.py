@@ -5,6 +5,7 @@ data. Under these faults, each epoch has at most one leader, and no record below
 
 The behaviour is that of Kafka 4.0. `fencepost.raft.prevote` switches off only PreVote. Differences from Kafka:
 
+- As in later releases, a voter that keeps fetching gets no BeginQuorumEpoch (KAFKA-16926). It would learn nothing.
 - A replica syncs its files when it starts, so it never acts on unsynced data of an earlier process. Kafka does not. A
   voter that is killed between a write and its fsync can, after a restart and until its next append, acknowledge records
   that are only in the page cache. Losing them takes a kill and then a power loss of the same host.
