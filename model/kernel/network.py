@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 class Network:
     """All nodes of one run and their connections."""
 
+    __slots__ = ("_connections", "_holds", "_stuck", "links", "nodes")
+
     def __init__(self, simulation: "Simulation") -> None:
         self.nodes: dict[int, Node] = {}
         self.links = Links(simulation)

@@ -47,6 +47,12 @@ class Node:
     address: the address that the process advertises. It changes when the process moves to another host.
     """
 
+    __slots__ = (
+        "_disk_has_failed", "address", "backlog", "disk", "handlers", "incarnation", "message_us", "name", "network",
+        "node_id", "overdue", "paused", "power_losses", "powered", "running", "scheduler", "simulation", "stalls",
+        "waiting", "wall_offset_us",
+    )
+
     def __init__(self, node_id: int, name: str, simulation: Simulation, network: Network) -> None:
         self.node_id = node_id
         self.name = name

@@ -87,7 +87,7 @@ def _made(folder, names):
 
 
 def _build(kind, checkout):
-    """Build as pip does, but for the compiled search, which takes long and may be missing."""
+    """Build as pip does, but for the C extensions, which take long and may be missing."""
     code = f"from setuptools import build_meta; build_meta.build_{kind}('dist')"
     subprocess.run(
         [sys.executable, "-c", code], cwd=checkout, env={**os.environ, "CC": "false"}, capture_output=True, check=True)

@@ -2,19 +2,15 @@
 
 import contextlib
 import gc
-import json
 import random
-import shutil
-import sysconfig
 import tracemalloc
 from array import array
-from importlib import metadata
 from typing import Any
 
 import pytest
+from compiler import installed_with_compiler
 from examples_budget import examples
 from linearizability_cases import CASES, HintedRegister, brute_force, check_order, random_register_history
-from locations import ROOT
 
 from fencepost.checkers.linearizability import (
     Columns,
@@ -35,16 +31,7 @@ from fencepost.checkers.linearizability.search.interface import Progress, Search
 built = pytest.mark.skipif(not compiled.is_available(), reason="the compiled engine is not built")
 
 
-def _is_installed_from_here() -> bool:
-    try:
-        origin = metadata.distribution("fencepost").read_text("direct_url.json")
-    except metadata.PackageNotFoundError:
-        return False
-    return origin is not None and json.loads(origin).get("url") == ROOT.as_uri()
-
-
-@pytest.mark.skipif(shutil.which((sysconfig.get_config_var("CC") or "cc").split()[0]) is None, reason="no C compiler")
-@pytest.mark.skipif(not _is_installed_from_here(), reason="this tree is not the one installed")
+@installed_with_compiler
 def test_where_there_is_a_compiler_the_compiled_engine_is_the_one_in_use(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("FENCEPOST_PURE", raising=False)
     assert linearizable([Operation(0, 1, "write", 1)], models.REGISTER, specialised=False).engine == "compiled"
