@@ -2,6 +2,8 @@
 
 `HighWatermark(event).high_watermark` reads `event.value["high_watermark"]`. A field with a default is optional. Reading
 a required field that the event lacks raises AttributeError, so the verdict is UNKNOWN and not a guess.
+
+Creating a reader costs as much as ten lookups, so the handlers of the most frequent events index `event.value` instead.
 """
 
 from collections.abc import Mapping, Sequence
@@ -95,6 +97,13 @@ class _RecordsEvent(ReplicaEvent):
         value = self.__dict__ = event.value or {}
         if "count" in value:
             self.__dict__ = {**value, "records": _payload_records(value["records"][0], value["count"])}
+
+
+def records_of(event: Event) -> Sequence[str]:
+    """Return the `records` of a `log-append` or a `produce-answered`, as its reader does."""
+    value = event.value
+    records: Sequence[str] = value["records"]
+    return _payload_records(records[0], value["count"]) if "count" in value else records
 
 
 @lru_cache(maxsize=16)

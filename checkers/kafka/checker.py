@@ -9,6 +9,7 @@ from enum import Enum
 from typing import Any, ClassVar
 
 from fencepost.checkers.core.findings import KEPT_PER_RULE, Excuse, Result, Violation
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.policy.policy import Finding
@@ -74,6 +75,17 @@ class BaseChecker:
 
     def feed(self, event: Event) -> None:
         """Check the next event. The shared state already includes it."""
+        handler = self.handler_for(event)
+        if handler is not None:
+            handler(event)
+
+    def handler_for(self, event: Event) -> Handler | None:
+        """Override this instead of `feed` to save a call for each event. Return None to ignore the event.
+
+        The suite asks once for each kind of event, so the answer may depend only on the header, on `f` and `type`, and
+        on whether the event has a `process` and a `node`.
+        """
+        return None
 
     def finish(self) -> Result:
         """Return the result. Called once, after the last event; override it for checks of the final state."""

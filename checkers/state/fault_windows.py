@@ -8,8 +8,8 @@ A fault lasts for its `duration_us`, or until its `ended-early` or the heal. Its
 is extended: by the latency of a slow link, by the delay of an fsync, and by the error of a wall clock.
 """
 
-from collections.abc import Iterable, Sequence
-from itertools import chain, combinations, permutations, repeat
+from collections.abc import Collection, Iterable, Sequence
+from itertools import combinations
 from typing import Any
 
 from fencepost.checkers.state.fault_ends import ENDED_EARLY, FaultEnds
@@ -41,6 +41,8 @@ class FaultWindows:
         self.directory_repaired_us = self._directories.until_us
         #: By node or directed link.
         self._windows: FaultEnds[Place] = FaultEnds()
+        #: node -> the other ends of its links in `_windows`
+        self._linked: dict[int, set[int]] = {}
         self._down: dict[int, str] = {}
         #: node -> when its process last started or resumed
         self._started_us: dict[int, int] = {}
@@ -79,6 +81,9 @@ class FaultWindows:
         links = value.get("links")
         places: Iterable[Place] = value.get("nodes", ()) if links is None else [(one, two) for one, two in links]
         self._windows.add(event, places, until_us, after_us)
+        for one, two in links or ():
+            if one != two:
+                self._linked.setdefault(one, set()).add(two)
 
     def _heal(self, event: Event) -> None:
         outside = (event.value or {}).get("outside", ())
@@ -95,23 +100,31 @@ class FaultWindows:
         """Whether the process runs and is not paused."""
         return node not in self._down
 
-    def healthy_since(self, nodes: Iterable[int]) -> int:
+    def healthy_since(self, nodes: Collection[int]) -> int:
         """Return the time (microseconds) from which the group is healthy. It may be in the future."""
-        members = sorted(set(nodes))
-        if not self._down.keys().isdisjoint(members):
-            return FOREVER_US
-        since_us = max(map(self._started_us.get, members, repeat(0)), default=0)
-        places: Iterable[Place] = chain(members, permutations(members, 2))
-        return max(since_us, max(map(self._windows.until_us.get, places, repeat(0)), default=0))
+        since_us, until_us = 0, self._windows.until_us
+        for node in nodes:
+            if node in self._down:
+                return FOREVER_US
+            if node in self._started_us and self._started_us[node] > since_us:
+                since_us = self._started_us[node]
+            if node in until_us and until_us[node] > since_us:
+                since_us = until_us[node]
+            for other in self._linked.get(node, ()):
+                if other in nodes and until_us[node, other] > since_us:
+                    since_us = until_us[node, other]
+        return since_us
 
     def earliest_majority(self, members: Sequence[int], *others: int) -> tuple[int, tuple[int, ...]]:
         """Find the majority of `members` that, together with `others`, is healthy first. Return (time, majority)."""
         key = (len(members), *members, *others)
         found = self._earliest.get(key)
         if found is None:
-            least = len(members) // 2 + 1
-            found = self._earliest[key] = min(
-                ((self.healthy_since((*ids, *others)), ids) for ids in combinations(members, least)), default=(0, ()))
+            for ids in combinations(members, len(members) // 2 + 1):
+                each = self.healthy_since(ids + others), ids
+                if found is None or each < found:
+                    found = each
+            found = self._earliest[key] = found or (0, ())
         return found
 
     def describe(self, time_us: int) -> str:

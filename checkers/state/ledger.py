@@ -21,6 +21,7 @@ from fencepost.checkers.core.observations import (
     ProduceRequest,
     ProduceResponse,
 )
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.policy.causes import LAST_REPLICA, REPLACED_LEADER, Cause
 from fencepost.checkers.policy.policy import Finding, Policy
 from fencepost.checkers.state.metadata_view import MetadataView
@@ -86,6 +87,12 @@ class Ledger(ReplicaState):
             self._produce(event)
         elif event.f in ("elect-leader", "delete-topic"):
             self.requests.take(event)
+
+    def handler_for(self, event: Event) -> Handler:
+        """Return `take`, or the method that it calls for all events of this kind."""
+        if event.type == OBSERVE and event.f != "broker-list":  # That handler changes in a rollback.
+            return self._handlers.get(event.f, self.take)
+        return self._produce if event.f == "produce" else self.take
 
     def drain(self) -> list[RecordLoss]:
         """Return and forget the losses that were found since the last call."""
@@ -153,12 +160,12 @@ class Ledger(ReplicaState):
         """
         configured = self.view.lowest_min_isr.get(partition.topic_id, leader.min_isr)
         state = self.view.partitions.get(partition.name)
-        return configured if state is None else min(configured, len(state.replicas))
+        return configured if state is None or configured <= len(state.replicas) else len(state.replicas)
 
     # --- leaders --------------------------------------------------------------------------------------------------
 
     def _leader_start(self, event: Event) -> None:
-        partition, log, started = self.of(event), self._log(event), LeaderStarted(event)
+        (partition, log), started = self._replica(event), LeaderStarted(event)
         leader = LeaderView(log.node, epoch_of(event), event)
         leader.partition_epoch = partition_epoch_of(event)
         leader.set_isr(started.isr, started.isr)
@@ -181,26 +188,28 @@ class Ledger(ReplicaState):
         self._commit(partition, leader, log, event)
 
     def _high_watermark(self, event: Event) -> None:
-        partition, log, moved = self.of(event), self._log(event), HighWatermark(event)
-        log.high_watermark = moved.high_watermark
-        leader = partition.leaders.get(log.node)
-        if moved.role != "leader" or leader is None or leader.epoch != epoch_of(event):
+        (partition, log), value = self._replica(event), event.value
+        log.high_watermark = high_watermark = value["high_watermark"]
+        if value.get("role") != "leader":
             return
-        leader.high_watermark = moved.high_watermark
+        leader = partition.leaders.get(log.node)
+        if leader is None or leader.epoch != epoch_of(event):
+            return
+        leader.high_watermark = high_watermark
+        moved = HighWatermark(event)
         if moved.min_isr is not None:
             leader.min_isr = moved.min_isr
         partition.min_isr = self.required_isr_size(partition, leader)
-        isr = leader.isr if moved.isr is None else moved.isr
-        maximal = leader.maximal if moved.maximal_isr is None else moved.maximal_isr
-        if sorted(isr) != sorted(leader.isr):
+        isr = leader.isr if moved.isr is None else tuple(moved.isr)
+        if isr != leader.isr and sorted(isr) != sorted(leader.isr):
             leader.partition_epoch = None
-        leader.set_isr(isr, maximal)
+        leader.set_isr(isr, leader.maximal if moved.maximal_isr is None else moved.maximal_isr)
         self._commit(partition, leader, log, event)
 
     def _commit(self, partition: PartitionLedger, leader: LeaderView, log: ReplicaLog, event: Event) -> None:
         """Mark the records below the high watermark as committed, if this is the newest leader and its ISR suffices."""
         state = self.view.partitions.get(partition.name)
-        if len(leader.isr) < self.required_isr_size(partition, leader):
+        if len(leader.isr) < partition.min_isr:
             return
         if state is not None and leader.epoch < state.leader_epoch:
             return
@@ -222,7 +231,7 @@ class Ledger(ReplicaState):
         response = ProduceAnswered(event)
         if event.error is not None or response.acks != ACKS_ALL:
             return
-        partition, log, epoch = self.of(event), self._log(event), epoch_of(event)
+        (partition, log), epoch = self._replica(event), epoch_of(event)
         base, records = response.base_offset, response.records
         leader = partition.leaders.get(log.node)
         if leader is not None and leader.epoch == epoch and len(leader.isr) < self.required_isr_size(partition, leader):

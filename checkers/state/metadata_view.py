@@ -12,9 +12,9 @@ epochs before they compare a broker's state with the view.
 If a report contradicts an earlier one (the quorum lost its disks), the view notes that and keeps the earlier one.
 """
 
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from fencepost.checkers.core.observations import MetadataApplied
 from fencepost.histories.event import Event
 
 NO_LEADER = -1
@@ -38,7 +38,8 @@ class Registration(NamedTuple):
         return not self.fenced and not self.in_controlled_shutdown
 
 
-class PartitionMetadata(NamedTuple):
+@dataclass(slots=True)
+class PartitionMetadata:
     """A partition's committed metadata. adding, removing: the replicas of a reassignment in progress."""
 
     replicas: tuple[int, ...]
@@ -67,7 +68,8 @@ class Election(NamedTuple):
     before: PartitionMetadata | None
 
 
-class PartitionChange(NamedTuple):
+@dataclass(slots=True)
+class PartitionChange:
     """The effect of one record on a partition. `after` is None if its topic was removed."""
 
     partition: str
@@ -76,7 +78,8 @@ class PartitionChange(NamedTuple):
     after: PartitionMetadata | None
 
 
-class BrokerChange(NamedTuple):
+@dataclass(slots=True)
+class BrokerChange:
     """The effect of one record on a broker's registration. `after` is None if the broker was unregistered."""
 
     broker: int
@@ -188,7 +191,7 @@ class MetadataView:
         changes: Changes | None = None
         self.new_records = []
         settings_changed = False
-        for offset, kind, fields in MetadataApplied(event).records or ():
+        for offset, kind, fields in (event.value or {}).get("records") or ():
             if offset < self.next_offset:
                 if self.contradicted is None and self._records.get(offset, (kind, fields)) != (kind, fields):
                     self.contradicted = event.index
@@ -209,8 +212,7 @@ class MetadataView:
 
     def _note_minimums(self) -> None:
         for topic_id, name in self._topic_names.items():
-            value = self.setting(name, "min.insync.replicas", "")
-            if value and topic_id not in self.removed:
+            if topic_id not in self.removed and (value := self.setting(name, "min.insync.replicas", "")):
                 self.lowest_min_isr[topic_id] = min(int(value), self.lowest_min_isr.get(topic_id, int(value)))
 
     def _topic(self, fields: dict[str, Any], offset: int, event: Event, changes: Changes) -> None:

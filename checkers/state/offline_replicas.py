@@ -34,4 +34,4 @@ class OfflineReplicas:
 
     def has(self, name: str, broker: int) -> bool:
         """Whether the broker's replica of a partition (`orders-0/<topic id>`) is offline."""
-        return (name.partition("/")[0], broker) in self._offline
+        return bool(self._offline) and (name.partition("/")[0], broker) in self._offline

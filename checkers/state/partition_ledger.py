@@ -2,6 +2,7 @@
 
 from bisect import bisect_right
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
@@ -53,7 +54,8 @@ class LeaderView:
             self.exempt = {node: None for node in self.exempt if self.lists(node)}
 
 
-class LeaderStart(NamedTuple):
+@dataclass(slots=True)
+class LeaderStart:
     """A leader at the start of its epoch, with the log that it had then.
 
     resumed: the epoch had started before. In ZooKeeper mode, a leader that restarts before a controller notices
@@ -95,7 +97,8 @@ class KnownLoss(NamedTuple):
                 and (self.only is None or entry in self.only))
 
 
-class Acknowledgement(NamedTuple):
+@dataclass(slots=True)
+class Acknowledgement:
     """A record whose acks=all write was acknowledged. `entry` is None if no log was known to have it."""
 
     offset: int
@@ -105,7 +108,8 @@ class Acknowledgement(NamedTuple):
     event: Event
 
 
-class CommitMark(NamedTuple):
+@dataclass(slots=True)
+class CommitMark:
     """The leader of `epoch` had committed all offsets below `end` by the event with the index `event`."""
 
     end: int
@@ -207,6 +211,15 @@ class PartitionLedger:
             return lost
         return lost + [
             entry for entry in self.acknowledged_only if not self.is_committed(entry) and not log.holds(entry)]
+
+    def without(self, entry: LogEntry, nodes: Sequence[int]) -> list[int]:
+        """Return those of the nodes that do not have the entry."""
+        found, offset = [], entry.offset
+        for node in nodes:
+            log = self.replicas.get(node)
+            if log is None or len(log.entries) <= offset or log.entries[offset] is not entry:
+                found.append(node)
+        return found
 
     def missing_at_start(self, start: LeaderStart) -> list[LogEntry]:
         """Return the committed entries of earlier epochs that a leader started without."""

@@ -6,6 +6,7 @@ the last committed batch has all of them.
 """
 
 from bisect import bisect_left, bisect_right
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from fencepost.checkers.core.observations import DiskLost
@@ -16,7 +17,8 @@ from fencepost.histories.event import Event
 QUORUM_STATE = "quorum-state"
 
 
-class Batch(NamedTuple):
+@dataclass(slots=True)
+class Batch:
     """A batch of the metadata log. end: exclusive. event: the index of the event that wrote it."""
 
     base: int
@@ -111,7 +113,8 @@ class VoterLog:
         return found is not None and found.base == batch.base and found.epoch == batch.epoch
 
 
-class Commit(NamedTuple):
+@dataclass(slots=True)
+class Commit:
     """A leader's report that `voters` have committed all offsets below `end`. last: the last committed batch."""
 
     end: int

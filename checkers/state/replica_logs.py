@@ -136,6 +136,12 @@ class ReplicaLog:
         """Whether the log holds the entry, and so everything before it."""
         return entry.offset < len(self.entries) and self.entries[entry.offset] is entry
 
+    def agrees_with(self, other: "ReplicaLog") -> bool:
+        """Whether one of the two logs is a prefix of the other."""
+        if len(self.entries) < len(other.entries):
+            return not self.entries or other.entries[len(self.entries) - 1] is self.entries[-1]
+        return not other.entries or self.entries[len(other.entries) - 1] is other.entries[-1]
+
     def kept_entries(self) -> list[LogEntry]:
         """Return the entries that compaction has left."""
         return [entry for entry in self.entries if entry.offset not in self.absent]

@@ -7,7 +7,14 @@ from some rules for a while.
 
 from typing import Any
 
-from fencepost.checkers.core.observations import METADATA_LOG, DiskLost, IsrChange, LogAppend, LogPosition, ReplicaEvent
+from fencepost.checkers.core.observations import (
+    METADATA_LOG,
+    DiskLost,
+    IsrChange,
+    LogPosition,
+    ReplicaEvent,
+    records_of,
+)
 from fencepost.checkers.state.bounced_brokers import BouncedBrokers
 from fencepost.checkers.state.loss_causes import AdminRequests, LossCauses
 from fencepost.checkers.state.metadata_view import MetadataView, identity
@@ -38,6 +45,8 @@ class ReplicaState:
         self.causes = LossCauses(self.view, self.requests, voters)
         self.partitions: dict[str, PartitionLedger] = {}
         self.named: dict[str, PartitionLedger] = {}
+        #: key -> topic id -> partition
+        self._by_key: dict[str | None, dict[str, PartitionLedger]] = {}
         self._hosted: dict[int, dict[str, PartitionLedger]] = {}
         self._incarnations: dict[int, str] = {}
         self._written: dict[tuple[str, str], list[tuple[PartitionLedger, LogEntry]]] = {}
@@ -49,7 +58,10 @@ class ReplicaState:
     def of(self, event: Event) -> PartitionLedger:
         """Return the partition of an observation."""
         if event is not self._last_event:  # many checkers ask about the same event
-            self._last_partition = self._partition(event.key or "", ReplicaEvent(event).topic_id)
+            try:
+                self._last_partition = self._by_key[event.key][event.value["topic_id"]]
+            except KeyError:
+                self._last_partition = self._partition(event.key or "", ReplicaEvent(event).topic_id)
             self._last_event = event
         return self._last_partition
 
@@ -111,7 +123,7 @@ class ReplicaState:
     # --- logs -----------------------------------------------------------------------------------------------------
 
     def _log_opened(self, event: Event) -> None:
-        log = self._log(event)
+        _, log = self._replica(event)
         log.hosted = True
         end = LogPosition(event).end_offset
         if end > log.end:
@@ -121,36 +133,39 @@ class ReplicaState:
         log.high_watermark = event.value.get("high_watermark")
 
     def _log_append(self, event: Event) -> None:
-        partition, log, append = self.of(event), self._log(event), LogAppend(event)
-        base, epoch = append.base_offset, epoch_of(event)
-        if append.compacted_by is not None:
-            _skip_compacted(partition, log, base, partition.replica(append.compacted_by))
-        if base > log.end:
+        (partition, log), value = self._replica(event), event.value
+        base, epoch, entries = value["base_offset"], epoch_of(event), log.entries
+        if value.get("compacted_by") is not None:
+            _skip_compacted(partition, log, base, partition.replica(value["compacted_by"]))
+        if base > len(entries):
             raise ContradictoryHistoryError(
                 f"replica {event.node} of {event.key} wrote at {base}, but its log ends at {log.end}")
-        log.cut(base)
-        last = log.entries[-1] if log.entries else partition.root
-        for record in append.records:
-            is_new = (epoch, record) not in last.children
-            last = last.child(epoch, record)
-            log.entries.append(last)
-            if is_new:
-                self._written.setdefault((partition.key, record), []).append((partition, last))
-        for fault in log.outstanding:
-            fault.note_refetched(log.entries)
+        if base != len(entries):
+            log.cut(base)
+        last = entries[-1] if entries else partition.root
+        for record in records_of(event):
+            known = last.children.get((epoch, record))
+            if known is None:
+                known = last.child(epoch, record)
+                self._written.setdefault((partition.key, record), []).append((partition, known))
+            entries.append(known)
+            last = known
         if log.outstanding:
+            for fault in log.outstanding:
+                fault.note_refetched(entries)
             log.outstanding = [fault for fault in log.outstanding if log.end < fault.end]
 
     def _log_compacted(self, event: Event) -> None:
-        log = self._log(event)
+        _, log = self._replica(event)
         for offset in event.value["removed"]:
             log.note_absent(offset)
 
     def _log_truncate(self, event: Event) -> None:
-        self._log(event).cut(LogPosition(event).end_offset)
+        _, log = self._replica(event)
+        log.cut(LogPosition(event).end_offset)
 
     def _replica_stopped(self, event: Event) -> None:
-        partition, log = self.of(event), self._log(event)
+        partition, log = self._replica(event)
         leader = partition.leaders.get(log.node)
         if leader is not None:
             leader.running = False
@@ -173,7 +188,7 @@ class ReplicaState:
                 leader.exempt[node] = None
 
     def _follower_start(self, event: Event) -> None:
-        partition, log = self.of(event), self._log(event)
+        partition, log = self._replica(event)
         partition.leaders.pop(log.node, None)
         log.high_watermark = event.value.get("high_watermark", log.high_watermark)
 
@@ -200,14 +215,17 @@ class ReplicaState:
         partition = self.partitions.get(name)
         if partition is None:
             partition = self.partitions[name] = self.named[key] = PartitionLedger(key, topic_id, name)
+            self._by_key.setdefault(key, {})[topic_id] = partition
         return partition
 
-    def _log(self, event: Event) -> ReplicaLog:
-        partition, node = self.of(event), node_of(event)
-        hosted = self._hosted.setdefault(node, {})
-        if partition.name not in hosted:
-            hosted[partition.name] = partition
-        return partition.replica(node)
+    def _replica(self, event: Event) -> tuple[PartitionLedger, ReplicaLog]:
+        """Return the partition and the log of an observation, and note that its node hosts the partition."""
+        partition, node = self.of(event), event.node
+        assert node is not None
+        if node not in self._hosted:
+            self._hosted[node] = {}
+        self._hosted[node][partition.name] = partition
+        return partition, partition.replicas.get(node) or partition.replica(node)
 
 
 def node_of(event: Event) -> int:
@@ -221,7 +239,7 @@ def epoch_of(event: Event) -> int:
     epoch = (event.epochs or {}).get("leader_epoch")
     if epoch is None:
         raise ContradictoryHistoryError(f"event {event.index} ({event.f}) has no leader_epoch")
-    return int(epoch)
+    return epoch if type(epoch) is int else int(epoch)
 
 
 def partition_epoch_of(event: Event) -> int | None:

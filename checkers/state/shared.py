@@ -1,8 +1,8 @@
 """The state that all checkers share. The suite updates it once for each event, before any checker gets that event."""
 
-from collections.abc import Callable
 from typing import Any, NoReturn
 
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.ensemble import Ensemble
 from fencepost.checkers.state.fault_windows import FaultWindows
@@ -12,7 +12,7 @@ from fencepost.checkers.state.offline_replicas import OfflineReplicas
 from fencepost.checkers.state.transaction_logs import TransactionLogs
 from fencepost.checkers.state.transactions import Transactions
 from fencepost.checkers.state.voters import VoterSets
-from fencepost.histories.event import Event
+from fencepost.histories.event import FAULT, Event
 
 
 class SharedState:
@@ -38,11 +38,12 @@ class SharedState:
         self.transaction_logs = TransactionLogs(header, self.ledger)
         self._failures: dict[str, str] = {}
 
-    def updates(self, name: str, is_fault: bool) -> list[tuple[str, Callable[[Event], object]]]:
-        """The parts that learn from events of this name, in order, each with the method to call."""
-        parts = [(part, getattr(self, part)) for part in _PARTS if part not in self._failures]
-        return [(part, each.take) for part, each in parts
-                if (part in _TAKE_FAULTS if is_fault else name in each.CONSUMES)]
+    def updates(self, event: Event) -> list[tuple[str, Handler]]:
+        """The parts that learn from events of this kind, in order, each with the method to call."""
+        return [
+            (part, each.handler_for(event) if part == "ledger" else each.take)
+            for part in (_TAKE_FAULTS if event.type == FAULT else _PARTS) if part not in self._failures
+            for each in (getattr(self, part),) if event.type == FAULT or event.f in each.CONSUMES]
 
     def remove(self, part: str, failure: str) -> None:
         """Remove a part that has failed, and the parts that are built on it."""

@@ -1,9 +1,10 @@
 """Runs the checkers of one history together."""
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import Any
 
 from fencepost.checkers.core.findings import VALID, Result
+from fencepost.checkers.core.routing import Handler, SlottedEvent
 from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, KRAFT, MIGRATION, ZK
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.kafka.migration.merged_log import MergedMetadataLog
@@ -15,8 +16,21 @@ from fencepost.histories.event import FAULT, Event
 from fencepost.histories.vocabulary import APPLICATION_OPERATIONS, ENSEMBLE_OPERATIONS, OPERATIONS
 
 _OPERATIONS = frozenset({*OPERATIONS, *ENSEMBLE_OPERATIONS, *APPLICATION_OPERATIONS})
-#: What to call with an event, and its owner: a checker, or the name of a part of the shared state.
-_Route = list[tuple[BaseChecker | str, Callable[[Event], object]]]
+
+
+class _Route:
+    """Where the events of one kind go, and how many there were.
+
+    handlers: in the order of their calls. owners: for each, a checker or the name of a part of the shared state.
+    """
+
+    __slots__ = ("count", "handlers", "name", "owners")
+
+    def __init__(self, name: str, calls: list[tuple[BaseChecker | str, Handler]]) -> None:
+        self.name = name
+        self.handlers = [handler for _, handler in calls]
+        self.owners = {handler: owner for owner, handler in calls}
+        self.count = 0
 
 
 class CheckerSet:
@@ -51,15 +65,19 @@ class CheckerSet:
             if event.f in self._policy.consumes:
                 self._policy.take(event)
             for group in self._groups:
-                group.feed(event)
+                seen = event if group.view is None else group.view(event)
+                if seen is not None:
+                    group.feed((seen,))
         except Exception as error:  # The policy or a view has failed, so no checker can be trusted to see everything.
             self._failure = self._failure or f"it {_failure_at(event, error)}"
 
     def feed_all(self, events: Iterable[Event]) -> None:
         """Pass each of the events as `feed` does."""
+        remaining = iter(events)
         if len(self._groups) == 1:
-            events = self._groups[0].feed_routed(events, self._policy.consumes)
-        for event in events:
+            while (event := self._groups[0].feed(remaining, until=self._policy.consumes)) is not None:
+                self.feed(event)
+        for event in remaining:
             self.feed(event)
 
     def violated(self, rules: Collection[str] = ()) -> bool:
@@ -86,56 +104,66 @@ class _Group:
         self, header: dict[str, Any], mode: str | None, kinds: Iterable[type[BaseChecker]], policy: Policy,
         event_view: EventView | None = None, suffix: str = "",
     ) -> None:
-        self._event_view = event_view
+        self.view = event_view
         self._suffix = suffix
         self._state = SharedState(header, policy)
         self._kinds = [kind for kind in kinds if kind.is_wanted(header)]
         self._checkers = {kind: kind(header, self._state) for kind in self._kinds if _has_rules_for(kind, mode)}
         self.active = list(self._checkers.values())
         self._failures: dict[BaseChecker, str] = {}
-        #: The routes by the name of an event: first for those of nodes and clients, then for those of the nemesis.
-        self._routes: tuple[dict[str, _Route], dict[str, _Route]] = ({}, {})
+        #: The routes in use, by whether an event has a process and a node, its type and its name.
+        self._routes: list[dict[str, dict[str, _Route]]] = [{}, {}, {}, {}]
+        #: These include the routes that a failure has retired.
+        self._all_routes: list[_Route] = []
+        #: name of an event -> the checkers that consume it
+        self._consumers: dict[str, list[BaseChecker]] = {}
         self._counts: dict[str, int] = {}
 
-    def feed(self, recorded: Event) -> None:
-        event = recorded if self._event_view is None else self._event_view(recorded)
-        if event is None:
-            return
-        name, is_fault = event.f, event.type == FAULT
-        route = self._routes[is_fault].get(name)
-        if route is None:
-            route = self._routes[is_fault][name] = self._route(name, is_fault)
-            self._counts.setdefault(name, 0)
-        self._counts[name] += 1
-        for owner, call in route:
+    def feed(self, events: Iterable[Event], until: Collection[str] = ()) -> Event | None:
+        """Pass on the events. Stop at one whose name is in `until`, and return it instead."""
+        routes = self._routes
+        for recorded in events:
+            event: Any = SlottedEvent()
+            (event.index, event.time_us, event.type, event.f, event.process, event.node, event.key, event.value,
+             event.error, event.epochs) = recorded
+            if event.f in until:
+                return recorded
+            by_type = routes[(0 if event.process is None else 2) + (0 if event.node is None else 1)]
             try:
-                call(event)
-            except Exception as error:  # A broken checker must not hide what the others find.
-                self._fail(owner, _failure_at(event, error))
-
-    def feed_routed(self, events: Iterable[Event], excepted: Collection[str]) -> Iterator[Event]:
-        """The fast path of `feed`, without a view. Yield faults, the `excepted` names and the first of each name."""
-        routes, counts = self._routes[False], self._counts
-        for event in events:
-            name = event.f
-            route = routes.get(name)
-            if route is None or name in excepted or event.type == FAULT:
-                yield event
-                continue
-            counts[name] += 1
-            for owner, call in route:
+                route = by_type[event.type][event.f]
+            except KeyError:
+                route = by_type.setdefault(event.type, {})[event.f] = self._route(event)
+            route.count += 1
+            for handler in route.handlers:
                 try:
-                    call(event)
-                except Exception as error:  # As above.
-                    self._fail(owner, _failure_at(event, error))
+                    handler(event)
+                except Exception as error:  # A broken checker must not hide what the others find.
+                    self._fail(route.owners[handler], _failure_at(event, error))
+        return None
 
-    def _route(self, name: str, is_fault: bool) -> _Route:
-        checkers = [
-            checker for checker in self.active if checker not in self._failures
-            and (checker.consumes is None or name in checker.consumes or (is_fault and checker.consumes_faults))]
-        return [
-            *((checker, checker.before) for checker in checkers if type(checker).before is not BaseChecker.before),
-            *self._state.updates(name, is_fault), *((checker, checker.feed) for checker in checkers)]
+    def _route(self, event: Event) -> _Route:
+        name, is_fault = event.f, event.type == FAULT
+        checkers = None if is_fault else self._consumers.get(name)
+        if checkers is None:
+            checkers = [
+                checker for checker in self.active
+                if (consumes := checker.consumes) is None or name in consumes or (is_fault and checker.consumes_faults)]
+            if not is_fault:
+                self._consumers[name] = checkers
+        if self._failures:
+            checkers = [checker for checker in checkers if checker not in self._failures]
+        calls: list[tuple[BaseChecker | str, Handler]] = [
+            (checker, checker.before) for checker in checkers if type(checker).before is not BaseChecker.before]
+        calls += self._state.updates(event)
+        for checker in checkers:
+            try:
+                handler = checker.handler_for(event) if type(checker).feed is BaseChecker.feed else checker.feed
+            except Exception:  # Its `feed` raises this again, at which it fails.
+                handler = checker.feed
+            if handler is not None:
+                calls.append((checker, handler))
+        self._all_routes.append(_Route(name, calls))
+        return self._all_routes[-1]
 
     def _fail(self, owner: BaseChecker | str, failure: str) -> None:
         if isinstance(owner, str):
@@ -146,6 +174,8 @@ class _Group:
             routes.clear()
 
     def finish(self) -> list[Result]:
+        for route in self._all_routes:
+            self._counts[route.name] = self._counts.get(route.name, 0) + route.count
         results = [self._result(kind) for kind in self._kinds]
         for result in results:
             result.checker += self._suffix
@@ -177,8 +207,8 @@ class _Group:
             result.is_applicable = False
             result.notes.append(f"nothing to check: the history has no {' and no '.join(sorted(wanted)[:3])}")
         if checker.rules:
-            result.events_checked = sum(
-                count for name, count in self._counts.items() if checker.consumes is None or name in consumed)
+            names = self._counts.keys() if checker.consumes is None else self._counts.keys() & consumed
+            result.events_checked = sum(map(self._counts.__getitem__, names))
         return result
 
 

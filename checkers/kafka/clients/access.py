@@ -16,7 +16,7 @@ report what they have applied.
 from collections.abc import Iterator
 from typing import Any
 
-from fencepost.checkers.core.observations import MetadataApplied
+from fencepost.checkers.core.routing import ClientEvent, Handler
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
@@ -64,59 +64,59 @@ class DenialEnforced(BaseChecker):
         """Only if the header names the clients' principals, and the brokers have an authorizer."""
         return bool(header.get("principals")) and (header.get("properties") or {}).get("authorizer.class.name") != ""
 
-    def feed(self, event: Event) -> None:
+    def handler_for(self, event: Event) -> Handler | None:
         if event.f == "metadata-applied":
-            self._on_applied(event)
-        elif event.process is None:
-            return
-        elif event.f == "delete-acl":
-            self._on_deletion(event, event.process)
-        elif event.f != "create-acl":
-            self._on_request(event, event.process)
+            return self._on_applied
+        if event.process is None or event.f == "create-acl":
+            return None
+        return self._on_deletion if event.f == "delete-acl" else self._on_request
 
     # --- the denials in force -------------------------------------------------------------------------------------
 
     def _on_applied(self, event: Event) -> None:
-        applied = MetadataApplied(event)
-        for offset, kind, fields in applied.records or ():
+        value = event.value
+        for offset, kind, fields in value.get("records") or ():
             if offset >= self._known_end and kind == "AccessControlEntryRecord" and fields["permission"] == "DENY":
                 denial = (fields["principal"], fields["operation"], fields["resource_type"], fields["resource_name"])
                 if denial not in self._in_doubt and denial not in self._deleting.values():
                     self._denials[denial] = (offset, event.index)
-        if applied.role == "controller":
-            self._known_end = max(self._known_end, applied.end_offset)
-        elif event.node in self._applied:
-            self._applied[event.node] = max(self._applied[event.node], applied.end_offset)
+        if value["role"] == "controller":
+            if value["end_offset"] > self._known_end:
+                self._known_end = value["end_offset"]
+        elif event.node in self._applied and value["end_offset"] > self._applied[event.node]:
+            self._applied[event.node] = value["end_offset"]
+        if len(self._in_force) == len(self._denials):
+            return
         everywhere = min(self._applied.values(), default=0)
         for denial, (offset, index) in self._denials.items():
             if denial not in self._in_force and offset < everywhere:
                 self._in_force[denial] = index
 
-    def _on_deletion(self, event: Event, process: int) -> None:
+    def _on_deletion(self, event: ClientEvent) -> None:
         """A deletion may take effect as soon as it is requested, and at any later time if it is indeterminate."""
         if event.type == INVOKE:
             resource_type, _, name = (event.key or "").partition(":")
             denial = (event.value["principal"], event.value["operation"], resource_type, name)
-            self._deleting[process] = denial
+            self._deleting[event.process] = denial
             self._denials.pop(denial, None)
             self._in_force.pop(denial, None)
         else:
-            denied = self._deleting.pop(process, None)
+            denied = self._deleting.pop(event.process, None)
             if denied is not None and event.type == INFO:
                 self._in_doubt[denied] = None
 
     # --- the clients' results -------------------------------------------------------------------------------------
 
-    def _on_request(self, event: Event, process: int) -> None:
+    def _on_request(self, event: ClientEvent) -> None:
         if event.type == INVOKE:
             if self._in_force:
-                self._open[process] = (event, dict(self._in_force))
+                self._open[event.process] = (event, dict(self._in_force))
             return
-        begun = self._open.pop(process, None)
+        begun = self._open.pop(event.process, None)
         if begun is None or event.type != OK:
             return
         invocation, bound = begun
-        principal = self._principals[process % len(self._principals)]
+        principal = self._principals[event.process % len(self._principals)]
         for operation, resource_type, name in _permissions(invocation, event):
             for denial, index in bound.items():
                 if self._in_force.get(denial) == index and _denies(denial, principal, operation, resource_type, name):

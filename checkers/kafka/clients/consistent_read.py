@@ -7,6 +7,7 @@ replaced leader. A later poll returns "p2-4" at offset 9 of the same topic id.
 An empty poll proves nothing. Records whose loss is already recorded are not required.
 """
 
+from collections import defaultdict
 from typing import Any
 
 from fencepost.checkers.core.observations import FinalRead, polls_of
@@ -35,7 +36,7 @@ class ConsistentRead(BaseChecker):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: partition -> offset -> (the entry that was read, the read)
-        self._first_reads: dict[str, dict[int, tuple[LogEntry, Event]]] = {}
+        self._first_reads: dict[str, dict[int, tuple[LogEntry, Event]]] = defaultdict(dict)
         #: partition -> the entries that were read before the ledger counted them as committed
         self._uncommitted_reads: dict[str, list[tuple[LogEntry, Event]]] = {}
 
@@ -52,8 +53,14 @@ class ConsistentRead(BaseChecker):
 
     def _read(self, key: str, topic_id: str | None, records: Any, event: Event) -> None:
         for offset, record in records:
+            written = self.state.ledger.written(key, record)
+            if len(written) == 1:
+                partition, entry = written[0]
+                if entry.offset == offset and (topic_id is None or topic_id == partition.topic_id):
+                    self._note(partition, entry, event)
+                    continue
             places = [
-                (partition, entry) for partition, entry in self.state.ledger.written(key, record)
+                (partition, entry) for partition, entry in written
                 if entry.offset == offset and topic_id in (None, partition.topic_id)]
             if not places:
                 if self.is_applicable:
@@ -73,7 +80,7 @@ class ConsistentRead(BaseChecker):
         return places[-1]
 
     def _note(self, partition: PartitionLedger, entry: LogEntry, event: Event) -> None:
-        first_reads = self._first_reads.setdefault(partition.name, {})
+        first_reads = self._first_reads[partition.name]
         before = first_reads.get(entry.offset)
         if before is not None and before[0].record != entry.record:
             required = self.state.ledger.is_required(partition, entry, event)

@@ -12,7 +12,7 @@ An error is reported only if nothing in the history could explain it:
 
 from typing import Any
 
-from fencepost.checkers.core.observations import Authorised
+from fencepost.checkers.core.routing import ClientEvent, Handler
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
@@ -51,20 +51,21 @@ class FalseRefusals(BaseChecker):
         #: process -> whether its open operation began after the recovery
         self._is_late: dict[int, bool] = {}
 
-    def feed(self, event: Event) -> None:
-        key = event.key or ""
-        if event.process is not None:
-            self._on_operation(event, event.process, key)
-        elif event.f == "authorised":
-            self._may_deny = self._may_deny or not Authorised(event).allowed
+    def handler_for(self, event: Event) -> Handler | None:
+        return self._on_other if event.process is None else self._on_operation
+
+    def _on_other(self, event: Event) -> None:
+        if event.f == "authorised":
+            self._may_deny = self._may_deny or not event.value["allowed"]
         elif event.f == "heal":
             self._heal = event
         elif event.f == "recovered":
             self._has_recovered = self._heal is not None and not (self._heal.value or {}).get("outside")
         else:
-            self._with_gaps.add(key.partition("/")[0])
+            self._with_gaps.add((event.key or "").partition("/")[0])
 
-    def _on_operation(self, event: Event, process: int, key: str) -> None:
+    def _on_operation(self, event: ClientEvent) -> None:
+        process, key = event.process, event.key or ""
         if event.f == "delete-topic":
             self._created[key] = None
         elif event.type == INVOKE:

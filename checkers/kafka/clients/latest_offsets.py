@@ -41,7 +41,8 @@ class LatestOffsets(BaseChecker):
 
     def feed(self, event: Event) -> None:
         if event.process is None:
-            self._highest[event.key] = max(self._highest.get(event.key, 0), event.value["high_watermark"])
+            if event.value["high_watermark"] > self._highest.get(event.key, 0):
+                self._highest[event.key] = event.value["high_watermark"]
         elif event.type == INVOKE:
             self._invoked[event.process] = event.index
         elif event.type == OK:

@@ -5,7 +5,6 @@ from typing import Any
 
 from fencepost.checkers.core.observations import (
     ACKS_ALL,
-    ProduceRequest,
     ProduceResponse,
     has_transactions,
     is_read_committed,
@@ -31,7 +30,7 @@ class Produce:
     def acknowledged(self) -> Event | None:
         """The completion, if it acknowledges an acks=all write; otherwise None."""
         completion = self.completion
-        if completion is None or completion.type != OK or ProduceRequest(self.invocation).acks != ACKS_ALL:
+        if completion is None or completion.type != OK or self.invocation.value["acks"] != ACKS_ALL:
             return None
         return completion
 

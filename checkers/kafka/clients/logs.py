@@ -107,7 +107,7 @@ class ClientLogs(BaseChecker):
 
     def finish(self) -> Result:
         if self._last is not None and self.is_applicable:
-            first_reads = self._first_reads()
+            first_reads, are_consecutive = self._first_reads()
             resolved = 0
             for partition in self.state.ledger.partitions.values():
                 resolved += self._check_log(partition, first_reads.get(partition.name, {}), self._last)
@@ -115,22 +115,36 @@ class ClientLogs(BaseChecker):
                 self.notes.append(
                     f"the cluster's log has {count(resolved, 'record')} without an acks=all acknowledgement "
                     "(indeterminate, acks=0 or acks=1); such records count as appended")
-            self._check_anomalies()
+            # Each of `ANOMALIES` needs a jump within a read, or a record that was read at two offsets.
+            if not are_consecutive or any(
+                len({record for _, record in reads}) < len(reads) for reads in first_reads.values()
+            ):
+                self._check_anomalies()
         return super().finish()
 
     # --- one log --------------------------------------------------------------------------------------------------
 
-    def _first_reads(self) -> dict[str, dict[tuple[int, str], tuple[Event, Event]]]:
-        """Return partition -> (offset, record) -> the first read that returned it."""
+    def _first_reads(self) -> tuple[dict[str, dict[tuple[int, str], tuple[Event, Event]]], bool]:
+        """Return partition -> (offset, record) -> the first read that returned it.
+
+        Also return whether each read has consecutive offsets of one partition for each key, apart from lost records.
+        """
         first_reads: dict[str, dict[tuple[int, str], tuple[Event, Event]]] = {}
-        for invocation, completion in self._reads:
-            for key, records in records_read(completion).items():
+        are_consecutive = True
+        for read in self._reads:
+            for key, records in records_read(read[1]).items():
+                last, last_offset = None, 0
                 for offset, record in records:
-                    partition = self._place(key, offset, record)
-                    if partition is not None:
-                        reads = first_reads.setdefault(partition.name, {})
-                        reads.setdefault((offset, record), (invocation, completion))
-        return first_reads
+                    partition = self._places.get((key, offset, record))
+                    if partition is None:
+                        partition = self._place(key, offset, record)
+                        if partition is None:
+                            continue
+                        first_reads.setdefault(partition.name, {})[offset, record] = read
+                    if type(offset) is not int or (last and (partition is not last or offset != last_offset + 1)):
+                        are_consecutive = False
+                    last, last_offset = partition, offset
+        return first_reads, are_consecutive
 
     def _place(self, key: str, offset: int, record: str) -> PartitionLedger | None:
         """Return the partition (of one topic id) that a record was read from, or None if the record is lost."""
@@ -143,8 +157,13 @@ class ClientLogs(BaseChecker):
 
         A retry may have written the record at this offset in several epochs, or in a recreated topic.
         """
+        written = self.state.ledger.written(key, record)
+        if len(written) == 1:
+            partition, entry = written[0]
+            is_kept = partition.is_committed(entry) or partition.is_required(entry)
+            return partition if entry.offset == offset and not partition.forked and is_kept else None
         places: dict[PartitionLedger, list[LogEntry]] = {}
-        for partition, entry in self.state.ledger.written(key, record):
+        for partition, entry in written:
             if entry.offset == offset and not partition.forked:
                 places.setdefault(partition, []).append(entry)
         committed = [place for place, entries in places.items() if any(map(place.is_committed, entries))]

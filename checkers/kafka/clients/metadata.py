@@ -116,7 +116,8 @@ class ClientMetadata(BaseChecker):
     def feed(self, event: Event) -> None:
         self._last = event
         if event.type == OBSERVE:
-            self._applied(event)
+            if self.state.metadata.new_records:
+                self._applied(event)
         elif event.process is None:
             return
         elif event.type == INVOKE:

@@ -199,11 +199,10 @@ class ClientOffsets(BaseChecker):
 
     def _check(self, group: str, epoch: int, fetches: list[tuple[Event, Event]], end: Event) -> None:
         commits = list(self._accepted.get((group, epoch), {}).values())
-        fetches = _settled(fetches, commits)
-        for partition in dict.fromkeys(name for _, event in fetches for name in OffsetFetch(event).offsets_in(KAFKA)):
+        for partition, fetched in _fetches(_settled(fetches, commits)).items():
             if (group, partition) in self._transactional:
                 continue
-            operations = [*_commits(commits, partition), *_fetches(fetches, partition)]
+            operations = _commits(commits, partition) + fetched
             operations += [
                 Operation(event.time_us, None, "forget", None, None, event.process)
                 for event in (*self._deletions.get(partition.rpartition("-")[0], ()),
@@ -270,7 +269,11 @@ def _commits(commits: list[_Accepted], partition: str) -> list[Operation]:
         for accepted in commits if partition in accepted.offsets]
 
 
-def _fetches(fetches: list[tuple[Event, Event]], partition: str) -> list[Operation]:
-    return [
-        Operation(invocation.time_us, completion.time_us, "fetch", None, offsets[partition], completion.process)
-        for invocation, completion in fetches if partition in (offsets := OffsetFetch(completion).offsets_in(KAFKA))]
+def _fetches(fetches: list[tuple[Event, Event]]) -> dict[str, list[Operation]]:
+    """Return the fetches of each partition."""
+    operations: dict[str, list[Operation]] = {}
+    for invocation, completion in fetches:
+        for partition, offset in OffsetFetch(completion).offsets_in(KAFKA).items():
+            operations.setdefault(partition, []).append(
+                Operation(invocation.time_us, completion.time_us, "fetch", None, offset, completion.process))
+    return operations

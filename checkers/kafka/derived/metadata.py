@@ -60,7 +60,8 @@ class Images(RowChecker):
     def feed(self, event: Event) -> None:
         value, view = event.value, self.state.metadata
         if event.f == "metadata-applied":
-            self._applied_end = max(self._applied_end, value["end_offset"])
+            if value["end_offset"] > self._applied_end:
+                self._applied_end = value["end_offset"]
             if view.new_records:
                 self._replayed_end = value["end_offset"]
                 self._replay.take(event, view)

@@ -4,7 +4,8 @@ It shares no code with the model's image. Brokers and partitions come from the m
 change records.
 """
 
-from typing import Any, NamedTuple
+from dataclasses import dataclass
+from typing import Any
 
 from fencepost.checkers.kafka.derived.rows import Rows
 from fencepost.checkers.state.metadata_view import BrokerChange, MetadataView, PartitionChange
@@ -13,7 +14,8 @@ from fencepost.histories.event import Event
 _ACL_FIELDS = ("principal", "operation", "permission", "resource_type", "resource_name")
 
 
-class RowChange(NamedTuple):
+@dataclass(slots=True)
+class RowChange:
     """A record at `offset` changed a row. before: its value until then, or None."""
 
     offset: int

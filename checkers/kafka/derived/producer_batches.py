@@ -1,12 +1,13 @@
 """The producer of each batch in the partitions' logs. Only the leader that appends a batch reports it."""
 
-from typing import NamedTuple
+from dataclasses import dataclass
 
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.histories.event import Event
 
 
-class ProducerBatch(NamedTuple):
+@dataclass(slots=True)
+class ProducerBatch:
     """A batch with a producer id. sequence: -1 if it has none. marker: (COMMIT or ABORT, coordinator epoch) or None."""
 
     producer_id: int

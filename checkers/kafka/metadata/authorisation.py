@@ -13,7 +13,7 @@ from bisect import bisect_left
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import Authorised, MetadataApplied
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
@@ -51,14 +51,14 @@ class AclEnforced(BaseChecker):
         #: The decisions that were found correct: (number of ACL changes, resource, principal, operation, allowed).
         self._correct: set[tuple[int, str, str, str, bool]] = set()
 
-    def feed(self, event: Event) -> None:
-        if event.f == "authorised":
-            if event.value["metadata_offset"] <= self._known_end:
-                self._check_decision(event)
-            else:
-                self._waiting.append(event)
-        elif (applied := MetadataApplied(event)).role == "controller":
-            self._apply(event, applied)
+    def handler_for(self, event: Event) -> Handler | None:
+        return self._on_decision if event.f == "authorised" else self._on_applied
+
+    def _on_decision(self, event: Event) -> None:
+        if event.value["metadata_offset"] <= self._known_end:
+            self._check_decision(event)
+        else:
+            self._waiting.append(event)
 
     def finish(self) -> Result:
         """Check the decisions that still wait. Only NoOp records can lie between them and the last known offset."""
@@ -69,8 +69,11 @@ class AclEnforced(BaseChecker):
 
     # --- the committed ACLs -----------------------------------------------------------------------------------------
 
-    def _apply(self, event: Event, applied: MetadataApplied) -> None:
-        for offset, kind, fields in applied.records or ():
+    def _on_applied(self, event: Event) -> None:
+        value = event.value
+        if value["role"] != "controller":
+            return
+        for offset, kind, fields in value.get("records") or ():
             if offset >= self._known_end and kind in ("AccessControlEntryRecord", "RemoveAccessControlEntryRecord"):
                 acl: Acl = (
                     fields["principal"], fields["operation"], fields["permission"], fields["resource_type"],
@@ -82,20 +85,20 @@ class AclEnforced(BaseChecker):
                     state.pop(acl, None)
                 self._offsets.append(offset)
                 self._states.append(state)
-        if applied.end_offset > self._known_end:
-            self._known_end = applied.end_offset
+        if value["end_offset"] > self._known_end:
+            self._known_end = value["end_offset"]
             waiting, self._waiting = self._waiting, []
             for decision in waiting:
-                self.feed(decision)
+                self._on_decision(decision)
 
     # --- decisions --------------------------------------------------------------------------------------------------
 
     def _check_decision(self, event: Event) -> None:
-        decision = Authorised(event)
-        changes = bisect_left(self._offsets, decision.metadata_offset)
+        value = event.value
+        changes = bisect_left(self._offsets, value["metadata_offset"])
         if changes == 0 or event.key is None:
             return
-        principal, operation, allowed = decision.principal, decision.operation, decision.allowed
+        principal, operation, allowed = value["principal"], value["operation"], value["allowed"]
         case = changes, event.key, principal, operation, allowed
         if case in self._correct:
             return
@@ -105,6 +108,7 @@ class AclEnforced(BaseChecker):
             if acl[3] == resource_type and acl[4] in (name, "*")
         }
         if not acls:
+            self._correct.add(case)
             return
         expected, deciding = decide(list(acls), principal, operation)
         if allowed == expected:
@@ -117,7 +121,7 @@ class AclEnforced(BaseChecker):
             ACL_ENFORCED,
             f"At {seconds(event.time_us)} broker {event.node} {'allowed' if allowed else 'refused'} {principal} the "
             f"operation {operation} on {event.key}. It had applied the metadata up to offset "
-            f"{decision.metadata_offset}. There, {reason}: it must be {'allowed' if expected else 'refused'}.",
+            f"{value['metadata_offset']}. There, {reason}: it must be {'allowed' if expected else 'refused'}.",
             event, () if deciding is None else (acls[deciding],))
 
 

@@ -19,7 +19,8 @@ report of each offset counts.
 
 from typing import Any
 
-from fencepost.checkers.core.observations import AlterPartition, MetadataApplied, OptionalEpochs, RaftHighWatermark
+from fencepost.checkers.core.observations import AlterPartition, MetadataApplied
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
@@ -96,30 +97,31 @@ class MetadataConsistency(BaseChecker):
             "PartitionChangeRecord": self._on_partition_change,
         }
 
-    def feed(self, event: Event) -> None:
-        if event.f == "metadata-applied":
-            self._on_applied(event)
-        elif event.f == "raft-high-watermark":
-            commit = RaftHighWatermark(event)
-            if commit.state == "leader":
-                self._committed_end = max(self._committed_end, commit.high_watermark)
-        elif event.f == "node-started":
-            for role in ("controller", "broker"):
-                self._positions.pop((event.node or 0, role), None)
-        elif event.f == "metadata-write":
-            is_first = self._bootstrap is None and not self._has_committed_records
-            if is_first and any(map(_is_version, event.value["records"])):
-                self._bootstrap = event.index
-        elif event.f == "alter-partition":
-            self._on_alter_partition(event)
-        else:
-            self._on_registration(event)
+    def handler_for(self, event: Event) -> Handler | None:
+        handlers: dict[str, Handler] = {
+            "metadata-applied": self._on_applied, "raft-high-watermark": self._on_high_watermark,
+            "node-started": self._on_started, "metadata-write": self._on_written,
+            "alter-partition": self._on_alter_partition, "broker-registration": self._on_registration}
+        return handlers[event.f]
+
+    def _on_high_watermark(self, event: Event) -> None:
+        if event.value["state"] == "leader":
+            self._committed_end = max(self._committed_end, event.value["high_watermark"])
+
+    def _on_started(self, event: Event) -> None:
+        for role in ("controller", "broker"):
+            self._positions.pop((event.node or 0, role), None)
+
+    def _on_written(self, event: Event) -> None:
+        is_first = self._bootstrap is None and not self._has_committed_records
+        if is_first and any(map(_is_version, event.value["records"])):
+            self._bootstrap = event.index
 
     # --- images and order -------------------------------------------------------------------------------------------
 
     def _on_applied(self, event: Event) -> None:
-        applied = MetadataApplied(event)
-        end, digest, epoch = applied.end_offset, applied.digest, OptionalEpochs(event).leader_epoch
+        value = event.value
+        end, digest, epoch = value["end_offset"], value["digest"], (event.epochs or {}).get("leader_epoch", -1)
         first_digest, first_epoch, first = self._images.setdefault(end, (digest, epoch, event))
         if first_digest != digest:
             self.report(
@@ -133,17 +135,18 @@ class MetadataConsistency(BaseChecker):
                 f"At {seconds(event.time_us)} {_applier(event)} applied a batch of epoch {epoch} that ends at offset "
                 f"{end}. But {_applier(first)} applied a batch of epoch {first_epoch} there (event {first.index}). "
                 "Committed batches must be the same on all nodes.", event, (first.index,))
-        self._check_order(event, applied)
+        self._check_order(event, value["role"], end)
         if self._sees_commits and end > self._committed_end:
             self.report(
                 LOG_MATCHING,
                 f"At {seconds(event.time_us)} {_applier(event)} applied the metadata up to offset {end}, but no leader "
                 f"of the quorum had committed more than {max(0, self._committed_end)}. A node must apply only "
                 "committed records.", event)
-        self._check_new_records(event)
+        if self.state.metadata.new_records:
+            self._check_new_records(event)
 
-    def _check_order(self, event: Event, applied: MetadataApplied) -> None:
-        position, end = (event.node or 0, applied.role), applied.end_offset
+    def _check_order(self, event: Event, role: str, end: int) -> None:
+        position = (event.node or 0, role)
         before = self._positions.get(position)
         if before is not None and end <= before[0]:
             self.report(

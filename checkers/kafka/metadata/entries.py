@@ -18,6 +18,7 @@ from typing import Any
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import METADATA_READS
+from fencepost.checkers.core.routing import ClientEvent, Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.metadata.reads import ACKNOWLEDGED, COMMITTED, differences
@@ -72,10 +73,10 @@ class MetadataEntries(BaseChecker):
         self._writes: dict[_Resource, list[_Request]] = {}
         self._reads: list[Event] = []
 
-    def feed(self, event: Event) -> None:
-        if event.process is not None:
-            self._on_operation(event, event.process)
-            return
+    def handler_for(self, event: Event) -> Handler | None:
+        return self._on_observation if event.process is None else self._on_operation
+
+    def _on_observation(self, event: Event) -> None:
         if event.f == "metadata-applied":
             for offset, kind, fields in self.state.metadata.new_records:
                 self._apply(offset, kind, fields, event)
@@ -91,7 +92,7 @@ class MetadataEntries(BaseChecker):
         return super().finish()
 
     def _table(self, resource: _Resource) -> Versions:
-        return self._tables.setdefault(resource, Versions())
+        return self._tables.get(resource) or self._tables.setdefault(resource, Versions())
 
     # --- committed records ------------------------------------------------------------------------------------------
 
@@ -121,8 +122,8 @@ class MetadataEntries(BaseChecker):
 
     # --- clients ----------------------------------------------------------------------------------------------------
 
-    def _on_operation(self, event: Event, process: int) -> None:
-        is_read = event.f in METADATA_READS
+    def _on_operation(self, event: ClientEvent) -> None:
+        process, is_read = event.process, event.f in METADATA_READS
         if event.type == INVOKE:
             self._open[process] = _Request(event, self._applied.offset())
             if not is_read:

@@ -19,7 +19,8 @@ sends no broker epoch: the checker then uses the receiver's last registration th
 
 from typing import Any
 
-from fencepost.checkers.core.observations import AlterPartition, Epochs, MetadataApplied, OptionalEpochs
+from fencepost.checkers.core.observations import AlterPartition, Epochs, OptionalEpochs
+from fencepost.checkers.core.routing import Handler, NodeEvent
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
@@ -71,7 +72,7 @@ class EpochFencing(BaseChecker):
         self._broker_lists: dict[int, dict[int, tuple[int, int]]] = {}
         #: controller epoch -> the event of its claim
         self._claims: dict[int, int] = {}
-        self._handlers = {
+        self._handlers: dict[str, Handler] = {
             "request-accepted": self._on_request_accepted, "alter-partition": self._on_alter_partition,
             "broker-heartbeat": self._on_heartbeat, "leader-start": self._on_role, "follower-start": self._on_role,
             "isr-changed": self._on_partition, "log-opened": self._on_opened, "broker-list": self._on_broker_list,
@@ -80,19 +81,20 @@ class EpochFencing(BaseChecker):
             "metadata-write": self._on_written, "metadata-applied": self._on_applied, "node-started": self._on_started,
         }
 
-    def feed(self, event: Event) -> None:
-        if event.node is not None:
-            self._handlers[event.f](event, event.node)
+    def handler_for(self, event: Event) -> Handler | None:
+        return None if event.node is None else self._handlers[event.f]
 
-    def _on_started(self, event: Event, node: int) -> None:
+    def _on_started(self, event: NodeEvent) -> None:
+        node = event.node
         self._applied.pop(node, None)
         self._roles.pop(node, None)
         self._registered.pop(node, None)
 
     # --- accepted requests ------------------------------------------------------------------------------------------
 
-    def _on_request_accepted(self, event: Event, node: int) -> None:
-        self._check_instance(event, node)
+    def _on_request_accepted(self, event: NodeEvent) -> None:
+        node = event.node
+        self._check_instance(event)
         value, epochs = event.value or {}, event.epochs or {}
         claim = self._claims.get(epochs.get("controller_epoch", -1))
         others = () if claim is None else (claim,)
@@ -111,7 +113,8 @@ class EpochFencing(BaseChecker):
                     f"{about} from node {value.get('from')} with {_words(name)} {sent}, which is {age} than its own "
                     f"({own}). It must refuse this request.{_changes(value)}", event, others)
 
-    def _check_instance(self, event: Event, node: int) -> None:
+    def _check_instance(self, event: NodeEvent) -> None:
+        node = event.node
         value = event.value or {}
         member, holder = value.get("member"), value.get("current_member_of_instance")
         if holder not in (None, member):
@@ -134,16 +137,17 @@ class EpochFencing(BaseChecker):
                 "controller must send the broker epoch, so that the broker can refuse such a request.",
                 event, (*others, listed[1]))
 
-    def _on_broker_list(self, event: Event, node: int) -> None:
+    def _on_broker_list(self, event: NodeEvent) -> None:
         epoch = Epochs(event).controller_epoch
         self._broker_lists[epoch] = {broker: (czxid, event.index) for broker, czxid in event.value["brokers"]}
 
-    def _on_claimed(self, event: Event, node: int) -> None:
+    def _on_claimed(self, event: NodeEvent) -> None:
         self._claims[Epochs(event).controller_epoch] = event.index
 
     # --- the controller ---------------------------------------------------------------------------------------------
 
-    def _on_alter_partition(self, event: Event, node: int) -> None:
+    def _on_alter_partition(self, event: NodeEvent) -> None:
+        node = event.node
         epochs, request = event.epochs or {}, AlterPartition(event)
         if event.error not in ACCEPTED:
             sent, current = epochs.get("broker_epoch", -1), epochs.get("current_broker_epoch", -1)
@@ -173,7 +177,8 @@ class EpochFencing(BaseChecker):
                     f"{current} (event {index}). The leader saw an earlier incarnation, whose log may be lost.",
                     event, (index,))
 
-    def _on_heartbeat(self, event: Event, node: int) -> None:
+    def _on_heartbeat(self, event: NodeEvent) -> None:
+        node = event.node
         epochs = event.epochs or {}
         sent, current = epochs.get("broker_epoch", -1), epochs.get("current_broker_epoch", -1)
         if event.error is None and sent != current:
@@ -182,7 +187,8 @@ class EpochFencing(BaseChecker):
                 f"At {seconds(event.time_us)} controller {node} accepted a heartbeat of broker {event.value['broker']} "
                 f"with broker epoch {sent}, but the registered one is {current}. It must refuse this request.", event)
 
-    def _on_registration(self, event: Event, node: int) -> None:
+    def _on_registration(self, event: NodeEvent) -> None:
+        node = event.node
         value = event.value
         silent_us = value.get("previous_silent_us")
         if event.error is None and silent_us is not None:
@@ -194,16 +200,17 @@ class EpochFencing(BaseChecker):
 
     # --- order ------------------------------------------------------------------------------------------------------
 
-    def _on_partition(self, event: Event, node: int) -> None:
+    def _on_partition(self, event: NodeEvent) -> None:
         topic_id = str(event.value.get("topic_id"))
         for name in ("leader_epoch", "partition_epoch"):
-            self._check_order(event, node, (str(event.key), topic_id, name))
+            self._check_order(event, event.node, (str(event.key), topic_id, name))
 
-    def _on_opened(self, event: Event, node: int) -> None:
-        self._roles.get(node, {}).pop((str(event.key), str(event.value.get("topic_id"))), None)
+    def _on_opened(self, event: NodeEvent) -> None:
+        self._roles.get(event.node, {}).pop((str(event.key), str(event.value.get("topic_id"))), None)
 
-    def _on_role(self, event: Event, node: int) -> None:
-        self._on_partition(event, node)
+    def _on_role(self, event: NodeEvent) -> None:
+        node = event.node
+        self._on_partition(event)
         epoch = OptionalEpochs(event).leader_epoch
         roles = self._roles.setdefault(node, {})
         what = (str(event.key), str(event.value.get("topic_id")))
@@ -216,11 +223,11 @@ class EpochFencing(BaseChecker):
                 event, (known[1],))
         roles[what] = (epoch, event.index)
 
-    def _on_broker_state(self, event: Event, node: int) -> None:
-        self._check_order(event, node, ("broker", "", "broker_epoch"))
+    def _on_broker_state(self, event: NodeEvent) -> None:
+        self._check_order(event, event.node, ("broker", "", "broker_epoch"))
 
-    def _on_written(self, event: Event, node: int) -> None:
-        self._check_order(event, node, ("controller", "", "controller_epoch"))
+    def _on_written(self, event: NodeEvent) -> None:
+        self._check_order(event, event.node, ("controller", "", "controller_epoch"))
 
     def _check_order(self, event: Event, node: int, what: tuple[str, str, str]) -> None:
         epoch = (event.epochs or {}).get(what[2])
@@ -237,10 +244,10 @@ class EpochFencing(BaseChecker):
                 event, (known[1],))
         applied[what] = (epoch, event.index)
 
-    def _on_applied(self, event: Event, node: int) -> None:
-        for _, kind, fields in MetadataApplied(event).records or ():
+    def _on_applied(self, event: NodeEvent) -> None:
+        for _, kind, fields in (event.value or {}).get("records") or ():
             if kind == "RegisterBrokerRecord":
-                brokers = self._registered.setdefault(node, {})
+                brokers = self._registered.setdefault(event.node, {})
                 brokers[fields["broker_id"]] = (fields["broker_epoch"], event.index)
 
 

@@ -28,7 +28,6 @@ from fencepost.checkers.core.observations import (
     KAFKA,
     OFFSET_FETCHES,
     ZOOKEEPER,
-    HighWatermark,
     OffsetCommit,
     OffsetCommitAccepted,
     OffsetFetch,
@@ -36,6 +35,7 @@ from fencepost.checkers.core.observations import (
     Tombstone,
     ZooKeeperOffsetCommit,
 )
+from fencepost.checkers.core.routing import ClientEvent, Handler
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.offsets.generations import IN_USE, OWNER, STALE, Generations
 from fencepost.checkers.state.partition_ledger import PartitionLedger
@@ -119,13 +119,10 @@ class CommittedOffsets(Generations):
             "txn-offsets-accepted": self._accepted, "consumer-group-changed": self._converted,
         }
 
-    def feed(self, event: Event) -> None:
+    def handler_for(self, event: Event) -> Handler | None:
         if event.type == OBSERVE:
-            handler = self._handlers.get(event.f)
-            if handler is not None:
-                handler(event)
-        elif event.process is not None:
-            self._operation(event, event.process)
+            return self._handlers.get(event.f)
+        return None if event.process is None else self._operation
 
     # --- commits --------------------------------------------------------------------------------------------------
 
@@ -163,11 +160,11 @@ class CommittedOffsets(Generations):
         commits = self._commits.setdefault((KAFKA, event.key or "", tombstone.of), [])
         insort(commits, _Commit(position, NONE_COMMITTED, event, None, None), key=_position)
 
-    def _operation(self, event: Event, process: int) -> None:
+    def _operation(self, event: ClientEvent) -> None:
         if event.type == INVOKE:
-            self._invoked[process] = event
+            self._invoked[event.process] = event
             return
-        invocation = self._invoked.pop(process, None)
+        invocation = self._invoked.pop(event.process, None)
         if invocation is None or event.type != OK:
             return
         if event.f == "commit-offsets":
@@ -293,16 +290,15 @@ class CommittedOffsets(Generations):
             self._stable[(event.key or "", epoch)] = event.index
 
     def _high_watermark(self, event: Event) -> None:
-        moved = HighWatermark(event)
-        if moved.role != "leader":
+        if event.value.get("role") != "leader":
             return
-        key = (event.key or "", OptionalEpochs(event).leader_epoch)
+        key = (event.key or "", (event.epochs or {}).get("leader_epoch", -1))
         if waiting := self._unreplicated.get(key[0]):
             for one in waiting:
-                one.was_replicated = one.position[1] < moved.high_watermark and one.is_held_by(event.node)
+                one.was_replicated = one.position[1] < event.value["high_watermark"] and one.is_held_by(event.node)
             waiting[:] = [one for one in waiting if not one.was_replicated]
         loaded_to = self._loaded.get(key)
-        if loaded_to is not None and key not in self._stable and moved.high_watermark >= loaded_to:
+        if loaded_to is not None and key not in self._stable and event.value["high_watermark"] >= loaded_to:
             self._stable[key] = event.index
 
 

@@ -8,8 +8,10 @@ The checks are at the moment of acting, so a leader that miscounts is found even
   A KRaft broker reads leader epochs from the log, which `MetadataLogMatching` checks.
 """
 
+from collections import defaultdict
 from typing import Any
 
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.promises.durability import PROMISE
@@ -44,29 +46,33 @@ class Decisions(BaseChecker):
         #: The nodes that have agreed: to (epoch, candidate); to a ZooKeeper epoch; to a zxid that is not applied yet.
         self._votes: dict[tuple[int, int | None], set[int | None]] = {}
         self._epochs: dict[int, set[int | None]] = {}
-        self._logged: dict[int, set[int | None]] = {}
+        self._logged: dict[int, set[int | None]] = defaultdict(set)
         self._applied_zxid = 0
         self._next_producer_id = 0
 
-    def feed(self, event: Event) -> None:
+    def handler_for(self, event: Event) -> Handler | None:
+        handlers: dict[str, Handler] = {
+            "zk-apply": self._on_apply, "zk-append": self._on_append, "metadata-applied": self._on_metadata}
+        return handlers.get(event.f) or self._on_other
+
+    def _on_append(self, event: Event) -> None:
+        for entry in event.value["entries"]:
+            if entry[0] > self._applied_zxid:
+                self._logged[entry[0]].add(event.node)
+
+    def _on_metadata(self, event: Event) -> None:
+        for _, kind, fields in self.state.metadata.new_records:
+            if kind == "ProducerIdsRecord":
+                self._next_producer_id = max(self._next_producer_id, fields["next_producer_id"])
+
+    def _on_other(self, event: Event) -> None:
         value, epochs = event.value, event.epochs or {}
-        if event.f == "zk-apply":
-            if value["zxid"] > self._applied_zxid:
-                self._on_first_apply(event, value["zxid"], epochs["current_epoch"])
-        elif event.f == "zk-append":
-            for entry in value["entries"]:
-                if entry[0] > self._applied_zxid:
-                    self._logged.setdefault(entry[0], set()).add(event.node)
-        elif event.f == "metadata-applied":
-            for _, kind, fields in self.state.metadata.new_records:
-                if kind == "ProducerIdsRecord":
-                    self._next_producer_id = max(self._next_producer_id, fields["next_producer_id"])
+        if event.f in ("raft-state", "zk-state"):
+            self._on_state(event, value["state"], epochs)
         elif event.f == PROMISE:
             self._on_promise(event, value["what"], value["promised"])
         elif event.f == "raft-vote-granted":
             self._votes.setdefault((epochs["leader_epoch"], value["candidate"]), set()).add(event.node)
-        elif event.f in ("raft-state", "zk-state"):
-            self._on_state(event, value["state"], epochs)
         elif event.f == "isr-changed":
             if value["why"] == "answer":
                 self._check_committed(event, "partition_epoch")
@@ -83,11 +89,16 @@ class Decisions(BaseChecker):
             epoch = epochs["current_epoch"]
             self._check_majority(event, f"began to lead epoch {epoch}", self._epochs.get(epoch, set()), self._servers)
 
-    def _on_first_apply(self, event: Event, zxid: int, epoch: int) -> None:
+    def _on_apply(self, event: Event) -> None:
         """The transactions of earlier epochs are committed with the new leader, possibly in a snapshot."""
+        zxid = event.value["zxid"]
+        if zxid <= self._applied_zxid:
+            return
         self._applied_zxid = zxid
-        if zxid >> 32 == epoch:
-            self._check_majority(event, f"applied zxid {zxid:#x}", self._logged.pop(zxid, set()), self._servers)
+        if zxid >> 32 == (event.epochs or {})["current_epoch"]:
+            agreed = self._logged.pop(zxid, ())
+            if 2 * len(agreed) <= self._servers:
+                self._check_majority(event, f"applied zxid {zxid:#x}", set(agreed), self._servers)
 
     def _on_promise(self, event: Event, what: str, promised: Any) -> None:
         if what == "current epoch":

@@ -16,7 +16,6 @@ most that often for each voter. It adds another quarter for messages, timers and
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import Epochs, RaftState
 from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.fault_ends import ENDED_EARLY, FaultEnds
@@ -136,8 +135,8 @@ class StaleLeader(BaseChecker):
                 self._clock_moved.discard(node)
 
     def _on_state(self, event: Event, node: int) -> None:
-        epoch = Epochs(event).leader_epoch
-        if RaftState(event).state != "leader" or node in self._clock_moved:
+        epoch = (event.epochs or {})["leader_epoch"]
+        if event.value["state"] != "leader" or node in self._clock_moved:
             self._leaders.pop(node, None)
             return
         self._leaders[node] = leader = Leadership(epoch, event, self.state.voters.of(node))
@@ -184,15 +183,15 @@ class StaleLeader(BaseChecker):
 
     def _check_deadline(self, event: Event, node: int, leader: Leadership) -> None:
         """Report the leader if its deadline had passed at the time of this event."""
-        if not leader.needed:
+        promised_us = self._fetch_timeout_us * (3 if len(leader.others) <= 2 else 6) // 2
+        limit_us = promised_us + self._fetch_timeout_us * 3 // 4
+        if not leader.needed or event.time_us - leader.since_us <= limit_us:
             return
         contact_us = leader.since_us
         heard_us = [heard_us for voter, heard_us in leader.contacts.items() if voter in leader.others]
         if len(heard_us) >= leader.needed:
             contact_us = max(contact_us, sorted(heard_us, reverse=True)[leader.needed - 1])
         contact_us = max(contact_us, leader.exempt_until_us)
-        promised_us = self._fetch_timeout_us * (3 if len(leader.others) <= 2 else 6) // 2
-        limit_us = promised_us + self._fetch_timeout_us * 3 // 4
         if leader.reported or event.time_us - contact_us <= limit_us:
             return
         leader.reported = True

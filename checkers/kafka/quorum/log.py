@@ -26,10 +26,8 @@ from fencepost.checkers.core.observations import (
     METADATA_LOG,
     DiskLost,
     Epochs,
-    RaftAppend,
-    RaftHighWatermark,
-    RaftState,
 )
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy import causes
@@ -107,8 +105,8 @@ class RaftLogRules(BaseChecker):
             "raft-snapshot-created": self._on_snapshot, **dict.fromkeys(_COMPONENTS, self._on_fatal),
         }
 
-    def feed(self, event: Event) -> None:
-        self._handlers[event.f](event)
+    def handler_for(self, event: Event) -> Handler | None:
+        return self._handlers[event.f]
 
     def _on_started(self, event: Event) -> None:
         if event.node is not None:
@@ -129,7 +127,7 @@ class RaftLogRules(BaseChecker):
     def _on_append(self, event: Event) -> None:
         assert event.node is not None
         log = self._ledger.log(event.node)
-        for base, epoch, digest, records in RaftAppend(event).entries:
+        for base, epoch, digest, records in event.value["entries"]:
             batch = Batch(base, base + records, epoch, digest, event.index)
             if base < log.end:
                 self._truncate(event, base)
@@ -147,7 +145,7 @@ class RaftLogRules(BaseChecker):
             self._known[identity] = (batch, before_identity)
             return
         other, other_before = known
-        if (batch.digest, batch.end) != (other.digest, other.end):
+        if batch.digest != other.digest or batch.end != other.end:
             self._log_violation(
                 event, batch, (other.event,),
                 f"has different content ({batch.digest}, to offset {batch.end}) from the batch of the same offset and "
@@ -240,8 +238,7 @@ class RaftLogRules(BaseChecker):
 
     def _on_high_watermark(self, event: Event) -> None:
         assert event.node is not None
-        reported = RaftHighWatermark(event)
-        node, end = event.node, reported.high_watermark
+        node, end = event.node, event.value["high_watermark"]
         previous = self._high_watermarks.get(node)
         if previous is not None and end < previous[0]:
             self.report(
@@ -250,7 +247,7 @@ class RaftLogRules(BaseChecker):
                 "It must never decrease within a process.",
                 event, (previous[1],))
         self._high_watermarks[node] = (end, event.index)
-        if reported.state == "leader":
+        if event.value["state"] == "leader":
             self._on_leader_high_watermark(event, node, end)
         self._compare_committed(event, node, end)
 
@@ -292,10 +289,12 @@ class RaftLogRules(BaseChecker):
 
     def _check_majority(self, event: Event, commit: Commit, last: Batch) -> None:
         holders = self._ledger.holders(last, commit.voters)
-        synced = RaftHighWatermark(event).synced_end_offset
+        synced = event.value.get("synced_end_offset")
         unsynced = synced is not None and synced < commit.end and commit.node in holders
         if unsynced:
             holders.remove(commit.node)
+        if len(holders) > len(commit.voters) // 2:
+            return
         self._require_majority(
             event, last, holders, commit.voters, (last.event,),
             f"At {seconds(event.time_us)} leader {commit.node} of epoch {commit.epoch} moved its high watermark to "
@@ -315,14 +314,14 @@ class RaftLogRules(BaseChecker):
     def _compare_committed(self, event: Event, node: int, end: int) -> None:
         """Check ConsistentCommittedData for the batches that this voter's high watermark has just passed."""
         log = self._ledger.log(node)
-        committed = self._committed
-        for batch in log.after(self._compared.get(node, 0)):
+        committed, compared = self._committed, self._compared.get(node, 0)
+        for batch in log.after(compared):
             if batch.end > end:
                 break
             known = committed.get(batch.base)
             if known is None:
                 committed[batch.base] = (batch, node)
-            elif (known[0].epoch, known[0].digest, known[0].end) != (batch.epoch, batch.digest, batch.end):
+            elif known[0].epoch != batch.epoch or known[0].digest != batch.digest or known[0].end != batch.end:
                 other, other_node = known
                 message = (
                     f"At {seconds(event.time_us)} voter {node} moved its high watermark to {end}. At offset "
@@ -330,12 +329,13 @@ class RaftLogRules(BaseChecker):
                     f"committed a batch of epoch {other.epoch} ({other.digest}) there. Committed metadata must be the "
                     "same on all voters.")
                 self._report_loss(CONSISTENT, message, event, other, (other.event, batch.event))
-        self._compared[node] = max(self._compared.get(node, 0), min(end, log.end))
+        if compared < end and compared < log.end:
+            self._compared[node] = end if end < log.end else log.end
 
     # --- new leaders ------------------------------------------------------------------------------------------------
 
     def _on_state(self, event: Event) -> None:
-        if RaftState(event).state != "leader" or event.node is None:
+        if event.value["state"] != "leader" or event.node is None:
             return
         epoch, log = Epochs(event).leader_epoch, self._ledger.log(event.node)
         self._elected[epoch] = (event.node, log.reach, event.index)

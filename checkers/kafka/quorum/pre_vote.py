@@ -16,7 +16,6 @@ if, without the voters that were loyal before its pre-vote began, no majority re
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import Epochs, RaftState
 from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
@@ -59,7 +58,7 @@ class LeaderStability(BaseChecker):
             self._loyal[node] = event
 
     def _on_state(self, event: Event, node: int) -> None:
-        state, epoch = RaftState(event).state, Epochs(event).leader_epoch
+        state, epoch = event.value["state"], (event.epochs or {})["leader_epoch"]
         before = self._states.get(node)
         self._states[node] = (state, epoch, event)
         self._loyal.pop(node, None)

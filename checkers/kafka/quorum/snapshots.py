@@ -20,7 +20,8 @@ from bisect import bisect_left, bisect_right
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import METADATA_LOG, DiskLost, MetadataApplied, RaftAppend, RaftHighWatermark
+from fencepost.checkers.core.observations import METADATA_LOG, DiskLost
+from fencepost.checkers.core.routing import Handler, NodeEvent
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.quorum_log import Batch, VoterLog
@@ -81,7 +82,7 @@ class RaftSnapshots(BaseChecker):
         self._snapshots: dict[int, tuple[str, Event]] = {}
         #: The end offsets of the batches of metadata records that controllers wrote, committed or not.
         self._written: list[int] = []
-        self._handlers = {
+        self._handlers: dict[str, Handler] = {
             "raft-snapshot-created": self._on_created, "raft-snapshot-loaded": self._on_loaded,
             "raft-log-start": self._on_log_start, "raft-append": self._on_append, "raft-truncate": self._on_truncate,
             "disk-lost": self._on_disk_lost, "raft-high-watermark": self._on_high_watermark,
@@ -90,9 +91,8 @@ class RaftSnapshots(BaseChecker):
             "node-started": self._on_process, "node-stopped": self._on_process, "broker-state": self._on_broker_state,
         }
 
-    def feed(self, event: Event) -> None:
-        if event.node is not None:
-            self._handlers[event.f](event, event.node)
+    def handler_for(self, event: Event) -> Handler | None:
+        return None if event.node is None else self._handlers[event.f]
 
     def finish(self) -> Result:
         self._compare_with_images()
@@ -106,41 +106,43 @@ class RaftSnapshots(BaseChecker):
             log = self._logs[node] = VoterLog()
         return log
 
-    def _on_append(self, event: Event, node: int) -> None:
-        log = self._log(node)
-        for base, epoch, digest, records in RaftAppend(event).entries:
+    def _on_append(self, event: NodeEvent) -> None:
+        log = self._log(event.node)
+        for base, epoch, digest, records in event.value["entries"]:
             log.append(Batch(base, base + records, epoch, digest, event.index))
 
-    def _on_truncate(self, event: Event, node: int) -> None:
-        self._log(node).truncate(event.value["end_offset"])
+    def _on_truncate(self, event: NodeEvent) -> None:
+        self._log(event.node).truncate(event.value["end_offset"])
 
-    def _on_disk_lost(self, event: Event, node: int) -> None:
+    def _on_disk_lost(self, event: NodeEvent) -> None:
         lost = DiskLost(event)
         if event.key == METADATA_LOG:
-            self._log(node).truncate(lost.from_offset)
+            self._log(event.node).truncate(lost.from_offset)
         elif (event.key or "").endswith(SUFFIX) and not lost.wiped:
             self.report(
                 DURABLE,
-                f"At {seconds(event.time_us)} node {node} lost its snapshot {event.key}, which was not synced. A "
+                f"At {seconds(event.time_us)} node {event.node} lost its snapshot {event.key}, which was not synced. A "
                 "snapshot must be synced before it gets its final name, because the log below it may be deleted.",
                 event)
 
-    def _on_high_watermark(self, event: Event, node: int) -> None:
-        self._high_watermarks[node] = RaftHighWatermark(event).high_watermark
+    def _on_high_watermark(self, event: NodeEvent) -> None:
+        self._high_watermarks[event.node] = event.value["high_watermark"]
 
-    def _on_claimed(self, event: Event, node: int) -> None:
-        self._active[node] = event.index
+    def _on_claimed(self, event: NodeEvent) -> None:
+        self._active[event.node] = event.index
 
-    def _on_renounced(self, event: Event, node: int) -> None:
-        self._active.pop(node, None)
+    def _on_renounced(self, event: NodeEvent) -> None:
+        self._active.pop(event.node, None)
 
-    def _on_process(self, event: Event, node: int) -> None:
+    def _on_process(self, event: NodeEvent) -> None:
+        node = event.node
         self._active.pop(node, None)
         self._high_watermarks.pop(node, None)
         self._loaded.pop(node, None)
         self._starting.pop(node, None)
 
-    def _on_broker_state(self, event: Event, node: int) -> None:
+    def _on_broker_state(self, event: NodeEvent) -> None:
+        node = event.node
         if event.value["state"] == "STARTING" and node not in self._controllers:
             self._starting.setdefault(node, event.index)
         else:
@@ -148,7 +150,8 @@ class RaftSnapshots(BaseChecker):
 
     # --- SnapshotAtLogStart -----------------------------------------------------------------------------------------
 
-    def _on_log_start(self, event: Event, node: int) -> None:
+    def _on_log_start(self, event: NodeEvent) -> None:
+        node = event.node
         start, earliest = event.value["log_start_offset"], event.value["earliest_snapshot_end_offset"]
         self._log(node).delete_before(start)
         if start > 0 and (earliest is None or earliest < start):
@@ -158,7 +161,8 @@ class RaftSnapshots(BaseChecker):
                 f"At {seconds(event.time_us)} the metadata log of node {node} begins at offset {start}, but the node "
                 f"{has}. A snapshot must cover everything before the start of the log.", event)
 
-    def _on_created(self, event: Event, node: int) -> None:
+    def _on_created(self, event: NodeEvent) -> None:
+        node = event.node
         end, epoch = event.value["end_offset"], event.value["epoch"]
         if node in self._voters:
             self._check_name(event, node, end, epoch)
@@ -188,7 +192,8 @@ class RaftSnapshots(BaseChecker):
 
     # --- LeaderNeverLoadSnapshot ------------------------------------------------------------------------------------
 
-    def _on_loaded(self, event: Event, node: int) -> None:
+    def _on_loaded(self, event: NodeEvent) -> None:
+        node = event.node
         end = event.value["end_offset"]
         claim = self._active.get(node)
         before = self._loaded.setdefault(node, {})
@@ -214,11 +219,10 @@ class RaftSnapshots(BaseChecker):
                 f"image {digest}; node {first[1].node} had one of the same offset with the image {first[0]} (event "
                 f"{first[1].index}). Equal offsets must give equal images.", event, (first[1].index,))
 
-    def _on_applied(self, event: Event, node: int) -> None:
-        applied = MetadataApplied(event)
-        self._images.setdefault(applied.end_offset, (applied.digest, event.index))
+    def _on_applied(self, event: NodeEvent) -> None:
+        self._images.setdefault(event.value["end_offset"], (event.value["digest"], event.index))
 
-    def _on_written(self, event: Event, node: int) -> None:
+    def _on_written(self, event: NodeEvent) -> None:
         self._written.append(event.value["end_offset"])
 
     def _compare_with_images(self) -> None:

@@ -2,7 +2,6 @@
 
 from bisect import bisect_right
 
-from fencepost.checkers.core.observations import MetadataApplied
 from fencepost.histories.event import Event
 
 
@@ -16,10 +15,10 @@ class AppliedImages:
 
     def note(self, event: Event) -> None:
         """Record a `metadata-applied` if it goes further than all earlier ones."""
-        applied = MetadataApplied(event)
-        if not self._ends or applied.end_offset > self._ends[-1]:
-            self._ends.append(applied.end_offset)
-            self._images.append((applied.digest, event.index))
+        value = event.value
+        if not self._ends or value["end_offset"] > self._ends[-1]:
+            self._ends.append(value["end_offset"])
+            self._images.append((value["digest"], event.index))
             self._times_us.append(event.time_us)
 
     def is_behind(self, offset: int) -> bool:

@@ -34,12 +34,10 @@ from typing import Any
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import (
     Epochs,
-    HighWatermark,
     LeaderStarted,
-    LogAppend,
-    RaftState,
-    ReplicaEvent,
+    records_of,
 )
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import MIGRATION, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.recovery.ensemble_failover import EnsembleFailover, involves_any
@@ -106,6 +104,8 @@ class DuringFaults(BaseChecker):
         #: Brokers that were unregistered since they started. A process registers only once.
         self._unregistered: dict[int, None] = {}
         self._pending: dict[Recovery, int] = {(CONTROLLER, "", -1): 0}
+        #: Includes every partition that has a pending recovery.
+        self._unsettled: set[str] = set()
         self._reported: dict[tuple[Recovery, int], None] = {}
         #: No deadline is earlier than `_due_us`, and no time limit is shorter than `_shortest_us`.
         self._due_us = 0
@@ -138,9 +138,10 @@ class DuringFaults(BaseChecker):
                 if state.leader == event.node:
                     self._restart_leader_limit(name, state.leader, event)
 
-    def feed(self, event: Event) -> None:
-        if self._limits_us:
-            (self._on_disruption if event.type == FAULT else self._handlers[event.f])(event)
+    def handler_for(self, event: Event) -> Handler | None:
+        if not self._limits_us:
+            return None
+        return self._on_disruption if event.type == FAULT else self._handlers[event.f]
 
     def finish(self) -> Result:
         """Check the recoveries that are still pending. Nothing is checked if the header has no time limits."""
@@ -190,7 +191,7 @@ class DuringFaults(BaseChecker):
     def _on_raft_state(self, event: Event) -> None:
         """Restart the limit if an unhealthy voter is a candidate, because it may win and be unable to work."""
         self._on_voters(event)
-        node, state = event.node, RaftState(event).state
+        node, state = event.node, event.value["state"]
         if state in ("candidate", "leader") and any(node in voters for voters in (self._quorum, *self._other_voters)):
             assert node is not None
             if state == "leader":
@@ -248,30 +249,31 @@ class DuringFaults(BaseChecker):
             self._update_partition(name, event)
 
     def _on_leader_stop(self, event: Event) -> None:
-        name = identity(event.key or "", ReplicaEvent(event).topic_id)
+        name = identity(event.key or "", event.value["topic_id"])
         if self._leaders.get(name, (None,))[0] == event.node:
             del self._leaders[name]
             self._update_partition(name, event)
 
     def _on_append(self, event: Event) -> None:
-        if event.value["role"] == "leader":
-            appended = LogAppend(event)
-            name = identity(event.key or "", appended.topic_id)
+        value = event.value
+        if value["role"] == "leader":
+            name = identity(event.key or "", value["topic_id"])
             known = self._ends.get(name)
             if known is not None and self._leaders.get(name, (-1,))[0] == event.node:
-                self._ends[name] = (appended.base_offset + len(appended.records), *known[1:])
+                self._ends[name] = (value["base_offset"] + len(records_of(event)), known[1], known[2])
                 self._set_pending((COMMIT, name, -1), True, event)
 
     def _on_high_watermark(self, event: Event) -> None:
         """Restart the limit for commits, because the leader has made progress."""
-        if event.value["role"] == "leader":
-            moved = HighWatermark(event)
-            name = identity(event.key or "", moved.topic_id)
+        value = event.value
+        if value["role"] == "leader":
+            name = identity(event.key or "", value["topic_id"])
             known = self._ends.get(name)
             if known is not None and self._leaders.get(name, (-1,))[0] == event.node:
-                self._ends[name] = (known[0], moved.high_watermark, event.value["min_isr"])
+                self._ends[name] = (known[0], value["high_watermark"], value["min_isr"])
                 self._pending.pop((COMMIT, name, -1), None)
-                self._set_pending((COMMIT, name, -1), moved.high_watermark < known[0], event)
+                if value["high_watermark"] < known[0]:
+                    self._set_pending((COMMIT, name, -1), True, event)
 
     def _on_coordinator_loaded(self, event: Event) -> None:
         assert event.node is not None
@@ -293,7 +295,9 @@ class DuringFaults(BaseChecker):
             self._pending.pop(recovery, None)
         elif recovery not in self._pending:
             self._pending[recovery] = event.time_us
-            self._due_us = min(self._due_us, event.time_us + self._shortest_us)
+            self._unsettled.add(recovery[1])
+            if event.time_us + self._shortest_us < self._due_us:
+                self._due_us = event.time_us + self._shortest_us
 
     def _is_unfenced(self, broker: int) -> bool:
         registered = self.state.metadata.brokers.get(broker)
@@ -313,9 +317,15 @@ class DuringFaults(BaseChecker):
             return
         leader, epoch = self._leaders.get(name, (-1, -1))
         works = epoch >= state.leader_epoch and self._is_up(leader)
-        self._note_election(name, state.leader, state.leader_epoch, event)
-        self._set_pending((LEADER, name, -1), not works, event)
+        if self._elected.get(name) != state.leader:
+            self._note_election(name, state.leader, state.leader_epoch, event)
         end_offset, high_watermark, _ = self._ends.get(name, (0, 0, 0))
+        is_unloaded = name.startswith(OFFSETS_TOPIC) and self._loaded.get(name.partition("/")[0]) != (leader, epoch)
+        if works and high_watermark >= end_offset and not is_unloaded and not set(state.replicas).difference(state.isr):
+            if name not in self._unsettled:
+                return
+            self._unsettled.remove(name)
+        self._set_pending((LEADER, name, -1), not works, event)
         self._set_pending((COMMIT, name, -1), works and high_watermark < end_offset, event)
         for replica in self._brokers:
             if works and replica in state.replicas and replica not in state.isr and self._is_unfenced(replica):
@@ -323,8 +333,7 @@ class DuringFaults(BaseChecker):
             elif self._pending:
                 self._pending.pop((ISR, name, replica), None)
         if name.startswith(OFFSETS_TOPIC):
-            loaded = self._loaded.get(name.partition("/")[0])
-            self._set_pending((COORDINATOR, name, -1), works and loaded != (leader, epoch), event)
+            self._set_pending((COORDINATOR, name, -1), works and is_unloaded, event)
 
     def _note_election(self, name: str, leader: int, epoch: int, event: Event) -> None:
         former = self._elected.get(name, -1)
@@ -357,8 +366,8 @@ class DuringFaults(BaseChecker):
             if event.time_us > due_us:
                 self._reported[recovery, since_us] = None
                 self._report(recovery, since_us, due_us, event)
-            else:
-                self._due_us = min(self._due_us, due_us)
+            elif due_us < self._due_us:
+                self._due_us = due_us
 
     def _healthy_since_us(self, *others: int) -> int:
         """Return since when a majority of the quorum and `others` have been healthy and connected.
@@ -367,8 +376,10 @@ class DuringFaults(BaseChecker):
         """
         if self._is_zookeeper_mode and not others:
             return min((self._healthy_since_us(broker) for broker in self._brokers), default=FOREVER_US)
-        return max(self.state.faults.earliest_majority(voters, *others)[0]
-                   for voters in (self._quorum, *self._other_voters))
+        since_us = self.state.faults.earliest_majority(self._quorum, *others)[0]
+        for voters in self._other_voters:
+            since_us = max(since_us, self.state.faults.earliest_majority(voters, *others)[0])
+        return since_us
 
     def _deadline_us(self, recovery: Recovery, since_us: int) -> int:
         """Return the deadline of a recovery that has been pending since `since_us`."""
@@ -383,7 +394,8 @@ class DuringFaults(BaseChecker):
         if self._controller is None or (name and self._may_be_deleted(name)):
             return FOREVER_US
         needed = self._required_brokers(rule, name, node)
-        healthy_us = min((self._connected_since_us(self._controller, *each) for each in needed), default=FOREVER_US)
+        times_us = [self._connected_since_us(self._controller, *each) for each in needed]
+        healthy_us = min(times_us) if times_us else FOREVER_US
         within_us = limits_us[LIMIT_NAMES[rule]]
         if rule in (ISR, COMMIT) and self._had_unreachable_controller(self._leaders[name][0], since_us):
             within_us += limits_us["connections"]

@@ -23,6 +23,7 @@ from typing import Any
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import Epochs
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_QUORUM, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.recovery.applied_images import AppliedImages
@@ -107,17 +108,22 @@ class Liveness(BaseChecker):
     def is_wanted(cls, header: dict[str, Any]) -> bool:
         return header.get("mode") != ZK
 
-    def feed(self, event: Event) -> None:
-        if event.process is not None:
-            if event.f == "delete-topic":
-                self._failed.note_deletion(event)
-            if event.f == "unregister-broker":
-                self._failed.note_unregistration(event)
-            else:
-                self._operations.take(event)
-        elif event.f == "metadata-applied":
-            self._on_applied(event)
-        elif event.f == "heal":
+    def handler_for(self, event: Event) -> Handler | None:
+        if event.process is None:
+            handlers: dict[str, Handler] = {
+                "metadata-applied": self._on_applied, "authorised": self._operations.note_decision,
+                "group-generation": self._operations.note_generation}
+            return handlers.get(event.f) or self._on_other
+        if event.f == "unregister-broker":
+            return self._failed.note_unregistration
+        return self._on_deletion if event.f == "delete-topic" else self._operations.take
+
+    def _on_deletion(self, event: Event) -> None:
+        self._failed.note_deletion(event)
+        self._operations.take(event)
+
+    def _on_other(self, event: Event) -> None:
+        if event.f == "heal":
             self._heal = event
             self._failed.note_heal(event)
             quiet_us = int((event.value or {}).get("quiet_us", 0))
@@ -126,12 +132,8 @@ class Liveness(BaseChecker):
             self._due_us = self._operations.late_us = event.time_us
         elif event.f == "quiet-end":
             self._on_end(event)
-        elif event.f == "group-generation":
-            self._operations.note_generation(event)
         elif event.f == "coordinator-loaded":
             self._loaded_us[event.key or ""] = event.time_us
-        elif event.f == "authorised":
-            self._operations.note_decision(event)
         elif event.node is None:
             return
         elif event.f == "controller-claimed":

@@ -14,7 +14,6 @@ A permanent refusal, such as a denial, counts as a success. These do not count a
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from fencepost.checkers.core.observations import Authorised
 from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
 from fencepost.histories.event import COMPLETIONS, INVOKE, OK, Event
 
@@ -182,7 +181,7 @@ class LateOperations:
 
     def note_decision(self, event: Event) -> None:
         """Record a denial. Empty polls prove nothing if a client may not read the topic."""
-        if self.late_us is not None and event.time_us >= self.late_us and not Authorised(event).allowed:
+        if self.late_us is not None and event.time_us >= self.late_us and not event.value["allowed"]:
             self._denied[(event.key or "").removeprefix("topic:")] = None
 
     def _begin(self, event: Event, process: int) -> None:

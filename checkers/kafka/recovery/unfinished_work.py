@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
@@ -65,11 +66,12 @@ class UnfinishedWork(BaseChecker):
         #: group -> its generations with members since the heal; None once it has had an assignment
         self._generations: dict[str | None, list[Event] | None] = {}
 
-    def feed(self, event: Event) -> None:
+    def handler_for(self, event: Event) -> Handler | None:
+        return self._on_applied if event.process is None and event.f == "metadata-applied" else self._on_other
+
+    def _on_other(self, event: Event) -> None:
         if event.process is not None:
             self._on_reassign(event, event.process)
-        elif event.f == "metadata-applied":
-            self._on_applied()
         elif event.f == "heal":
             value = event.value or {}
             self._late_us = None if value.get("outside") else event.time_us + int(value.get("quiet_us", 0)) // 2
@@ -100,7 +102,7 @@ class UnfinishedWork(BaseChecker):
         elif (request := self._open.pop(process, None)) is not None and event.type == OK:
             self._acknowledged.append((request, event))
 
-    def _on_applied(self) -> None:
+    def _on_applied(self, event: Event) -> None:
         changes = self.state.metadata.changes
         if changes is None or not (self._open or self._acknowledged):
             return

@@ -22,14 +22,14 @@ from fencepost.checkers.core.observations import (
     KAFKA,
     OFFSET_DELETIONS,
     OFFSET_FETCHES,
-    LogAppend,
-    LogPosition,
     OffsetCommit,
     OffsetCommitAccepted,
     OffsetFetch,
     ProduceAnswered,
     polls_of,
+    records_of,
 )
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
@@ -74,33 +74,32 @@ class Commitment(BaseChecker):
         #: (group, topic-partition, offset) -> the first record of that commit: (its offset, its partition, event)
         self._commits: dict[tuple[str, str, int], tuple[int, str, int]] = {}
 
-    def feed(self, event: Event) -> None:
-        if event.process is not None:
-            if event.type == OK and event.f in OFFSET_FETCHES:
-                self._check_offset_fetch(event)
-            elif event.type == OK and event.f in ("commit-offsets", *OFFSET_DELETIONS):
-                self._check_offset_commit(event)
-            elif event.type == OK:
-                self._check_read(event)
-        elif event.f in ("offset-commit-accepted", "txn-offsets-accepted"):
-            self._commit_accepted(event)
-        elif event.f == "produce-answered":
-            self._check_acknowledgement(event)
-        elif event.f == "log-append":
-            append = LogAppend(event)
-            self._ends[event.node, event.key or "", append.topic_id] = append.base_offset + len(append.records)
-        else:
-            self._position_changed(event)
+    def handler_for(self, event: Event) -> Handler | None:
+        if event.process is None:
+            handlers: dict[str, Handler] = {
+                "offset-commit-accepted": self._commit_accepted, "txn-offsets-accepted": self._commit_accepted,
+                "produce-answered": self._check_acknowledgement, "log-append": self._appended}
+            return handlers.get(event.f) or self._position_changed
+        if event.type != OK:
+            return None
+        if event.f in OFFSET_FETCHES:
+            return self._check_offset_fetch
+        return self._check_offset_commit if event.f in ("commit-offsets", *OFFSET_DELETIONS) else self._check_read
+
+    def _appended(self, event: Event) -> None:
+        value = event.value
+        self._ends[event.node, event.key or "", value["topic_id"]] = value["base_offset"] + len(records_of(event))
 
     def _position_changed(self, event: Event) -> None:
-        position, key = LogPosition(event), event.key or ""
-        replica = (event.node, key, position.topic_id)
+        value, key = event.value, event.key or ""
+        replica = (event.node, key, value["topic_id"])
         if event.f != "high-watermark":
-            self._ends[replica] = position.end_offset
+            self._ends[replica] = value["end_offset"]
         if event.f == "log-truncate":
             return
-        high_watermark = self._high_watermarks[replica] = position.high_watermark
-        self._highest[key] = max(self._highest.get(key, 0), high_watermark)
+        high_watermark = self._high_watermarks[replica] = value["high_watermark"]
+        if high_watermark > self._highest.get(key, 0):
+            self._highest[key] = high_watermark
         end_offset = self._ends.get(replica)
         if end_offset is not None and high_watermark > end_offset:
             self.report(

@@ -24,10 +24,10 @@ Exemptions:
 The logs are compared when a high watermark or an ISR changes, when a leader starts, and when a log shrinks.
 """
 
-from enum import Enum, auto
+from collections.abc import Sequence
 from typing import Any
 
-from fencepost.checkers.core.observations import HighWatermark, OptionalEpochs
+from fencepost.checkers.core.routing import Handler, NodeEvent
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
@@ -57,12 +57,8 @@ MONOTONIC = Rule(
 
 
 
-class _Phase(Enum):
-    """How far a replica is in its epoch. A follower's high watermark may decrease until it is MONOTONIC."""
-
-    STARTED = auto()
-    APPENDED = auto()
-    MONOTONIC = auto()
+#: How far a replica is in its epoch. A follower's high watermark may decrease until the last phase.
+_STARTED, _APPENDED, _MONOTONIC = range(3)
 
 
 class _LastHighWatermark:
@@ -70,7 +66,7 @@ class _LastHighWatermark:
 
     __slots__ = ("epoch", "event", "phase", "value")
 
-    def __init__(self, epoch: int, value: int, event: int, phase: _Phase) -> None:
+    def __init__(self, epoch: int, value: int, event: int, phase: int) -> None:
         self.epoch = epoch
         self.value = value
         self.event = event
@@ -92,76 +88,73 @@ class Replication(BaseChecker):
         super().__init__(header, state)
         self._high_watermarks: dict[tuple[str, int], _LastHighWatermark] = {}
         self._reported: dict[tuple[Rule, str, int, int, int], None] = {}
-        self._handlers = {
+        self._handlers: dict[str, Handler] = {
             "high-watermark": self._high_watermark, "leader-start": self._leader_start,
             "follower-start": self._follower_start, "isr-changed": self._isr_changed, "log-append": self._log_append,
             "log-truncate": self._shrunk, "log-opened": self._shrunk, "disk-lost": self._disk_lost,
             "replica-stopped": self._forget, "metadata-applied": self._metadata_applied,
         }
 
-    def feed(self, event: Event) -> None:
-        handler = self._handlers.get(event.f)
-        if handler is not None and event.node is not None:
-            handler(event, event.node)
+    def handler_for(self, event: Event) -> Handler | None:
+        return None if event.node is None else self._handlers[event.f]
 
     # --- events ---------------------------------------------------------------------------------------------------
 
-    def _high_watermark(self, event: Event, node: int) -> None:
-        partition = self.state.ledger.of(event)
-        moved = HighWatermark(event)
-        self._monotonic(partition, event, node, moved)
-        self._matching(partition, partition.replica(node), event)
-        leader = partition.leaders.get(node)
-        if moved.role == "leader" and leader is not None:
+    def _high_watermark(self, event: NodeEvent) -> None:
+        partition, node = self.state.ledger.of(event), event.node
+        leads = event.value.get("role") == "leader"
+        self._monotonic(partition, event, node, leads)
+        self._matching(partition, partition.replicas.get(node) or partition.replica(node), event)
+        if leads and (leader := partition.leaders.get(node)) is not None:
             self._check_leader(partition, leader, event)
             for member in leader.maximal:
                 if member not in leader.isr:
                     self._check_member(WEAK, partition, leader, member, event, pending=True)
             self._check_candidates(partition, event)
 
-    def _leader_start(self, event: Event, node: int) -> None:
+    def _leader_start(self, event: NodeEvent) -> None:
         partition = self.state.ledger.of(event)
-        leader = partition.leaders[node]
+        leader = partition.leaders[event.node]
         if partition.starts[-1].resumed:
             # The leader restarts from its checkpointed high watermark. Followers copy it within the same epoch.
             for replica in partition.replicas:
                 self._high_watermarks.pop((partition.name, replica), None)
-        self._high_watermarks[(partition.name, node)] = _LastHighWatermark(
-            leader.epoch, leader.high_watermark, event.index, _Phase.MONOTONIC)
+        self._high_watermarks[(partition.name, event.node)] = _LastHighWatermark(
+            leader.epoch, leader.high_watermark, event.index, _MONOTONIC)
         self._check_leader(partition, leader, event)
         self._check_candidates(partition, event)
 
-    def _follower_start(self, event: Event, node: int) -> None:
-        self._high_watermarks.pop((self.state.ledger.of(event).name, node), None)
+    def _follower_start(self, event: NodeEvent) -> None:
+        self._high_watermarks.pop((self.state.ledger.of(event).name, event.node), None)
 
-    def _isr_changed(self, event: Event, node: int) -> None:
+    def _isr_changed(self, event: NodeEvent) -> None:
         partition = self.state.ledger.of(event)
-        leader = partition.leaders.get(node)
+        leader = partition.leaders.get(event.node)
         if leader is not None:
             self._check_leader(partition, leader, event)
             self._check_candidates(partition, event)
 
-    def _log_append(self, event: Event, node: int) -> None:
-        last = self._high_watermarks.get((self.state.ledger.of(event).name, node))
-        if last is not None and last.phase is _Phase.STARTED:
-            last.phase = _Phase.APPENDED
+    def _log_append(self, event: NodeEvent) -> None:
+        last = self._high_watermarks.get((self.state.ledger.of(event).name, event.node))
+        if last is not None and last.phase == _STARTED:
+            last.phase = _APPENDED
 
-    def _shrunk(self, event: Event, node: int) -> None:
+    def _shrunk(self, event: NodeEvent) -> None:
         partition = self.state.ledger.of(event)
-        self._forget(event, node)
+        self._forget(event)
         for leader in partition.leaders.values():
-            if leader.running and leader.node != node:
-                self._check_member(WEAK, partition, leader, node, event)
+            if leader.running and leader.node != event.node:
+                self._check_member(WEAK, partition, leader, event.node, event)
         self._check_strong(partition, event)
         self._check_candidates(partition, event)
 
-    def _disk_lost(self, event: Event, node: int) -> None:
-        self._high_watermarks.pop((event.key or "", node), None)
+    def _disk_lost(self, event: NodeEvent) -> None:
+        self._high_watermarks.pop((event.key or "", event.node), None)
 
-    def _forget(self, event: Event, node: int) -> None:
-        self._high_watermarks.pop((self.state.ledger.of(event).name, node), None)
+    def _forget(self, event: NodeEvent) -> None:
+        self._high_watermarks.pop((self.state.ledger.of(event).name, event.node), None)
 
-    def _metadata_applied(self, event: Event, node: int) -> None:
+    def _metadata_applied(self, event: NodeEvent) -> None:
         changes = self.state.metadata.changes
         if changes is None:
             return
@@ -174,28 +167,29 @@ class Replication(BaseChecker):
 
     # --- high watermarks ------------------------------------------------------------------------------------------
 
-    def _monotonic(self, partition: PartitionLedger, event: Event, node: int, moved: HighWatermark) -> None:
-        value, epoch = moved.high_watermark, OptionalEpochs(event).leader_epoch
-        leads = moved.role == "leader"
+    def _monotonic(self, partition: PartitionLedger, event: Event, node: int, leads: bool) -> None:
+        value, epoch = event.value["high_watermark"], (event.epochs or {}).get("leader_epoch", -1)
         key = (partition.name, node)
         last = self._high_watermarks.get(key)
         if last is None or last.epoch != epoch:
-            phase = _Phase.MONOTONIC if leads else _Phase.STARTED
+            phase = _MONOTONIC if leads else _STARTED
             self._high_watermarks[key] = _LastHighWatermark(epoch, value, event.index, phase)
             return
-        if last.phase is _Phase.MONOTONIC and value < last.value and not partition.forked:
+        if last.phase == _MONOTONIC and value < last.value and not partition.forked:
             role = "the leader" if leads else "a follower"
             self.report(
                 MONOTONIC, f"The high watermark of broker {node}, {role} of {partition.key} in epoch {epoch}, "
                 f"decreased from {last.value} to {value} at {seconds(event.time_us)}", event, (last.event,), node,
                 partition.key)
-        if last.phase is _Phase.APPENDED:
-            last.phase = _Phase.MONOTONIC
+        if last.phase == _APPENDED:
+            last.phase = _MONOTONIC
         last.value, last.event = value, event.index
 
     def _matching(self, partition: PartitionLedger, log: ReplicaLog, event: Event) -> None:
+        if log.high_watermark is None or partition.forked:
+            return
         for other in partition.replicas.values():
-            if other is log or other.high_watermark is None or log.high_watermark is None or partition.forked:
+            if other is log or other.high_watermark is None or other.agrees_with(log):
                 continue
             end = min(log.high_watermark, other.high_watermark, len(log.entries), len(other.entries))
             if end <= 0 or log.entries[end - 1] is other.entries[end - 1]:
@@ -214,7 +208,7 @@ class Replication(BaseChecker):
     # --- in-sync replicas -----------------------------------------------------------------------------------------
 
     def _check_leader(self, partition: PartitionLedger, leader: LeaderView, event: Event) -> None:
-        for member in leader.isr:
+        for member in _behind(partition, leader, leader.isr):
             self._check_member(WEAK, partition, leader, member, event)
         self._check_strong(partition, event)
 
@@ -228,7 +222,7 @@ class Replication(BaseChecker):
                 continue
             if leader.partition_epoch is None or leader.partition_epoch > state.partition_epoch:
                 continue
-            for member in state.isr:
+            for member in _behind(partition, leader, state.isr):
                 self._check_member(STRONG, partition, leader, member, event)
 
     def _check_member(
@@ -284,7 +278,9 @@ class Replication(BaseChecker):
         state = self.state.metadata.partitions.get(partition.name)
         if state is None or not (partition.committed or partition.acknowledged_only):
             return
-        members = (*state.isr, *state.eligible_leader_replicas)
+        members: Sequence[int] = state.isr + state.eligible_leader_replicas
+        if not partition.acknowledged_only and not (members := partition.without(partition.committed[-1], members)):
+            return
         incomplete = [node for node in members if self._lacks(partition, node)]
         if not incomplete or self.state.ledger.is_unsettled(partition):
             return
@@ -322,3 +318,9 @@ class Replication(BaseChecker):
             return False
         self._reported[key] = None
         return True
+
+
+def _behind(partition: PartitionLedger, leader: LeaderView, members: Sequence[int]) -> Sequence[int]:
+    """Return the members that may lack a record below the leader's high watermark."""
+    entries, end = partition.replicas[leader.node].entries, leader.high_watermark
+    return partition.without(entries[end - 1], members) if 0 < end <= len(entries) else members

@@ -14,12 +14,10 @@ from typing import Any
 
 from fencepost.checkers.core.observations import (
     ACKS_ALL,
-    HighWatermark,
-    LogAppend,
-    OptionalEpochs,
     ProduceAnswered,
-    ProduceRequest,
+    records_of,
 )
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
@@ -37,6 +35,8 @@ HIGH_WATERMARK = Rule(
     "KAFKA-15583", assumes=())
 
 
+_OFFSETS_PREFIX = f"{OFFSETS_TOPIC}-"
+
 
 class MinIsr(BaseChecker):
     """Takes constant time per event. Reports a leader once for each ISR that was too small."""
@@ -52,31 +52,45 @@ class MinIsr(BaseChecker):
         self._sent: dict[str, None] = {}
         self._reported: dict[tuple[Rule, str, int, int, tuple[int, ...]], None] = {}
 
-    def feed(self, event: Event) -> None:
+    def handler_for(self, event: Event) -> Handler | None:
         if event.f == "produce":
-            if event.type == INVOKE and (request := ProduceRequest(event)).acks == ACKS_ALL:
-                self._sent.update(dict.fromkeys(request.records))
-        elif event.f == "log-append":
-            append = LogAppend(event)
-            if append.role == "leader" and (
-                append.records[0] in self._sent or (event.key or "").startswith(f"{OFFSETS_TOPIC}-")
-            ):
-                self._check(ACKS, f"appended the acks=all write {append.records[0]}", event)
-        elif event.f == "produce-answered":
-            response = ProduceAnswered(event)
-            if event.error is None and response.acks == ACKS_ALL and response.records:
-                self._check(ACKS, f"acknowledged {response.records[0]} at offset {response.base_offset}", event)
-        elif (moved := HighWatermark(event)).role == "leader":
-            self._check(HIGH_WATERMARK, f"moved the high watermark to {moved.high_watermark}", event)
+            return self._on_produce if event.type == INVOKE else None
+        if event.f == "log-append":
+            return self._on_append
+        return self._on_answered if event.f == "produce-answered" else self._on_high_watermark
 
-    def _check(self, rule: Rule, action: str, event: Event) -> None:
+    def _on_produce(self, event: Event) -> None:
+        if event.value["acks"] == ACKS_ALL:
+            self._sent.update(dict.fromkeys(event.value["records"]))
+
+    def _on_append(self, event: Event) -> None:
+        if event.value.get("role") == "leader":
+            first = records_of(event)[0]
+            if (first in self._sent or (event.key or "").startswith(_OFFSETS_PREFIX)) and self._is_too_small(event):
+                self._report(ACKS, f"appended the acks=all write {first}", event)
+
+    def _on_answered(self, event: Event) -> None:
+        response = ProduceAnswered(event)
+        if event.error is None and response.acks == ACKS_ALL and response.records:
+            first, offset = response.records[0], response.base_offset
+            if self._is_too_small(event):
+                self._report(ACKS, f"acknowledged {first} at offset {offset}", event)
+
+    def _on_high_watermark(self, event: Event) -> None:
+        if event.value.get("role") == "leader" and self._is_too_small(event):
+            self._report(HIGH_WATERMARK, f"moved the high watermark to {event.value['high_watermark']}", event)
+
+    def _is_too_small(self, event: Event) -> bool:
+        """Whether the node leads in the event's epoch, with fewer members in its ISR than it needs."""
         partition = self.state.ledger.of(event)
         leader = partition.leaders.get(event.node or 0)
-        if leader is None or leader.epoch != OptionalEpochs(event).leader_epoch:
-            return
+        return (leader is not None and leader.epoch == (event.epochs or {}).get("leader_epoch", -1)
+                and len(leader.isr) < self.state.ledger.required_isr_size(partition, leader))
+
+    def _report(self, rule: Rule, action: str, event: Event) -> None:
+        partition = self.state.ledger.of(event)
+        leader = partition.leaders[event.node or 0]
         required = self.state.ledger.required_isr_size(partition, leader)
-        if len(leader.isr) >= required:
-            return
         key = (rule, partition.name, leader.node, leader.epoch, leader.isr)
         if key in self._reported:
             return

@@ -17,9 +17,10 @@ lost log, or the lost accepted epoch. A majority can then form without that know
 from typing import Any
 
 from fencepost.checkers.core.observations import DiskLost
+from fencepost.checkers.core.routing import Handler, NodeEvent
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
-from fencepost.checkers.kafka.zookeeper.observations import ZkAppend, ZkApply, ZkState
+from fencepost.checkers.kafka.zookeeper.observations import ZkState
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, majority_can_forget
 from fencepost.checkers.state.shared import SharedState
@@ -110,34 +111,28 @@ class ZooKeeperLog(BaseChecker):
     def is_applicable(self) -> bool:
         return bool(self.header.get("zookeepers")) and super().is_applicable
 
-    def feed(self, event: Event) -> None:
-        if event.node is None:
-            return
-        if event.f == "zk-apply":
-            self._on_apply(event, event.node)
-        elif event.f == "zk-append":
-            self._on_append(event, event.node)
-        elif event.f == "zk-state":
-            self._on_state(event, event.node)
-        elif event.f == "zk-truncate":
-            self._log(event.node).truncate(event.value["end_offset"])
-        elif event.f == "zk-snapshot":
-            self._on_snapshot(event, event.node)
-        elif event.f == "node-started":
-            self._last_applied.pop(event.node, None)
-        elif event.f == "disk-lost":
-            self._on_disk_lost(event, event.node)
-        else:
-            self.report(
-                NO_ILLEGAL_STATE, f"At {seconds(event.time_us)} server {event.node} exited: {event.value['reason']}.",
-                event)
+    def handler_for(self, event: Event) -> Handler | None:
+        handlers: dict[str, Handler] = {
+            "zk-apply": self._on_apply, "zk-append": self._on_append, "zk-state": self._on_state,
+            "zk-truncate": self._on_truncate, "zk-snapshot": self._on_snapshot, "node-started": self._on_started,
+            "disk-lost": self._on_disk_lost, "zk-fatal": self._on_fatal}
+        return None if event.node is None else handlers[event.f]
+
+    def _on_started(self, event: NodeEvent) -> None:
+        self._last_applied.pop(event.node, None)
+
+    def _on_fatal(self, event: Event) -> None:
+        self.report(
+            NO_ILLEGAL_STATE, f"At {seconds(event.time_us)} server {event.node} exited: {event.value['reason']}.",
+            event)
 
     def _log(self, node: int) -> _Log:
         return self._logs.get(node) or self._logs.setdefault(node, _Log())
 
     # --- epochs -------------------------------------------------------------------------------------------------------
 
-    def _on_state(self, event: Event, node: int) -> None:
+    def _on_state(self, event: NodeEvent) -> None:
+        node = event.node
         epochs = event.epochs or {}
         now = (epochs["current_epoch"], epochs["accepted_epoch"])
         before = self._epochs.get(node)
@@ -165,19 +160,25 @@ class ZooKeeperLog(BaseChecker):
 
     # --- the log ------------------------------------------------------------------------------------------------------
 
-    def _on_append(self, event: Event, node: int) -> None:
-        log, appended = self._log(node), ZkAppend(event)
-        log.truncate(appended.base_offset)
-        for zxid, digest, kind, _, _ in appended.entries:
-            before = log.last_zxid() if log.entries or not log.base_zxid else None
-            self._match(event, node, zxid, digest, kind, before)
-            log.entries.append((zxid, digest))
+    def _on_append(self, event: NodeEvent) -> None:
+        log, base = self._logs.get(event.node) or self._log(event.node), event.value["base_offset"]
+        entries = log.entries
+        if base != log.start + len(entries):
+            log.truncate(base)
+        for zxid, digest, kind, _, _ in event.value["entries"]:
+            before = entries[-1][0] if entries else None if log.base_zxid else log.base_zxid
+            known = self._logged.get(zxid)
+            if known is None:
+                self._logged[zxid] = (digest, before, event.index)
+            elif known[0] != digest or known[1] != before or before is None:
+                self._match(event, event.node, zxid, digest, kind, before)
+            entries.append((zxid, digest))
+
+    def _on_truncate(self, event: NodeEvent) -> None:
+        self._log(event.node).truncate(event.value["end_offset"])
 
     def _match(self, event: Event, node: int, zxid: int, digest: str, kind: str, before: int | None) -> None:
-        known = self._logged.get(zxid)
-        if known is None:
-            self._logged[zxid] = (digest, before, event.index)
-            return
+        known = self._logged[zxid]
         if known[0] != digest:
             message = (
                 f"At {seconds(event.time_us)} server {node} logged a transaction ({kind}) as zxid {zxid:#x}. A "
@@ -191,13 +192,14 @@ class ZooKeeperLog(BaseChecker):
         elif known[1] is None:
             self._logged[zxid] = (digest, before, event.index)
 
-    def _on_snapshot(self, event: Event, node: int) -> None:
-        log = self._log(node)
+    def _on_snapshot(self, event: NodeEvent) -> None:
+        log = self._log(event.node)
         if event.value["source"] != "taken":
             log.entries.clear()
         log.delete_before(event.value["log_start_offset"], event.value["base_zxid"])
 
-    def _on_disk_lost(self, event: Event, node: int) -> None:
+    def _on_disk_lost(self, event: NodeEvent) -> None:
+        node = event.node
         lost = DiskLost(event)
         if event.key == LOG_FILE:
             if lost.wiped:
@@ -239,9 +241,9 @@ class ZooKeeperLog(BaseChecker):
 
     # --- applying -----------------------------------------------------------------------------------------------------
 
-    def _on_apply(self, event: Event, node: int) -> None:
-        applied = ZkApply(event)
-        zxid, digest = applied.zxid, applied.digest
+    def _on_apply(self, event: NodeEvent) -> None:
+        node = event.node
+        zxid, digest = event.value["zxid"], event.value["digest"]
         last = self._last_applied.get(node)
         if last is not None and zxid <= last[0]:
             self.report(

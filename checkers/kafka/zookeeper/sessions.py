@@ -11,11 +11,13 @@ Examples of violations:
 - ZkWatchBeforeData: a client watches /controller, and reads its new data before it gets the watch event.
 """
 
+from collections import defaultdict
 from typing import Any
 
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
-from fencepost.checkers.kafka.zookeeper.observations import ZkAnswered, ZkAppend, ZkSession, ZkWatch
+from fencepost.checkers.kafka.zookeeper.observations import ZkAnswered, ZkSession, ZkWatch
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
@@ -47,12 +49,12 @@ class _Session:
     data, child: its watches, as path -> (the zxid seen there, or None if the znode did not exist; event index).
     """
 
-    __slots__ = ("child", "data", "logged", "xid", "zxid")
+    __slots__ = ("child", "data", "event", "logged", "xid", "zxid")
 
     def __init__(self) -> None:
-        #: The last request that was answered and the last zxid seen, each with the index of its event.
-        self.xid = (0, -1)
-        self.zxid = (0, -1)
+        #: The last request that was answered and the last zxid seen, and the index of that response's event.
+        self.xid = self.zxid = 0
+        self.event = -1
         self.logged = (0, 0, -1)
         self.data: dict[str, tuple[int | None, int]] = {}
         self.child: dict[str, tuple[int, int]] = {}
@@ -70,7 +72,7 @@ class ZooKeeperSessions(BaseChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._sessions: dict[int, _Session] = {}
+        self._sessions: dict[int, _Session] = defaultdict(_Session)
         #: session -> (zxid of its end, event)
         self._closed: dict[int, tuple[int, int]] = {}
 
@@ -78,25 +80,12 @@ class ZooKeeperSessions(BaseChecker):
     def is_applicable(self) -> bool:
         return bool(self.header.get("zookeepers")) and super().is_applicable
 
-    def feed(self, event: Event) -> None:
-        if event.f == "zk-answered":
-            self._on_answered(event)
-        elif event.f == "zk-append":
-            self._on_append(event)
-        elif event.f == "zk-watch":
-            self._on_watch(event)
-        elif event.f == "zk-session-attached":
-            self._on_attached(event)
-        elif event.f == "zk-session":
-            self._on_session(event)
-        else:
-            self._on_expired(event)
-
-    def _session(self, session: int) -> _Session:
-        found = self._sessions.get(session)
-        if found is None:
-            found = self._sessions[session] = _Session()
-        return found
+    def handler_for(self, event: Event) -> Handler | None:
+        handlers: dict[str, Handler] = {
+            "zk-answered": self._on_answered, "zk-append": self._on_append, "zk-watch": self._on_watch,
+            "zk-session-attached": self._on_attached, "zk-session": self._on_session,
+            "zk-session-expired": self._on_expired}
+        return handlers[event.f]
 
     # --- sessions -----------------------------------------------------------------------------------------------------
 
@@ -130,10 +119,10 @@ class ZooKeeperSessions(BaseChecker):
                 event)
 
     def _on_append(self, event: Event) -> None:
-        for zxid, _, kind, session, request in ZkAppend(event).entries:
+        for zxid, _, kind, session, request in event.value["entries"]:
             if not request or kind == "Error":
                 continue
-            last_zxid, last, index = self._session(session).logged
+            last_zxid, last, index = self._sessions[session].logged
             if zxid <= last_zxid:
                 continue
             if request < last:
@@ -142,31 +131,32 @@ class ZooKeeperSessions(BaseChecker):
                     f"At {seconds(event.time_us)} server {event.node} logged request {request} of session {session} as "
                     f"zxid {zxid:#x}, after its later request {last} (zxid {last_zxid:#x}, event {index}).", event,
                     (index,))
-            self._session(session).logged = (zxid, request, event.index)
+            self._sessions[session].logged = (zxid, request, event.index)
 
     # --- responses ----------------------------------------------------------------------------------------------------
 
     def _on_answered(self, event: Event) -> None:
-        answer = ZkAnswered(event)
-        session = self._session(answer.session)
-        last, index = session.xid
-        if answer.xid <= last:
+        value = event.value
+        session_id, xid, zxid, path = value["session"], value["xid"], value["zxid"], value["path"]
+        session = self._sessions[session_id]
+        if xid <= session.xid:
             self.report(
                 CLIENT_ORDER,
-                f"At {seconds(event.time_us)} session {answer.session} got the response to request {answer.xid} "
-                f"after the response to request {last} (event {index}).", event, (index,))
-        session.xid = (answer.xid, event.index)
-        zxid, index = session.zxid
-        if answer.zxid < zxid:
+                f"At {seconds(event.time_us)} session {session_id} got the response to request {xid} "
+                f"after the response to request {session.xid} (event {session.event}).", event, (session.event,))
+        if zxid < session.zxid:
             self.report(
                 SINGLE_IMAGE,
-                f"At {seconds(event.time_us)} session {answer.session} got a response at zxid {answer.zxid:#x}, after "
-                f"one at {zxid:#x} (event {index}). A client must never see an older state.", event, (index,))
-        session.zxid = (answer.zxid, event.index)
-        self._check_closed_sessions(event, answer)
-        self._check_watches(event, answer, session)
-        if answer.watch:
-            self._set_watch(event, answer, session)
+                f"At {seconds(event.time_us)} session {session_id} got a response at zxid {zxid:#x}, after one at "
+                f"{session.zxid:#x} (event {session.event}). A client must never see an older state.", event,
+                (session.event,))
+        session.xid, session.zxid, session.event = xid, zxid, event.index
+        if session_id in self._closed or value.get("owner", 0) in self._closed:
+            self._check_closed_sessions(event, ZkAnswered(event))
+        if path in session.data or path in session.child:
+            self._check_watches(event, ZkAnswered(event), session)
+        if value.get("watch"):
+            self._set_watch(event, ZkAnswered(event), session)
 
     def _check_closed_sessions(self, event: Event, answer: ZkAnswered) -> None:
         closed = self._closed.get(answer.owner)
@@ -196,7 +186,7 @@ class ZooKeeperSessions(BaseChecker):
 
     def _on_watch(self, event: Event) -> None:
         fired = ZkWatch(event)
-        session = self._session(fired.session)
+        session = self._sessions[fired.session]
         if fired.type != "child":
             session.data.pop(fired.path, None)
         if fired.type in ("child", "deleted"):

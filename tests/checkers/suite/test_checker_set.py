@@ -128,3 +128,40 @@ def test_a_checker_gets_only_the_events_that_it_consumes():
     assert not checkers.violated()
     checkers.feed(*seen(1))
     assert checkers.violated()
+
+
+def test_a_handler_is_chosen_once_for_each_kind_of_event():
+    asked, taken = [], []
+
+    class Routes(BaseChecker):
+        rules, consumes = (RULE,), frozenset({"seen"})
+
+        def handler_for(self, event):
+            asked.append(event.index)
+            return None if event.node is None else lambda each: taken.append(each.index)
+
+    others = [Event(2, 0, OBSERVE, "seen"), Event(3, 0, FAULT, "seen", node=1), Event(4, 0, OBSERVE, "seen", 7, 1)]
+    (result,) = run_checkers({}, [*seen(0, 1), *others, *seen(5)], [Routes])
+    assert (asked, taken, result.events_checked) == ([0, 2, 3, 4], [0, 1, 3, 4, 5], 6)
+
+
+def test_a_checker_that_cannot_choose_a_handler_is_unknown():
+    class Fails(BaseChecker):
+        rules, consumes = (RULE,), frozenset({"seen"})
+
+        def handler_for(self, event):
+            raise KeyError(event.f)
+
+    first, second = run_checkers({}, seen(0, 1), [Fails, Complains])
+    assert (first.verdict, second.counts) == (UNKNOWN, {"Rule": 2})
+
+
+def test_a_checker_sees_every_field_of_an_event():
+    recorded, copies = Event(0, 1, OBSERVE, "seen", 2, 3, "key", {"a": 4}, "ERROR", {"generation": 5}), []
+
+    class Copies(Complains):
+        def feed(self, event):
+            copies.append(event._replace(index=9))
+
+    run_checkers({}, [recorded], [Copies])
+    assert copies == [recorded._replace(index=9)]

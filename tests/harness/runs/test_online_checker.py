@@ -21,7 +21,7 @@ BROKEN = with_steady_workload(replace(bug_reproduction("KAFKA-15489").run, durat
 @pytest.mark.parametrize("running", [run_seeking, lambda spec, rules: run(spec, until_rules=rules)])
 def test_the_checkers_get_every_event_from_the_start_of_the_nodes_on(running, monkeypatch):
     fed = []
-    monkeypatch.setattr(CheckerSet, "feed", lambda _, event: fed.append(event))
+    monkeypatch.setattr(CheckerSet, "feed_all", lambda _, events: fed.extend(events))
     assert running(CLEAN, (RULE,)).events == fed
 
 
