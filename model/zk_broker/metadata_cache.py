@@ -70,9 +70,11 @@ class MetadataCache(MetadataImage):
     def _set(self, table: str, key: Any, value: Any, undo: list[Undo] | None) -> None:
         """Set a row, without the digest and the change tracking that only a KRaft image needs."""
         rows = getattr(self, table)
+        if rows.get(key) == value:
+            return
         self.version += 1
         if value is None:
-            rows.pop(key, None)
+            del rows[key]
         else:
             rows[key] = value
 
@@ -81,11 +83,8 @@ class MetadataCache(MetadataImage):
     def update(self, request: UpdateMetadataRequest) -> list[str]:
         """Apply the request, and return the names of the deleted topics."""
         self.controller_id, self.is_under_quorum = request.controller_id, request.is_kraft_controller
-        for broker_id in [broker_id for broker_id in self.brokers if broker_id not in request.live_brokers]:
-            self._set("brokers", broker_id, None, None)
-        for broker_id in request.live_brokers:
-            if broker_id not in self.brokers:
-                self._set("brokers", broker_id, BrokerRegistration(broker_id, "", -1, -1, False, False), None)
+        if tuple(self.brokers) != request.live_brokers:
+            self._update_brokers(request.live_brokers)
         gone: dict[str, None] = {}
         for state in request.partitions:
             if state.leader == LEADER_DURING_DELETE:
@@ -94,16 +93,25 @@ class MetadataCache(MetadataImage):
                 self._update_partition(state)
         return list(gone)
 
+    def _update_brokers(self, live: tuple[int, ...]) -> None:
+        for broker_id in list(self.brokers):
+            if broker_id not in live:
+                self._set("brokers", broker_id, None, None)
+        for broker_id in live:
+            if broker_id not in self.brokers:
+                self._set("brokers", broker_id, BrokerRegistration(broker_id, "", -1, -1, False, False), None)
+
     def _update_partition(self, state: PartitionState) -> None:
-        known = self.topics.get(state.topic)
-        if known is not None and known != state.topic_id:
-            self._forget_topic(state.topic, known)
-        if self.topics.get(state.topic) is None:
-            self._set("topics", state.topic, state.topic_id, None)
-            self._set("topic_names", state.topic_id, state.topic, None)
-        count = max(self.partition_counts.get(state.topic_id, 0), state.partition + 1)
-        self._set("partition_counts", state.topic_id, count, None)
-        self._set("partitions", (state.topic_id, state.partition), registration(state), None)
+        topic, topic_id, index = state.topic, state.topic_id, state.partition
+        known = self.topics.get(topic)
+        if known != topic_id:
+            if known is not None:
+                self._forget_topic(topic, known)
+            self._set("topics", topic, topic_id, None)
+            self._set("topic_names", topic_id, topic, None)
+        if index >= self.partition_counts.get(topic_id, 0):
+            self._set("partition_counts", topic_id, index + 1, None)
+        self._set("partitions", (topic_id, index), registration(state), None)
 
     def _forget_partition(self, state: PartitionState, gone: dict[str, None]) -> None:
         topic_id = self.topics.get(state.topic)
