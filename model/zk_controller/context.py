@@ -46,9 +46,14 @@ class LeaderAndIsr(NamedTuple):
         self, leader: int, isr: tuple[int, ...], leader_recovery_state: str | None = None
     ) -> "LeaderAndIsr":
         """Return the state with a new leader or ISR. The leader epoch rises even if the leader stays."""
-        return self._replace(
-            leader=leader, isr=isr, leader_epoch=self.leader_epoch + 1,
-            leader_recovery_state=leader_recovery_state or self.leader_recovery_state)
+        return LeaderAndIsr(
+            leader, self.leader_epoch + 1, isr, leader_recovery_state or self.leader_recovery_state,
+            self.partition_epoch, self.controller_epoch)
+
+    def written(self, partition_epoch: int, controller_epoch: int) -> "LeaderAndIsr":
+        """Return the state as a controller has written it."""
+        return LeaderAndIsr(
+            self.leader, self.leader_epoch, self.isr, self.leader_recovery_state, partition_epoch, controller_epoch)
 
 
 class ReplicaAssignment(NamedTuple):
@@ -119,7 +124,9 @@ class ControllerContext:
 
     def is_online(self, broker_id: int, partition: TopicPartition) -> bool:
         """Whether the broker is live and its replica is not in a failed log directory (isReplicaOnline)."""
-        return self.is_live(broker_id) and partition not in self.on_offline_directories.get(broker_id, ())
+        return (
+            broker_id in self.live_brokers and broker_id not in self.shutting_down
+            and partition not in self.on_offline_directories.get(broker_id, ()))
 
     def live_or_shutting_down(self) -> list[int]:
         """Every registered broker, sorted."""

@@ -70,8 +70,9 @@ class ControllerZk:
             self._events.unblock(self._take, outcomes, then, context)
 
     def _take(self, outcomes: list[ZkOutcome], then: Callable[..., None], context: tuple[Any, ...]) -> None:
-        if any(outcome.result.error == zk.SESSIONEXPIRED for outcome in outcomes):
-            raise SessionExpiredError
+        for outcome in outcomes:
+            if outcome.result.error == zk.SESSIONEXPIRED:
+                raise SessionExpiredError
         then(outcomes, *context)
 
     # --- guarded writes ----------------------------------------------------------------------------------------------
@@ -134,10 +135,11 @@ class ControllerZk:
     ) -> None:
         writes, doubtful = [], []
         for (partition, state), outcome in zip(updates.items(), outcomes, strict=True):
-            result, written = outcome.result, state._replace(controller_epoch=epoch)
-            if result.error is None and result.stat is not None:
-                written = written._replace(partition_epoch=result.stat.version)
-                self.observe_states([(partition, written)], result.stat.mzxid)
+            result = outcome.result
+            stat = result.stat if result.error is None else None
+            written = state.written(state.partition_epoch if stat is None else stat.version, epoch)
+            if stat is not None:
+                self.observe_states([(partition, written)], stat.mzxid)
                 writes.append(StateWrite(WRITTEN, partition, written))
             elif result.error == zk.BADVERSION:
                 if outcome.resent and self.must_recognise_own_update():
@@ -166,7 +168,7 @@ class ControllerZk:
     ) -> None:
         writes, doubtful = [], []
         for (partition, state), outcome in zip(states.items(), outcomes, strict=True):
-            result, written = outcome.result, state._replace(controller_epoch=epoch, partition_epoch=0)
+            result, written = outcome.result, state.written(0, epoch)
             if result.error is None:
                 self.observe_states([(partition, written)], -1 if result.stat is None else result.stat.mzxid)
                 writes.append(StateWrite(WRITTEN, partition, written))
@@ -188,8 +190,11 @@ class ControllerZk:
         self, writes: list[StateWrite], doubtful: list[int], then: Callable[..., None], context: tuple[Any, ...]
     ) -> None:
         """Plan: reread the writes whose first attempt may have succeeded, then call `then(writes, *context)`."""
-        partitions = [writes[place].partition for place in doubtful]
-        self.read_states(partitions, self._recognise, writes, doubtful, then, context)
+        if doubtful:
+            partitions = [writes[place].partition for place in doubtful]
+            self.read_states(partitions, self._recognise, writes, doubtful, then, context)
+        else:
+            self._events.do(then, writes, *context)
 
     def _recognise(
         self, states: dict[TopicPartition, LeaderAndIsr | None], writes: list[StateWrite], doubtful: list[int],

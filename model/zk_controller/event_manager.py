@@ -12,7 +12,8 @@ An event that finds its controller epoch outdated ends at once, and the controll
 
 from collections import deque
 from collections.abc import Callable
-from typing import Any, NamedTuple
+from dataclasses import dataclass
+from typing import Any
 
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
@@ -28,7 +29,8 @@ class SessionExpiredError(Exception):
     """The session ended while an event waited for ZooKeeper."""
 
 
-class ControllerEvent(NamedTuple):
+@dataclass(slots=True)
+class ControllerEvent:
     """A queued event.
 
     started: called when its processing begins.
@@ -111,7 +113,8 @@ class ControllerEventManager:
         self._blocked = False
         self._plan.append((step, args))
         if not self._running:
-            self._adopt_plan()
+            while self._plan:
+                self._stack.append(self._plan.pop())
             self._run()
 
     def _run(self) -> None:
@@ -126,17 +129,13 @@ class ControllerEventManager:
                 self._abandon(None)
             if self._node.incarnation != self._incarnation:
                 return
-            self._adopt_plan()
+            while self._plan:
+                self._stack.append(self._plan.pop())
         self._running = False
         if not self._stack and not self._blocked:
             self._event = None
             if self._queue:
                 self._schedule()
-
-    def _adopt_plan(self) -> None:
-        if self._plan:
-            self._stack.extend(reversed(self._plan))
-            self._plan.clear()
 
     def _abandon(self, instead: Callable[[], None] | None) -> None:
         """Abort the running event. `instead` runs as its last step."""
@@ -144,7 +143,7 @@ class ControllerEventManager:
         self._plan.clear()
         event = self._event
         if event is not None and event.failed is not None:
-            self._event = event._replace(failed=None)
-            event.failed(errors.UNKNOWN_SERVER_ERROR)
+            failed, event.failed = event.failed, None
+            failed(errors.UNKNOWN_SERVER_ERROR)
         if instead is not None:
             self.do(instead)

@@ -100,18 +100,16 @@ class MetadataRecords:
     # --- transactions -------------------------------------------------------------------------------------------------
 
     def _changes(self, body: Any) -> list[ZnodeChange]:
-        if isinstance(body, MultiTxn):
-            return [change for part in body.parts for change in self._changes(part)]
-        if isinstance(body, CloseSessionTxn):
-            return [(local, None, -1, True) for path in body.paths if (local := self._local(path)) is not None]
-        if isinstance(body, CreateTxn | SetDataTxn | DeleteTxn):
-            local = self._local(body.path)
-            if local is None:
-                return []
-            if isinstance(body, DeleteTxn):
-                return [(local, None, -1, True)]
-            return [(local, body.data, 0 if isinstance(body, CreateTxn) else body.version, False)]
-        return []
+        changes: list[ZnodeChange] = []
+        for part in body.parts if type(body) is MultiTxn else (body,):
+            if type(part) is SetDataTxn or type(part) is CreateTxn:
+                if (local := self._local(part.path)) is not None:
+                    changes.append((local, part.data, part.version if type(part) is SetDataTxn else 0, False))
+            elif type(part) is DeleteTxn or type(part) is CloseSessionTxn:
+                for path in part.paths if isinstance(part, CloseSessionTxn) else (part.path,):
+                    if (local := self._local(path)) is not None:
+                        changes.append(_gone(local))
+        return changes
 
     def _local(self, path: str) -> str | None:
         """The path below the chroot, or None for another cluster's."""

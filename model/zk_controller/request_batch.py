@@ -48,12 +48,13 @@ class ControllerBrokerRequestBatch:
         self, broker_ids: Iterable[int], partition: TopicPartition, state: LeaderAndIsr, is_new: bool = False
     ) -> None:
         """Add a LeaderAndIsr for these brokers, and an UpdateMetadata for all brokers."""
+        described = self._partition_state(partition, state, state.leader, is_new)
         for broker_id in broker_ids:
             states = self._leader_and_isr.setdefault(broker_id, {})
-            known = states.get(partition)
-            states[partition] = self._partition_state(partition, state)._replace(
-                is_new=is_new or (known is not None and known.is_new))
-        self.add_update_metadata(self._context.live_or_shutting_down(), (partition,))
+            stays_new = not is_new and partition in states and states[partition].is_new
+            states[partition] = described._replace(is_new=True) if stays_new else described
+        self._update_brokers.update(dict.fromkeys(self._context.live_brokers))
+        self._update[partition] = None
 
     def add_stop_replica(self, broker_id: int, partition: TopicPartition, delete: bool) -> None:
         """Add a StopReplica that stops the broker's replica, and deletes it if `delete` is set."""
@@ -70,22 +71,30 @@ class ControllerBrokerRequestBatch:
         self._update_brokers.update(dict.fromkeys(broker_ids))
         self._update.update(dict.fromkeys(partitions))
 
-    def _partition_state(self, partition: TopicPartition, state: LeaderAndIsr) -> PartitionState:
+    def _partition_state(
+        self, partition: TopicPartition, state: LeaderAndIsr, leader: int, is_new: bool
+    ) -> PartitionState:
         context = self._context
         assignment = context.assignment(partition)
-        offline = tuple(replica for replica in assignment.replicas if not context.is_online(replica, partition))
+        offline: tuple[int, ...] = ()
+        for replica in assignment.replicas:
+            if not context.is_online(replica, partition):
+                offline += (replica,)
         return PartitionState(
-            partition[0], context.topics.get(partition[0], ""), partition[1], state.controller_epoch, state.leader,
+            partition[0], context.topics.get(partition[0], ""), partition[1], state.controller_epoch, leader,
             state.leader_epoch, state.isr, state.partition_epoch, assignment.replicas, assignment.adding,
-            assignment.removing, state.leader_recovery_state, False, offline)
+            assignment.removing, state.leader_recovery_state, is_new, offline)
 
     # --- sending ----------------------------------------------------------------------------------------------------
 
     def send(self) -> None:
         """Queue everything at the brokers' channels."""
-        self._send_leader_and_isr()
-        self._send_update_metadata()
-        self._send_stop_replica()
+        if self._leader_and_isr:
+            self._send_leader_and_isr()
+        if self._update_brokers:
+            self._send_update_metadata()
+        if self._stop:
+            self._send_stop_replica()
         self.begin()
 
     def _send_leader_and_isr(self) -> None:
@@ -100,9 +109,8 @@ class ControllerBrokerRequestBatch:
         for partition in self._update:
             state = context.leadership.get(partition)
             if state is not None:
-                described = self._partition_state(partition, state)
-                deleting = partition[0] in context.topics_to_be_deleted
-                states.append(described._replace(leader=LEADER_DURING_DELETE) if deleting else described)
+                leader = LEADER_DURING_DELETE if partition[0] in context.topics_to_be_deleted else state.leader
+                states.append(self._partition_state(partition, state, leader, False))
         live = tuple(context.live_or_shutting_down())
         for broker_id in self._registered(self._update_brokers):
             self._send(broker_id, UpdateMetadataRequest, tuple(states), live)
