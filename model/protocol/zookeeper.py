@@ -50,8 +50,9 @@ READ_ACL: Acls = (Acl(READ, "world", "anyone"),)
 CREATOR_ALL_ACL: Acls = (Acl(ALL, "auth", ""),)
 
 
-class Stat(NamedTuple):
-    """A znode's metadata, as clients see it.
+@dataclass(slots=True)
+class Stat:
+    """A znode's metadata, as clients see it. It is shared, and must not be changed.
 
     czxid, mzxid, pzxid: the zxids of its creation, its last data change, and the last change to its children.
     version, cversion, aversion: the number of changes to its data, its children and its ACL.
@@ -186,8 +187,9 @@ class WatchEvent(NamedTuple):
     path: str
 
 
-class ZkResult(NamedTuple):
-    """The result of one operation.
+@dataclass(slots=True)
+class ZkResult:
+    """The result of one operation. It is shared, and must not be changed.
 
     error: None or an error code. After CONNECTIONLOSS it is unknown whether the operation took effect.
     value: the data, the names of the children, or the ACL.

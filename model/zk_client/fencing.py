@@ -55,7 +55,7 @@ class OffsetFence:
         self, outcomes: list[ZkOutcome], partitions: tuple[TopicPartition, ...], then: Callable[..., None],
         args: tuple[Any, ...],
     ) -> None:
-        _, result, resent = outcomes[0]
+        result, resent = outcomes[0].result, outcomes[0].resent
         if result.error is not None or result.results is None:
             # After a lost response, BADVERSION may be caused by our own first attempt.
             then({}, zk.CONNECTIONLOSS if resent else result.error, *args)

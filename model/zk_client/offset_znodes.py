@@ -99,7 +99,8 @@ class OffsetZnodes:
         if self._stopped:
             return
         missing: dict[str, None] = {}
-        for operation, result, _ in outcomes:
+        for outcome in outcomes:
+            operation, result = outcome.operation, outcome.result
             path = getattr(operation, "path", "")
             if path not in left:
                 continue

@@ -166,12 +166,13 @@ class RebalanceAttempt:
         """Collect the claims. After a lost response, NODEEXISTS may be our own claim, so read its owner."""
         claimed: list[TopicPartition] = []
         doubtful: list[TopicPartition] = []
-        for partition, (_, result, resent) in zip(own, outcomes[len(outcomes) - len(own):], strict=True):
+        for partition, outcome in zip(own, outcomes[len(outcomes) - len(own):], strict=True):
+            result = outcome.result
             if result.error is None:
                 claimed.append(partition)
                 if self._fence is not None:
                     self._fence.claimed(partition, result)
-            elif resent and result.error == zk.NODEEXISTS:
+            elif outcome.resent and result.error == zk.NODEEXISTS:
                 doubtful.append(partition)
         if doubtful:
             self._ask(
@@ -186,8 +187,8 @@ class RebalanceAttempt:
     ) -> None:
         """Count our own claims. With fencing the attempt still fails, because their versions are unknown."""
         mine = [
-            partition for partition, (_, result, _) in zip(doubtful, outcomes, strict=True)
-            if result.stat is not None and result.stat.ephemeral_owner == self._zk_client.session_id]
+            partition for partition, outcome in zip(doubtful, outcomes, strict=True)
+            if (stat := outcome.result.stat) is not None and stat.ephemeral_owner == self._zk_client.session_id]
         held = [*claimed, *mine]
         self._conclude(own, held, fetched, len(held) == len(own) and self._fence is None)
 

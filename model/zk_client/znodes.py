@@ -34,6 +34,8 @@ def parents_of(path: str) -> tuple[str, ...]:
 
 def partition_of(path: str, kind: str) -> tuple[str, TopicPartition] | None:
     """(group, topic-partition) of an owner's or an offset's znode, None for any other path."""
+    if not path.startswith(CONSUMERS):
+        return None
     names = path.split("/")
     if len(names) != 6 or f"/{names[1]}" != CONSUMERS or names[3] != kind:
         return None

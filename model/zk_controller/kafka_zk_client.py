@@ -13,15 +13,13 @@ Not modelled: authentication.
 
 from collections import deque
 from collections.abc import Callable, Sequence
-from itertools import repeat
-from typing import Any, NamedTuple, Protocol
+from dataclasses import dataclass
+from typing import Any, Protocol
 
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import zookeeper as zk
 
 CONNECTED, EXPIRED = "connected", "expired"
-
-_NO_ANSWER = zk.ZkResult()
 
 WatchHandler = Callable[[zk.WatchEvent], None]
 
@@ -46,32 +44,8 @@ class ZkSession(Protocol):
     def close(self) -> None:
         """End the session, which deletes its ephemeral znodes."""
 
-    def create(
-        self, path: str, data: Any, callback: Callable[..., None], *context: Any, ephemeral: bool = False,
-        sequential: bool = False, acl: zk.Acls = zk.OPEN_ACL,
-    ) -> None:
-        ...
-
-    def delete(self, path: str, version: int, callback: Callable[..., None], *context: Any) -> None:
-        """Version -1 matches any."""
-
-    def set_data(self, path: str, data: Any, version: int, callback: Callable[..., None], *context: Any) -> None:
-        """Version -1 matches any."""
-
-    def get_data(self, path: str, callback: Callable[..., None], *context: Any, watch: bool = False) -> None:
-        ...
-
-    def exists(self, path: str, callback: Callable[..., None], *context: Any, watch: bool = False) -> None:
-        ...
-
-    def get_children(self, path: str, callback: Callable[..., None], *context: Any, watch: bool = False) -> None:
-        ...
-
-    def multi(self, operations: tuple[zk.MultiPart, ...], callback: Callable[..., None], *context: Any) -> None:
-        """Apply all operations atomically."""
-
-    def sync(self, path: str, callback: Callable[..., None], *context: Any) -> None:
-        """Make the server catch up with the leader before it serves the next request."""
+    def submit(self, operation: zk.Operation, callback: Callable[..., None], context: tuple[Any, ...]) -> None:
+        """Send the operation, and call `callback(result, *context)` in a later event."""
 
 
 class SessionListener(Protocol):
@@ -84,7 +58,8 @@ class SessionListener(Protocol):
         """Handle the start of the new session, which may not be connected yet."""
 
 
-class ZkOutcome(NamedTuple):
+@dataclass(slots=True)
+class ZkOutcome:
     """An operation and its result. `resent` means that an earlier attempt was lost, and may have taken effect."""
 
     operation: zk.Operation
@@ -99,14 +74,15 @@ def ignore_results(outcomes: list[ZkOutcome]) -> None:
 class ZkBatch:
     """Operations of one caller whose results are returned together."""
 
-    __slots__ = ("callback", "context", "lost", "open", "operations", "resent", "results")
+    __slots__ = ("callback", "context", "lost", "open", "operations", "outcomes", "resent")
 
     def __init__(
         self, operations: Sequence[zk.Operation], callback: Callable[..., None], context: tuple[Any, ...]
     ) -> None:
         self.operations = operations
-        self.results = [_NO_ANSWER] * len(operations)
-        self.resent: dict[int, None] = {}
+        self.outcomes: list[Any] = [None] * len(operations)
+        #: Whether the open operations have been sent before.
+        self.resent = False
         self.lost: list[int] = []
         self.open = len(operations)
         self.callback = callback
@@ -162,7 +138,8 @@ class KafkaZkClient:
     ) -> None:
         """Send the operations, and call `callback([an ZkOutcome for each], *context)` exactly once."""
         batch = ZkBatch(operations, callback, context)
-        self._waiting.extend(zip(repeat(batch), range(len(operations))))
+        for index in range(batch.open):
+            self._waiting.append((batch, index))
         self._send_on()
 
     def _send_on(self) -> None:
@@ -173,30 +150,12 @@ class KafkaZkClient:
         while waiting and self._state == CONNECTED and self._in_flight < self._max_in_flight:
             batch, index = waiting.popleft()
             self._in_flight += 1
-            self._send(batch.operations[index], batch, index)
-
-    def _send(self, operation: zk.Operation, batch: ZkBatch, index: int) -> None:
-        session, back = self._session, self._answered
-        match operation:
-            case zk.CreateOp(path, data, ephemeral, sequential, acl):
-                session.create(
-                    path, data, back, batch, index, session, ephemeral=ephemeral, sequential=sequential, acl=acl)
-            case zk.DeleteOp(path, version):
-                session.delete(path, version, back, batch, index, session)
-            case zk.SetDataOp(path, data, version):
-                session.set_data(path, data, version, back, batch, index, session)
-            case zk.GetDataOp(path):
-                session.get_data(path, back, batch, index, session, watch=path in self.change_handlers)
-            case zk.ExistsOp(path):
-                session.exists(path, back, batch, index, session, watch=path in self.change_handlers)
-            case zk.GetChildrenOp(path):
-                session.get_children(path, back, batch, index, session, watch=path in self.child_handlers)
-            case zk.SyncOp(path):
-                session.sync(path, back, batch, index, session)
-            case zk.MultiOp(operations):
-                session.multi(operations, back, batch, index, session)
-            case _:
-                raise TypeError(f"Kafka does not use this ZooKeeper operation: {operation}")
+            operation, session = batch.operations[index], self._session
+            if type(operation) is zk.GetDataOp or type(operation) is zk.ExistsOp or type(operation) is zk.GetChildrenOp:
+                handlers = self.child_handlers if type(operation) is zk.GetChildrenOp else self.change_handlers
+                if (operation.path in handlers) != operation.watch:
+                    operation = type(operation)(operation.path, not operation.watch)
+            session.submit(operation, self._answered, (batch, index, session))
 
     def _answered(self, result: zk.ZkResult, batch: ZkBatch, index: int, session: ZkSession) -> None:
         if session is self._session:
@@ -209,23 +168,20 @@ class KafkaZkClient:
 
     def _complete(self, batch: ZkBatch, index: int, result: zk.ZkResult) -> None:
         """Record a result. After the last one, resend the lost operations or complete the batch."""
-        batch.results[index] = result
+        batch.outcomes[index] = ZkOutcome(batch.operations[index], result, batch.resent)
         batch.open -= 1
         if batch.open:
             return
         if batch.lost:
             lost, batch.lost = sorted(batch.lost), []
             batch.open = len(lost)
-            batch.resent.update(dict.fromkeys(lost))
-            self._waiting.extend((batch, place) for place in lost)
+            batch.resent = True
+            for place in lost:
+                self._waiting.append((batch, place))
             if self._state == EXPIRED:
                 self._send_on()
             return
-        outcomes = [
-            ZkOutcome(operation, result, place in batch.resent)
-            for place, (operation, result) in enumerate(zip(batch.operations, batch.results, strict=True))
-        ]
-        batch.callback(outcomes, *batch.context)
+        batch.callback(batch.outcomes, *batch.context)
 
     # --- session events -------------------------------------------------------------------------------------------
 

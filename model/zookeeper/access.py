@@ -1,6 +1,6 @@
 """Validates and checks the ACLs of znodes (PrepRequestProcessor, ZooKeeperServer)."""
 
-from fencepost.model.protocol.zookeeper import ADMIN, READ, Acl, Acls, Identity
+from fencepost.model.protocol.zookeeper import ADMIN, OPEN_ACL, READ, Acl, Acls, Identity
 
 WORLD = "world"
 ANYONE = "anyone"
@@ -10,6 +10,8 @@ SCHEMES = ("digest", "sasl")
 
 def fix_up_acls(acls: Acls, identities: tuple[Identity, ...]) -> Acls | None:
     """Return the ACL to store, with `auth` replaced by the creator's identities. Return None if it is invalid."""
+    if acls is OPEN_ACL:
+        return acls
     fixed: list[Acl] = []
     for acl in dict.fromkeys(acls):
         if acl.scheme == WORLD and acl.id == ANYONE:
@@ -28,6 +30,8 @@ def fix_up_acls(acls: Acls, identities: tuple[Identity, ...]) -> Acls | None:
 
 def is_allowed(acls: Acls, permission: int, identities: tuple[Identity, ...]) -> bool:
     """Return whether a client with these identities has the permission. An empty ACL allows everything."""
+    if acls is OPEN_ACL:
+        return True
     for permissions, scheme, id_ in acls:
         if permissions & permission and ((scheme == WORLD and id_ == ANYONE) or (scheme, id_) in identities):
             return True

@@ -11,7 +11,7 @@ refuses the connection.
 
 from collections import deque
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, NamedTuple, Protocol
 
 from fencepost.model.kernel.connection import Connection
@@ -100,17 +100,12 @@ class _Watches:
         self.exist: dict[str, None] = {}
         self.child: dict[str, None] = {}
 
-    def answered(self, operation: Operation, error: str | None) -> None:
-        """Add the watch of a read, if the result shows that the server has set it."""
-        if isinstance(operation, ExistsOp) and operation.watch:
-            if error is None:
-                self.data[operation.path] = None
-            elif error == NONODE:
-                self.exist[operation.path] = None
-        elif isinstance(operation, GetDataOp) and operation.watch and error is None:
-            self.data[operation.path] = None
-        elif isinstance(operation, GetChildrenOp) and operation.watch and error is None:
-            self.child[operation.path] = None
+    def answered(self, operation: ExistsOp | GetDataOp | GetChildrenOp, error: str | None) -> None:
+        """Add the watch that a read has asked for, if the result shows that the server has set it."""
+        if error is None:
+            (self.child if type(operation) is GetChildrenOp else self.data)[operation.path] = None
+        elif error == NONODE and type(operation) is ExistsOp:
+            self.exist[operation.path] = None
 
     def consume(self, event: WatchEvent) -> bool:
         """Remove the watches that the event fires, and return whether there were any (ZKWatchManager.materialize)."""
@@ -178,7 +173,7 @@ class ZooKeeperClient:
     def close(self) -> None:
         """Close the session, which deletes its ephemeral znodes. Without a connection, leave the session to expire."""
         if self.state == CONNECTED:
-            self._submit(CloseSessionOp(), self._on_session_closed, ())
+            self.submit(CloseSessionOp(), self._on_session_closed, ())
         elif self.state == CONNECTING:
             self._end(CLOSED)
 
@@ -197,53 +192,51 @@ class ZooKeeperClient:
         sequential: bool = False, acl: Acls = OPEN_ACL,
     ) -> None:
         """Create a znode; the result has its path and stat."""
-        self._submit(CreateOp(self._path(path), data, ephemeral, sequential, acl), callback, context)
+        self.submit(CreateOp(path, data, ephemeral, sequential, acl), callback, context)
 
     def delete(self, path: str, version: int, callback: Callback, *context: Any) -> None:
         """Delete a znode without children. version -1: any."""
-        self._submit(DeleteOp(self._path(path), version), callback, context)
+        self.submit(DeleteOp(path, version), callback, context)
 
     def set_data(self, path: str, data: Any, version: int, callback: Callback, *context: Any) -> None:
         """Replace a znode's data; the result has the new stat."""
-        self._submit(SetDataOp(self._path(path), data, version), callback, context)
+        self.submit(SetDataOp(path, data, version), callback, context)
 
     def set_acl(self, path: str, acl: Acls, version: int, callback: Callback, *context: Any) -> None:
         """Replace a znode's access control list; the version is the list's."""
-        self._submit(SetAclOp(self._path(path), acl, version), callback, context)
+        self.submit(SetAclOp(path, acl, version), callback, context)
 
     def get_data(self, path: str, callback: Callback, *context: Any, watch: bool = False) -> None:
         """Read the data and the stat."""
-        self._submit(GetDataOp(self._path(path), watch), callback, context)
+        self.submit(GetDataOp(path, watch), callback, context)
 
     def exists(self, path: str, callback: Callback, *context: Any, watch: bool = False) -> None:
         """Read the stat. If the znode does not exist, the error is NONODE, and a watch waits for its creation."""
-        self._submit(ExistsOp(self._path(path), watch), callback, context)
+        self.submit(ExistsOp(path, watch), callback, context)
 
     def get_children(self, path: str, callback: Callback, *context: Any, watch: bool = False) -> None:
         """Read the sorted names of the children, and the stat."""
-        self._submit(GetChildrenOp(self._path(path), watch), callback, context)
+        self.submit(GetChildrenOp(path, watch), callback, context)
 
     def get_acl(self, path: str, callback: Callback, *context: Any) -> None:
         """Read the access control list and the stat."""
-        self._submit(GetAclOp(self._path(path)), callback, context)
+        self.submit(GetAclOp(path), callback, context)
 
     def multi(self, operations: tuple[MultiPart, ...], callback: Callback, *context: Any) -> None:
         """Apply all operations atomically, or none of them."""
-        if self.chroot:
-            operations = tuple(part._replace(path=self._path(part.path)) for part in operations)
-        self._submit(MultiOp(operations), callback, context)
+        self.submit(MultiOp(operations), callback, context)
 
     def sync(self, path: str, callback: Callback, *context: Any) -> None:
         """Make the server catch up with the leader before it serves the next request."""
-        self._submit(SyncOp(self._path(path)), callback, context)
+        self.submit(SyncOp(path), callback, context)
 
-    def _path(self, path: str) -> str:
-        return in_chroot(self.chroot, path) if self.chroot else path
-
-    def _submit(self, operation: Operation, callback: Callback, context: tuple[Any, ...]) -> None:
+    def submit(self, operation: Operation, callback: Callback, context: tuple[Any, ...]) -> None:
+        """Send any operation. Its paths are relative to the chroot."""
         if self.state in (EXPIRED, CLOSED):
             self.node.schedule(0, callback, ZkResult(SESSIONEXPIRED), *context)
             return
+        if self.chroot:
+            operation = self._with_chroot(operation)
         self._xid += 1
         packet = _Packet(ClientRequest(self._xid, operation), callback, context)
         if self.state == CONNECTED:
@@ -350,7 +343,7 @@ class ZooKeeperClient:
 
     def _on_message(self, message: Any) -> None:
         self._heard_us = self.node.now_us
-        if isinstance(message, ClientReply):
+        if type(message) is ClientReply:
             self._on_reply(message)
         elif isinstance(message, WatchEvent):
             self._on_watch_event(message)
@@ -377,33 +370,39 @@ class ZooKeeperClient:
     def _on_reply(self, reply: ClientReply) -> None:
         packet = self._pending.popleft()
         assert packet.request.xid == reply.xid, "responses must arrive in the order of the requests"
-        self._last_zxid = max(self._last_zxid, reply.zxid)
-        self._watches.answered(packet.request.operation, reply.result.error)
-        if packet.callback is not None:
-            self._observe_answer(packet.request, reply)
-            packet.callback(self._without_chroot(reply.result), *packet.context)
+        if reply.zxid > self._last_zxid:
+            self._last_zxid = reply.zxid
+        if packet.callback is None:
+            return
+        operation: Any = packet.request.operation
+        result, stat = reply.result, reply.result.stat
+        value: dict[str, Any] = {
+            "session": self.session_id, "xid": reply.xid, "operation": type(operation).__name__[:-2],
+            "path": result.path or getattr(operation, "path", None), "zxid": reply.zxid}
+        if getattr(operation, "watch", False):
+            self._watches.answered(operation, result.error)
+            value["watch"] = True
+        if stat is not None:
+            value["mzxid"], value["pzxid"], value["owner"] = stat.mzxid, stat.pzxid, stat.ephemeral_owner
+        self.node.observe("zk-answered", None, value, result.error)
+        packet.callback(self._without_chroot(result) if self.chroot else result, *packet.context)
 
     def _on_watch_event(self, event: WatchEvent) -> None:
         if self._watches.consume(event):
             value = {"session": self.session_id, "type": event.type, "path": event.path}
             self.node.observe("zk-watch", value=value)
-            self._listener.on_watch(event._replace(path=out_of_chroot(self.chroot, event.path)))
+            self._listener.on_watch(WatchEvent(event.type, out_of_chroot(self.chroot, event.path)))
 
-    def _observe_answer(self, request: ClientRequest, reply: ClientReply) -> None:
-        operation, stat = request.operation, reply.result.stat
-        value: dict[str, Any] = {
-            "session": self.session_id, "xid": request.xid, "operation": type(operation).__name__[:-2],
-            "path": reply.result.path or getattr(operation, "path", None), "zxid": reply.zxid}
-        if getattr(operation, "watch", False):
-            value["watch"] = True
-        if stat is not None:
-            value |= {"mzxid": stat.mzxid, "pzxid": stat.pzxid, "owner": stat.ephemeral_owner}
-        self.node.observe("zk-answered", value=value, error=reply.result.error)
+    def _with_chroot(self, operation: Any) -> Any:
+        """Return the operation with the chroot before its paths."""
+        if isinstance(operation, MultiOp):
+            return MultiOp(tuple(map(self._with_chroot, operation.operations)))
+        if isinstance(operation, CloseSessionOp):
+            return operation
+        return operation._replace(path=in_chroot(self.chroot, operation.path))
 
     def _without_chroot(self, result: ZkResult) -> ZkResult:
         """Return the result with the chroot removed from its paths."""
-        if not self.chroot:
-            return result
         path = None if result.path is None else out_of_chroot(self.chroot, result.path)
         results = None if result.results is None else tuple(self._without_chroot(part) for part in result.results)
-        return result._replace(path=path, results=results)
+        return replace(result, path=path, results=results)

@@ -3,14 +3,17 @@
 The same transactions produce the same tree and the same digest on every server (DataTree.processTxn). They cannot fail,
 because the leader has already validated them (see `preparation`). A znode's stored `cversion` counts the children ever
 created. Clients see `2 * cversion - current children` (DataNode.copyStat).
+
+The servers of a run share the work of a transaction: a tree reuses the znodes that another has computed, but only for
+the same transaction and only if both trees had the same digest before it. So a tree that has diverged stays different.
 """
 
 import hashlib
 import zlib
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import lru_cache
-from typing import Any, NamedTuple
+from typing import Any
 
 from fencepost.model.protocol.zookeeper import (
     CHANGED,
@@ -37,12 +40,20 @@ from fencepost.model.zookeeper.transactions import (
     Transaction,
 )
 
-_DIGEST_MODULUS = 1 << 64
+_DIGEST_MASK = (1 << 64) - 1
 _SUCCESS = ZkResult()
+#: The number of recent transactions whose effects are kept for the other servers.
+_SHARED_EFFECTS = 256
 
 
-class Znode(NamedTuple):
-    """An immutable znode. `owner` is an ephemeral's session id, or 0. `digest` covers the path and the other fields."""
+@dataclass(slots=True)
+class Znode:
+    """One state of a znode. A change of the znode or of its list of children replaces it.
+
+    owner: an ephemeral's session id, or 0.
+    digest: covers the path and the fields before it.
+    stat: set by the first call of `DataTree.stat`.
+    """
 
     data: Any
     acl: Acls
@@ -54,6 +65,8 @@ class Znode(NamedTuple):
     aversion: int
     owner: int
     digest: int
+    data_length: int
+    stat: Stat | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,11 +81,26 @@ class Snapshot:
     digest: int
 
 
-class Applied(NamedTuple):
+@dataclass(slots=True)
+class Applied:
     """The result of a transaction: the response to its request, and its watch events in order."""
 
     result: ZkResult
     events: tuple[WatchEvent, ...]
+
+
+@dataclass(slots=True)
+class _Effect:
+    """What a transaction does to a tree with this digest: (path, znode or None if deleted) in order, and its result."""
+
+    transaction: Transaction
+    digest: int
+    changes: list[tuple[str, Znode | None]]
+    applied: Applied
+
+
+class SharedEffects(dict[int, _Effect]):
+    """The effects of recent transactions, for all trees of a run."""
 
 
 class DataTree:
@@ -82,9 +110,12 @@ class DataTree:
     sessions: session id -> negotiated timeout in microseconds.
     """
 
-    __slots__ = ("_children", "_digest", "_ephemerals", "_nodes", "last_zxid", "sessions")
+    __slots__ = ("_changes", "_children", "_digest", "_effects", "_ephemerals", "_nodes", "last_zxid", "sessions")
 
-    def __init__(self) -> None:
+    def __init__(self, effects: SharedEffects | None = None) -> None:
+        self._effects = SharedEffects() if effects is None else effects
+        #: The changes of the last transaction that this tree has computed.
+        self._changes: list[tuple[str, Znode | None]] = []
         self.last_zxid = 0
         self.sessions: dict[int, int] = {}
         self._nodes: dict[str, Znode] = {}
@@ -94,8 +125,6 @@ class DataTree:
         for path in SPECIAL_PATHS:
             acl = READ_ACL if path == "/zookeeper/config" else OPEN_ACL
             self._put(path, "", acl, 0, 0, 0, 0, 0, 0, 0)
-            if path != "/":
-                self._children.setdefault(parent_of(path), {})[name_of(path)] = None
 
     # --- reading ------------------------------------------------------------------------------------------------------
 
@@ -115,10 +144,12 @@ class DataTree:
 
     def stat(self, path: str, node: Znode) -> Stat:
         """Return the znode's stat, as clients see it."""
-        count = len(self._children.get(path, ()))
-        data, _, czxid, mzxid, pzxid, version, cversion, aversion, owner, digest = node
-        length = 0 if data is None else len(data) if isinstance(data, str) else _length_of(data, digest)
-        return Stat(czxid, mzxid, pzxid, version, 2 * cversion - count, aversion, owner, length, count)
+        if node.stat is None:
+            count = len(self._children.get(path, ()))
+            node.stat = Stat(
+                node.czxid, node.mzxid, node.pzxid, node.version, 2 * node.cversion - count, node.aversion, node.owner,
+                node.data_length, count)
+        return node.stat
 
     @property
     def size(self) -> int:
@@ -142,7 +173,7 @@ class DataTree:
         source: dict[str, Any] = {}
         for path in sorted(path for path, node in self._nodes.items() if node.owner):
             source.setdefault(f"ephemerals/{self._nodes[path].owner}", []).append(path)
-        digest = sum(node.digest for node in self._nodes.values()) % _DIGEST_MODULUS
+        digest = sum(node.digest for node in self._nodes.values()) & _DIGEST_MASK
         return (
             {**rows, "digest": self.digest, "paths": _checksum(["/", *children])},
             {**source, "digest": f"{digest:016x}", "paths": _checksum(self._nodes)})
@@ -168,74 +199,74 @@ class DataTree:
 
     def apply(self, transaction: Transaction) -> Applied:
         """Apply a transaction; its zxid must be above `last_zxid`."""
-        assert transaction.zxid > self.last_zxid, "transactions are applied once, in the order of their zxids"
+        zxid, session_id, _, body, _ = transaction
+        assert zxid > self.last_zxid, "transactions are applied once, in the order of their zxids"
+        self.last_zxid = zxid
+        if type(body) is CreateSessionTxn:
+            self.sessions[session_id] = body.timeout_us
+        elif type(body) is CloseSessionTxn:
+            self.sessions.pop(session_id, None)
+        effect = self._effects.get(zxid % _SHARED_EFFECTS)
+        if effect is not None and effect.transaction is transaction and effect.digest == self._digest:
+            for path, node in effect.changes:
+                self._store(path, node)
+            return effect.applied
+        digest, self._changes = self._digest, []
         events: list[WatchEvent] = []
-        result = self._apply(transaction.zxid, transaction.session_id, transaction.body, events)
-        self.last_zxid = transaction.zxid
-        return Applied(result, tuple(events))
+        applied = Applied(self._apply(zxid, session_id, body, events), tuple(events))
+        self._effects[zxid % _SHARED_EFFECTS] = _Effect(transaction, digest, self._changes, applied)
+        return applied
 
     def _apply(self, zxid: int, session_id: int, body: Any, events: list[WatchEvent]) -> ZkResult:
-        if isinstance(body, SetDataTxn):
+        if type(body) is SetDataTxn:
             return self._set_data(zxid, body, events)
-        if isinstance(body, CreateTxn):
+        if type(body) is CreateTxn:
             return self._create(zxid, session_id, body, events)
-        if isinstance(body, DeleteTxn):
+        if type(body) is DeleteTxn:
             self._delete(zxid, body.path, events)
-        elif isinstance(body, MultiTxn):
+        elif type(body) is MultiTxn:
             return self._multi(zxid, session_id, body, events)
-        elif isinstance(body, ErrorTxn):
+        elif type(body) is ErrorTxn:
             return ZkResult(body.error)
-        elif isinstance(body, SetAclTxn):
+        elif type(body) is SetAclTxn:
             return self._set_acl(body)
-        elif isinstance(body, CreateSessionTxn):
-            self.sessions[session_id] = body.timeout_us
-        elif isinstance(body, CloseSessionTxn):
+        elif type(body) is CloseSessionTxn:
             for path in body.paths:
                 self._delete(zxid, path, events)
-            self.sessions.pop(session_id, None)
         return _SUCCESS
 
     def _create(self, zxid: int, session_id: int, body: CreateTxn, events: list[WatchEvent]) -> ZkResult:
         path, parent_path = body.path, parent_of(body.path)
-        owner = session_id if body.ephemeral else 0
         self._note_child_change(parent_path, zxid, body.parent_cversion)
-        self._children.setdefault(parent_path, {})[name_of(path)] = None
-        node = self._put(path, body.data, body.acl, zxid, zxid, zxid, 0, 0, 0, owner)
-        if owner:
-            self._ephemerals.setdefault(owner, {})[path] = None
+        node = self._put(path, body.data, body.acl, zxid, zxid, zxid, 0, 0, 0, session_id if body.ephemeral else 0)
         events += (WatchEvent(CREATED, path), WatchEvent(CHILD, parent_path))
-        return ZkResult(path=path, stat=self.stat(path, node))
+        return ZkResult(None, None, self.stat(path, node), path)
 
     def _delete(self, zxid: int, path: str, events: list[WatchEvent]) -> None:
-        node = self._nodes.pop(path)
-        self._digest = (self._digest - node.digest) % _DIGEST_MODULUS
+        self._changes.append((path, None))
+        self._store(path, None)
         parent_path = parent_of(path)
-        siblings = self._children[parent_path]
-        del siblings[name_of(path)]
-        if not siblings:
-            del self._children[parent_path]
         self._note_child_change(parent_path, zxid, self._nodes[parent_path].cversion)
-        if node.owner:
-            owned = self._ephemerals[node.owner]
-            del owned[path]
-            if not owned:
-                del self._ephemerals[node.owner]
         events += (WatchEvent(DELETED, path), WatchEvent(CHILD, parent_path))
 
     def _note_child_change(self, path: str, zxid: int, cversion: int) -> None:
-        data, acl, czxid, mzxid, _, version, _, aversion, owner, _ = self._nodes[path]
-        self._put(path, data, acl, czxid, mzxid, zxid, version, cversion, aversion, owner)
+        old = self._nodes[path]
+        self._put(path, old.data, old.acl, old.czxid, old.mzxid, zxid, old.version, cversion, old.aversion, old.owner)
 
     def _set_data(self, zxid: int, body: SetDataTxn, events: list[WatchEvent]) -> ZkResult:
         path, data, version = body
-        _, acl, czxid, _, pzxid, _, cversion, aversion, owner, _ = self._nodes[path]
-        node = self._put(path, data, acl, czxid, zxid, pzxid, version, cversion, aversion, owner)
+        old = self._nodes[path]
+        node = self._put(
+            path, data, old.acl, old.czxid, zxid, old.pzxid, version, old.cversion, old.aversion, old.owner)
         events.append(WatchEvent(CHANGED, path))
-        return ZkResult(stat=self.stat(path, node))
+        return ZkResult(None, None, self.stat(path, node))
 
     def _set_acl(self, body: SetAclTxn) -> ZkResult:
-        node = self._put(body.path, *self._nodes[body.path]._replace(acl=body.acl, aversion=body.version)[:-1])
-        return ZkResult(stat=self.stat(body.path, node))
+        path, acl, aversion = body
+        old = self._nodes[path]
+        node = self._put(
+            path, old.data, acl, old.czxid, old.mzxid, old.pzxid, old.version, old.cversion, aversion, old.owner)
+        return ZkResult(None, None, self.stat(path, node))
 
     def _multi(self, zxid: int, session_id: int, body: MultiTxn, events: list[WatchEvent]) -> ZkResult:
         results, error = [], None
@@ -245,23 +276,49 @@ class DataTree:
             error = error or result.error
         return ZkResult(error, results=tuple(results))
 
-    def _put(self, path: str, *content: Any) -> Znode:
-        """Create or replace a znode. content: its fields without the digest."""
-        old = self._nodes.get(path)
-        node = self._nodes[path] = tuple.__new__(Znode, (*content, _digest_of(path, content)))
-        self._digest = (self._digest + node.digest - (0 if old is None else old.digest)) % _DIGEST_MODULUS
+    def _put(
+        self, path: str, data: Any, acl: Acls, czxid: int, mzxid: int, pzxid: int, version: int, cversion: int,
+        aversion: int, owner: int,
+    ) -> Znode:
+        """Create or replace a znode."""
+        text = repr(data)
+        material = (
+            f"({path!r}, ({text}, {_text_of(acl)}, {czxid}, {mzxid}, {pzxid}, {version}, {cversion}, {aversion}, "
+            f"{owner}))")
+        digest = int.from_bytes(hashlib.blake2b(material.encode(), digest_size=8).digest(), "big")
+        length = 0 if data is None else len(data) if isinstance(data, str) else len(text)
+        node = Znode(data, acl, czxid, mzxid, pzxid, version, cversion, aversion, owner, digest, length)
+        self._changes.append((path, node))
+        self._store(path, node)
         return node
 
+    def _store(self, path: str, node: Znode | None) -> None:
+        """Set or remove a znode, and update the digest and the indexes."""
+        if node is None:
+            gone = self._nodes.pop(path)
+            self._digest = (self._digest - gone.digest) & _DIGEST_MASK
+            _remove(self._children, parent_of(path), name_of(path))
+            if gone.owner:
+                _remove(self._ephemerals, gone.owner, path)
+            return
+        old = self._nodes.get(path)
+        self._nodes[path] = node
+        self._digest = (self._digest + node.digest - (0 if old is None else old.digest)) & _DIGEST_MASK
+        if old is None and path != "/":
+            self._children.setdefault(parent_of(path), {})[name_of(path)] = None
+            if node.owner:
+                self._ephemerals.setdefault(node.owner, {})[path] = None
 
-@lru_cache(maxsize=256)  # every server applies the same transactions
-def _digest_of(path: str, content: tuple[Any, ...]) -> int:
-    return int.from_bytes(hashlib.blake2b(repr((path, content)).encode(), digest_size=8).digest(), "big")
+
+@lru_cache(maxsize=64)
+def _text_of(acl: Acls) -> str:
+    return repr(acl)
 
 
-@lru_cache(maxsize=256)
-def _length_of(data: Any, digest: int) -> int:
-    """The znode's digest is part of the cache key, because equal tuples of different types differ in length."""
-    return len(repr(data))
+def _remove(index: dict[Any, dict[str, None]], key: Any, name: str) -> None:
+    del index[key][name]
+    if not index[key]:
+        del index[key]
 
 
 def _checksum(paths: Iterable[str]) -> str:

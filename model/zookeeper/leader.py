@@ -14,7 +14,7 @@ from fencepost.model.protocol.zookeeper import CloseSessionOp, CreateSessionOp, 
 from fencepost.model.zookeeper.preparation import Preparation
 from fencepost.model.zookeeper.sessions import OWN_CLIENTS, SessionTracker
 from fencepost.model.zookeeper.synchronisation import plan_synchronisation
-from fencepost.model.zookeeper.transactions import Transaction, transaction, zxid_of
+from fencepost.model.zookeeper.transactions import COUNTER_BITS, Transaction, transaction, zxid_of
 from fencepost.model.zookeeper.zab import (
     Ack,
     AckEpoch,
@@ -130,7 +130,10 @@ class Leader:
 
     def must_step_down(self) -> bool:
         """Return whether the leader and its active learners are no longer a quorum."""
-        return not self.is_quorum(1 + sum(1 for handler in self._handlers.values() if handler.active))
+        servers = 1
+        for handler in self._handlers.values():
+            servers += handler.active
+        return not self.is_quorum(servers)
 
     # --- discovery ----------------------------------------------------------------------------------------------------
 
@@ -248,10 +251,10 @@ class Leader:
         assert self.sessions is not None
         assert self._preparation is not None
         error = None
-        if isinstance(operation, CreateSessionOp):
+        if type(operation) is CreateSessionOp:
             self.sessions.track(session_id, operation.timeout_us)
             self.sessions.set_owner(session_id, owner)
-        elif isinstance(operation, CloseSessionOp):
+        elif type(operation) is CloseSessionOp:
             self.sessions.set_closing(session_id)
         else:
             error = self.sessions.session_error(session_id, owner)
@@ -316,22 +319,22 @@ class Leader:
             reply.connection.refuse()
             return
         handler.heard_us = self.peer.node.now_us
-        if isinstance(message, Ack):
+        if type(message) is Ack:
             self._on_ack(message.zxid, handler)
-        elif isinstance(message, Forward):
+        elif type(message) is Forward:
             self._on_forward(message, handler)
-        elif isinstance(message, PingReply):
+        elif type(message) is PingReply:
             for session_id, timeout_us in message.touched:
                 if self.sessions is not None:
                     self.sessions.touch(session_id, timeout_us)
-        elif isinstance(message, Revalidate):
+        elif type(message) is Revalidate:
             valid = self._revalidate(message.session_id, message.timeout_us, handler.owner)
             reply.push(Revalidated(message.session_id, valid))
-        elif isinstance(message, AckEpoch):
+        elif type(message) is AckEpoch:
             self._on_ack_epoch(message, handler)
 
     def _on_ack(self, zxid: int, handler: LearnerHandler) -> None:
-        if zxid == zxid_of(self.epoch, 0):
+        if zxid == self.epoch << COUNTER_BITS:
             handler.acknowledged = True
             self._maybe_activate()
             self._maybe_send_up_to_date(handler)
@@ -339,7 +342,7 @@ class Leader:
             self._acknowledge(zxid, handler.server)
 
     def _on_forward(self, forward: Forward, handler: LearnerHandler) -> None:
-        if not isinstance(forward.operation, SyncOp):
+        if type(forward.operation) is not SyncOp:
             self._propose(forward.session_id, forward.cxid, forward.operation, forward.identities, handler.owner)
         elif self._outstanding:
             last = self._outstanding[next(reversed(self._outstanding))]

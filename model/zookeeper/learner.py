@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from fencepost.model.kernel.connection import Connection
 from fencepost.model.protocol.zookeeper import Identity, Operation
 from fencepost.model.zookeeper.data_tree import Snapshot
-from fencepost.model.zookeeper.transactions import Transaction, zxid_of
+from fencepost.model.zookeeper.transactions import COUNTER_BITS, Transaction
 from fencepost.model.zookeeper.zab import (
     QUORUM_CHANNEL,
     SNAP,
@@ -114,7 +114,7 @@ class Learner:
     def _send(self, message: Any) -> None:
         if self._connection is not None:
             self._connection.send(message)
-            if isinstance(message, Ack | AckEpoch):
+            if type(message) is Ack or type(message) is AckEpoch:
                 self._observe_promise(message)
 
     def _observe_promise(self, message: Ack | AckEpoch) -> None:
@@ -123,7 +123,7 @@ class Learner:
         if isinstance(message, AckEpoch):
             if message.current_epoch is not None:
                 node.observe_promise("accepted epoch", self._epoch, storage.durable_accepted_epoch)
-        elif message.zxid == zxid_of(self._epoch, 0):
+        elif message.zxid == self._epoch << COUNTER_BITS:
             node.observe_promise("current epoch", self._epoch, storage.durable_current_epoch)
             node.observe_promise("zxid", self._history_zxid, storage.synced_zxid)
         elif message.zxid > storage.synced_zxid or not self._has_acknowledged:
@@ -152,24 +152,24 @@ class Learner:
         if not self._active:
             return
         self._heard_us = self.peer.node.now_us
-        if isinstance(message, Proposal):
+        if type(message) is Proposal:
             self._on_proposal(message.transaction)
-        elif isinstance(message, Commit):
+        elif type(message) is Commit:
             self._on_commit(message.zxid)
-        elif isinstance(message, Ping):
+        elif type(message) is Ping:
             touched, self._touched = self._touched, {}
             self._send(PingReply(tuple(touched.items())))
-        elif isinstance(message, SyncAnswer):
+        elif type(message) is SyncAnswer:
             self.peer.service.on_synced(message.session_id, message.cxid)
-        elif isinstance(message, Revalidated):
+        elif type(message) is Revalidated:
             self.peer.service.on_revalidated(message.session_id, message.valid)
-        elif isinstance(message, LeaderInfo):
+        elif type(message) is LeaderInfo:
             self._on_leader_info(message.epoch)
-        elif isinstance(message, SyncBegin):
+        elif type(message) is SyncBegin:
             self._on_sync_begin(message)
-        elif isinstance(message, NewLeader):
+        elif type(message) is NewLeader:
             self._on_new_leader(message.zxid)
-        elif isinstance(message, UpToDate):
+        elif type(message) is UpToDate:
             self._on_up_to_date()
 
     def _on_leader_info(self, epoch: int) -> None:

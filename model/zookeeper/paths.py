@@ -1,28 +1,26 @@
 """Paths of znodes (org.apache.zookeeper.common.PathUtils)."""
 
+import re
 from functools import lru_cache
 
 #: The znodes that every tree has and that cannot be deleted.
 SPECIAL_PATHS = ("/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config")
+_INVALID = re.compile(r"/\.{0,2}(/|\Z)|[\x00-\x1f\x7f-\x9f]")
 
 
 @lru_cache(maxsize=1024)
 def is_valid_path(path: str) -> bool:
     """Return whether the path is absolute, without empty or relative parts, control characters or a final slash."""
-    if path == "/":
-        return True
-    if not path.startswith("/") or path.endswith("/"):
-        return False
-    if any(component in ("", ".", "..") for component in path.split("/")[1:]):
-        return False
-    return all(character >= " " and not "\x7f" <= character <= "\x9f" for character in path)
+    return path == "/" or (path.startswith("/") and _INVALID.search(path) is None)
 
 
+@lru_cache(maxsize=1024)
 def parent_of(path: str) -> str:
     """Return the parent's path. The parent of "/" is "/"."""
     return path[: path.rfind("/")] or "/"
 
 
+@lru_cache(maxsize=1024)
 def name_of(path: str) -> str:
     """Return the last component of the path."""
     return path[path.rfind("/") + 1:]

@@ -145,9 +145,10 @@ class QuorumPeer:
         """Apply a committed transaction, notify watches and clients, and take a snapshot if one is due."""
         applied = self.tree.apply(transaction)
         self.node.observe(
-            "zk-apply", value={"zxid": transaction.zxid, "digest": self.tree.digest},
+            "zk-apply", None, {"zxid": transaction.zxid, "digest": self.tree.digest},
             current_epoch=self.storage.current_epoch)
-        self._observe_session(transaction)
+        if type(transaction.body) in (CreateSessionTxn, CloseSessionTxn):
+            self._observe_session(transaction)
         if self.on_committed is not None:
             self.on_committed(self.node, transaction)
         self.service.on_applied(transaction, applied)
@@ -159,9 +160,9 @@ class QuorumPeer:
 
     def _observe_session(self, transaction: Transaction) -> None:
         session_id, body = transaction.session_id, transaction.body
-        if isinstance(body, CreateSessionTxn):
+        if type(body) is CreateSessionTxn:
             value = {"session": session_id, "what": "created", "zxid": transaction.zxid, "timeout_us": body.timeout_us}
-        elif isinstance(body, CloseSessionTxn):
+        elif type(body) is CloseSessionTxn:
             if self.leader is not None:
                 self.leader.session_ended(session_id)
             value = {

@@ -5,7 +5,8 @@ tree second. The checks run in ZooKeeper's order, which decides the error that a
 """
 
 from collections import deque
-from typing import Any, NamedTuple
+from dataclasses import dataclass, replace
+from typing import Any
 
 from fencepost.model.protocol.zookeeper import (
     ADMIN,
@@ -61,7 +62,8 @@ class RefusedError(Exception):
         self.error = error
 
 
-class ChangeRecord(NamedTuple):
+@dataclass(slots=True)
+class ChangeRecord:
     """The fields of a znode that the checks need."""
 
     version: int
@@ -70,6 +72,9 @@ class ChangeRecord(NamedTuple):
     owner: int
     child_count: int
     acl: Acls
+
+    def with_children(self, cversion: int, child_count: int) -> "ChangeRecord":
+        return ChangeRecord(self.version, cversion, self.aversion, self.owner, child_count, self.acl)
 
 
 class Preparation:
@@ -89,11 +94,11 @@ class Preparation:
         self, zxid: int, session_id: int, operation: WriteOp, identities: Identities, session_error: str | None,
     ) -> Body:
         """Return the transaction for the operation. `session_error` is set if the session may not write."""
-        if isinstance(operation, CreateSessionOp):
+        if type(operation) is CreateSessionOp:
             return CreateSessionTxn(operation.timeout_us)
-        if isinstance(operation, CloseSessionOp):
+        if type(operation) is CloseSessionOp:
             return self._close_session(zxid, session_id)
-        if isinstance(operation, MultiOp):
+        if type(operation) is MultiOp:
             return self._multi(zxid, session_id, operation, identities, session_error)
         try:
             if session_error is not None:
@@ -115,13 +120,13 @@ class Preparation:
     # --- single operations --------------------------------------------------------------------------------------------
 
     def _single(self, zxid: int, session_id: int, operation: Any, identities: Identities) -> Any:
-        if isinstance(operation, CreateOp):
+        if type(operation) is CreateOp:
             return self._create(zxid, session_id, operation, identities)
-        if isinstance(operation, DeleteOp):
+        if type(operation) is DeleteOp:
             return self._delete(zxid, operation, identities)
-        if isinstance(operation, SetDataOp):
+        if type(operation) is SetDataOp:
             return self._set_data(zxid, operation, identities)
-        if isinstance(operation, SetAclOp):
+        if type(operation) is SetAclOp:
             return self._set_acl(zxid, operation, identities)
         assert isinstance(operation, CheckOp)
         return self._check(operation, identities)
@@ -142,7 +147,7 @@ class Preparation:
         if parent.owner:
             raise RefusedError(NOCHILDRENFOREPHEMERALS)
         cversion = parent.cversion + 1
-        self._change(zxid, parent_path, parent._replace(cversion=cversion, child_count=parent.child_count + 1))
+        self._change(zxid, parent_path, parent.with_children(cversion, parent.child_count + 1))
         self._change(zxid, path, ChangeRecord(0, 0, 0, session_id if operation.ephemeral else 0, 0, acl))
         return CreateTxn(path, operation.data, acl, operation.ephemeral, cversion)
 
@@ -164,7 +169,8 @@ class Preparation:
         node = self._existing(operation.path)
         self._check_permission(node.acl, WRITE, identities)
         version = self._next_version(node.version, operation.version)
-        self._change(zxid, operation.path, node._replace(version=version))
+        changed = ChangeRecord(version, node.cversion, node.aversion, node.owner, node.child_count, node.acl)
+        self._change(zxid, operation.path, changed)
         return SetDataTxn(operation.path, operation.data, version)
 
     def _set_acl(self, zxid: int, operation: SetAclOp, identities: Identities) -> SetAclTxn:
@@ -173,7 +179,7 @@ class Preparation:
         node = self._existing(operation.path)
         self._check_permission(node.acl, ADMIN, identities)
         version = self._next_version(node.aversion, operation.version)
-        self._change(zxid, operation.path, node._replace(aversion=version, acl=acl))
+        self._change(zxid, operation.path, replace(node, aversion=version, acl=acl))
         return SetAclTxn(operation.path, acl, version)
 
     def _check(self, operation: CheckOp, identities: Identities) -> CheckTxn:
@@ -268,5 +274,5 @@ class Preparation:
     def _remove(self, zxid: int, path: str) -> None:
         parent_path = parent_of(path)
         parent = self._existing(parent_path)
-        self._change(zxid, parent_path, parent._replace(child_count=parent.child_count - 1))
+        self._change(zxid, parent_path, parent.with_children(parent.cversion, parent.child_count - 1))
         self._change(zxid, path, None)

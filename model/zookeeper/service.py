@@ -43,7 +43,7 @@ from fencepost.model.zookeeper.data_tree import Applied, DataTree
 from fencepost.model.zookeeper.transactions import CloseSessionTxn, CreateSessionTxn, Transaction
 from fencepost.model.zookeeper.watches import Watches
 
-_READS = (GetDataOp, ExistsOp, GetChildrenOp, GetAclOp, SetWatchesOp)
+_READS = (GetDataOp, GetChildrenOp, ExistsOp, GetAclOp, SetWatchesOp)
 
 
 class Upstream(Protocol):
@@ -127,9 +127,9 @@ class ClientService:
 
     def is_answered_here(self, operation: Operation) -> bool:
         """Return whether this server responds locally: to a read, or to a sync if it is the leader."""
-        if isinstance(operation, SyncOp):
+        if type(operation) is SyncOp:
             return self.upstream is not None and self.upstream.answers_sync_itself
-        return isinstance(operation, _READS)
+        return type(operation) in _READS
 
     # --- connections --------------------------------------------------------------------------------------------------
 
@@ -204,12 +204,14 @@ class ClientService:
         if connection is None or self.upstream is None:
             return
         self.upstream.touch(connection.session_id, connection.timeout_us)
-        work_us = self._work_us(request.operation) if self._read_work_us or self._child_work_us else 0
-        self._work_queue.spend(work_us, self._take_request, connection, request)
+        if self._read_work_us or self._child_work_us:
+            self._work_queue.spend(self._work_us(request.operation), self._take_request, connection, request)
+        else:
+            self._take_request(connection, request)
 
     def _work_us(self, operation: Operation) -> int:
         """Return this server's work time for a request. The time of a write is spent on the leader."""
-        if isinstance(operation, GetChildrenOp) and self._child_work_us:
+        if type(operation) is GetChildrenOp and self._child_work_us:
             return self._read_work_us + self._child_work_us * self._tree.child_count(operation.path)
         return self._read_work_us if self.is_answered_here(operation) else 0
 
@@ -218,10 +220,12 @@ class ClientService:
             return
         connection.waiting.append(request)
         operation = request.operation
-        if self.is_answered_here(operation):
-            self._answer_ready_reads(connection)
-        else:
+        if not self.is_answered_here(operation):
             self.upstream.submit(connection.session_id, request.xid, operation, connection.identities)
+        elif len(connection.waiting) == 1:
+            self._answer_read(connection)
+        else:
+            self._answer_ready_reads(connection)
 
     def _connection(self, reply: Reply) -> ClientConnection | None:
         connection = self._connections.get(reply.connection)
@@ -231,19 +235,20 @@ class ClientService:
 
     def _answer_ready_reads(self, connection: ClientConnection) -> None:
         waiting = connection.waiting
-        while waiting and self.is_answered_here(waiting[0].operation):
-            request = waiting[0]
-            assert self.upstream is not None
-            error = self.upstream.read_error(connection.session_id)
-            if error == SESSIONMOVED:
-                self._drop(connection)
-                return
-            waiting.popleft()
-            result = ZkResult(error) if error is not None else self._read(connection, request.operation)
-            self._reply(connection, request, self._tree.last_zxid, result)
+        while waiting and self.is_answered_here(waiting[0].operation) and self._answer_read(connection):
+            pass
 
-    def _reply(self, connection: ClientConnection, request: ClientRequest, zxid: int, result: ZkResult) -> None:
-        connection.reply.push(ClientReply(request.xid, zxid, result))
+    def _answer_read(self, connection: ClientConnection) -> bool:
+        """Respond to the oldest waiting request. Return False if the session has moved, which ends the connection."""
+        assert self.upstream is not None
+        error = self.upstream.read_error(connection.session_id)
+        if error == SESSIONMOVED:
+            self._drop(connection)
+            return False
+        request = connection.waiting.popleft()
+        result = ZkResult(error) if error is not None else self._read(connection, request.operation)
+        connection.reply.push(ClientReply(request.xid, self._tree.last_zxid, result))
+        return True
 
     # --- transactions -------------------------------------------------------------------------------------------------
 
@@ -270,7 +275,7 @@ class ClientService:
             self._drop(connection)
             return
         connection.waiting.popleft()
-        self._reply(connection, request, transaction.zxid, result)
+        connection.reply.push(ClientReply(request.xid, transaction.zxid, result))
         if isinstance(request.operation, CloseSessionOp):
             self._drop(connection)
         else:
@@ -282,39 +287,39 @@ class ClientService:
         if connection is not None and connection.waiting and connection.waiting[0].xid == cxid:
             request = connection.waiting.popleft()
             assert isinstance(request.operation, SyncOp)
-            self._reply(connection, request, self._tree.last_zxid, ZkResult(path=request.operation.path))
+            connection.reply.push(ClientReply(cxid, self._tree.last_zxid, ZkResult(path=request.operation.path)))
             self._answer_ready_reads(connection)
 
     # --- reading ------------------------------------------------------------------------------------------------------
 
     def _read(self, connection: ClientConnection, operation: Any) -> ZkResult:
-        if isinstance(operation, SetWatchesOp):
+        if type(operation) is SetWatchesOp:
             self._set_watches(connection, operation)
             return ZkResult()
-        if isinstance(operation, SyncOp):
+        if type(operation) is SyncOp:
             return ZkResult(path=operation.path)
         path = operation.path
         node = self._tree.get(path)
-        if isinstance(operation, ExistsOp) and operation.watch:
+        if type(operation) is ExistsOp and operation.watch:
             self._watches.add_data(path, connection)
         if node is None:
             return ZkResult(NONODE)
         stat = self._tree.stat(path, node)
-        if isinstance(operation, GetAclOp):
+        if type(operation) is GetAclOp:
             acls = visible_acls(node.acl, connection.identities)
             return ZkResult(NOAUTH) if acls is None else ZkResult(value=acls, stat=stat)
         # Since 3.8.4, exists also needs READ. Its watch is set even if the read is refused.
         if not is_allowed(node.acl, READ, connection.identities):
             return ZkResult(NOAUTH)
-        if isinstance(operation, GetDataOp):
+        if type(operation) is GetDataOp:
             if operation.watch:
                 self._watches.add_data(path, connection)
-            return ZkResult(value=node.data, stat=stat)
-        if isinstance(operation, GetChildrenOp):
+            return ZkResult(None, node.data, stat)
+        if type(operation) is GetChildrenOp:
             if operation.watch:
                 self._watches.add_child(path, connection)
-            return ZkResult(value=self._tree.children(path), stat=stat)
-        return ZkResult(stat=stat)
+            return ZkResult(None, self._tree.children(path), stat)
+        return ZkResult(None, None, stat)
 
     def _set_watches(self, connection: ClientConnection, operation: SetWatchesOp) -> None:
         """Restore a client's watches, or fire them if their znodes have changed (DataTree.setWatches)."""

@@ -11,8 +11,8 @@ from typing import Any
 
 from fencepost.model.kernel.disk import Cell, LogFile
 from fencepost.model.kernel.node import Node
-from fencepost.model.zookeeper.data_tree import DataTree, Snapshot
-from fencepost.model.zookeeper.transactions import Transaction, epoch_of, kind_of
+from fencepost.model.zookeeper.data_tree import DataTree, SharedEffects, Snapshot
+from fencepost.model.zookeeper.transactions import COUNTER_BITS, Transaction, epoch_of, kind_of
 
 LOG_FILE = "zookeeper-log"
 SNAPSHOT_FILE = "zookeeper-snapshot"
@@ -57,7 +57,9 @@ class Storage:
         file. They prove that the server has that leader's history, so their epoch counts. QuorumPeer.loadDataBase uses
         the temporary epoch file for this.
         """
-        return max(self._current.value, epoch_of(self.last_zxid))
+        entries, written = self._log.entries, self._current.value
+        logged = (entries[-1].zxid if entries else self._base.value) >> COUNTER_BITS
+        return logged if logged > written else written
 
     @property
     def durable_current_epoch(self) -> int:
@@ -89,8 +91,9 @@ class Storage:
     @property
     def synced_zxid(self) -> int:
         """The zxid of the last durable transaction."""
-        durable = self._log.synced_end_offset - self._log.start_offset
-        return self._log.entries[durable - 1].zxid if 0 < durable <= len(self._log.entries) else self.base_zxid
+        log = self._log
+        durable = log.synced_end_offset - log.start_offset
+        return log.entries[durable - 1].zxid if 0 < durable <= len(log.entries) else self._base.value
 
     @property
     def base_zxid(self) -> int:
@@ -104,28 +107,24 @@ class Storage:
     def append(self, transactions: tuple[Transaction, ...], then: Then, *args: Any) -> None:
         """Append transactions to the log, and call `then` when they are durable."""
         if transactions:
-            base_offset = self._log.end_offset
+            node, log, entries = self._node, self._log, []
             for each in transactions:
-                self._log.append(self._node.now_us, each)
-            entries = [
-                [each.zxid, each.digest, kind_of(each.body), each.session_id, each.cxid]
-                for each in transactions]
-            self._node.observe("zk-append", value={"base_offset": base_offset, "entries": entries})
-        self.flush(then, *args)
-
-    def flush(self, then: Then, *args: Any) -> None:
-        """Call `then` when the whole log is durable."""
+                offset = log.append(node.now_us, each)
+                zxid, session_id, cxid, body, digest = each
+                entries.append([zxid, digest, kind_of(body), session_id, cxid])
+            node.observe("zk-append", None, {"base_offset": offset + 1 - len(entries), "entries": entries})
         self._waiting.append((then, args))
         self._sync_if_idle()
 
+    def flush(self, then: Then, *args: Any) -> None:
+        """Call `then` when the whole log is durable."""
+        self.append((), then, *args)
+
     def _sync_if_idle(self) -> None:
         if self._waiting and not self._syncing and not self._installing:
-            self._sync()
-
-    def _sync(self) -> None:
-        self._syncing = True
-        waiting, self._waiting = self._waiting, []
-        self._node.disk.fsync(self._log, self._node.schedule, self._synced, waiting)
+            self._syncing = True
+            waiting, self._waiting = self._waiting, []
+            self._node.disk.fsync(self._log, self._node.schedule, self._synced, waiting)
 
     def _synced(self, waiting: list[tuple[Then, tuple[Any, ...]]]) -> None:
         self._syncing = False
@@ -153,7 +152,7 @@ class Storage:
 
     def recover(self) -> DataTree:
         """Return the tree that results from the snapshot and the whole log."""
-        tree = DataTree()
+        tree = DataTree(self._node.simulation.shared(SharedEffects))
         snapshot = self._snapshot.value
         if snapshot is not None:
             tree.restore(snapshot)

@@ -95,9 +95,8 @@ Body = (
 
 def kind_of(body: Body) -> str:
     """Return the kind's name in histories, such as Create or Multi. Every failed write is an Error."""
-    if isinstance(body, MultiTxn) and ErrorTxn in map(type, body.parts):
-        return ErrorTxn.__name__.removesuffix("Txn")
-    return type(body).__name__.removesuffix("Txn")
+    is_failed = type(body) is MultiTxn and body.parts and type(body.parts[0]) is ErrorTxn
+    return "Error" if is_failed else type(body).__name__[:-3]
 
 
 class Transaction(NamedTuple):

@@ -30,11 +30,12 @@ class Watches(Generic[C]):
     def trigger(self, events: Iterable[WatchEvent]) -> None:
         """Fire the watches for these events in order. A connection with both kinds of watch gets a deletion once."""
         for event in events:
-            due: dict[C, None] = {}
-            if event.type != CHILD:
-                due.update(self._data.pop(event.path, {}))
+            path = event.path
+            if path not in self._data and path not in self._child:
+                continue
+            due = {} if event.type == CHILD else self._data.pop(path, {})
             if event.type in (CHILD, DELETED):
-                due.update(self._child.pop(event.path, {}))
+                due.update(self._child.pop(path, {}))
             for connection in due:
                 self._notify(connection, event)
 

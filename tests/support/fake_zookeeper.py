@@ -190,36 +190,12 @@ class FakeSession:
 
     # --- operations -----------------------------------------------------------------------------------------------
 
-    def create(
-        self, path: str, data: Any, callback: Any, *context: Any, ephemeral: bool = False, sequential: bool = False,
-        acl: zk.Acls = zk.OPEN_ACL,
-    ) -> None:
-        self._send(zk.CreateOp(path, data, ephemeral, sequential, acl), callback, context)
-
-    def delete(self, path: str, version: int, callback: Any, *context: Any) -> None:
-        self._send(zk.DeleteOp(path, version), callback, context)
-
-    def set_data(self, path: str, data: Any, version: int, callback: Any, *context: Any) -> None:
-        self._send(zk.SetDataOp(path, data, version), callback, context)
-
-    def get_data(self, path: str, callback: Any, *context: Any, watch: bool = False) -> None:
-        self._send(zk.GetDataOp(path, watch), callback, context)
-
-    def exists(self, path: str, callback: Any, *context: Any, watch: bool = False) -> None:
-        self._send(zk.ExistsOp(path, watch), callback, context)
-
-    def get_children(self, path: str, callback: Any, *context: Any, watch: bool = False) -> None:
-        self._send(zk.GetChildrenOp(path, watch), callback, context)
-
-    def multi(self, operations: tuple[zk.MultiPart, ...], callback: Any, *context: Any) -> None:
-        self._send(zk.MultiOp(operations), callback, context)
-
-    def sync(self, path: str, callback: Any, *context: Any) -> None:
-        self.stale_reads.clear()
-        self.deliver(callback, zk.ZkResult(None), *context)
-
-    def _send(self, operation: zk.Operation, callback: Any, context: tuple[Any, ...]) -> None:
-        self.tree.simulation.scheduler.schedule(LATENCY_US, self._arrive, operation, callback, context)
+    def submit(self, operation: zk.Operation, callback: Any, context: tuple[Any, ...]) -> None:
+        if isinstance(operation, zk.SyncOp):
+            self.stale_reads.clear()
+            self.deliver(callback, zk.ZkResult(None), *context)
+        else:
+            self.tree.simulation.scheduler.schedule(LATENCY_US, self._arrive, operation, callback, context)
 
     def _arrive(self, operation: zk.Operation, callback: Any, context: tuple[Any, ...]) -> None:
         if self.over or not self.connected:

@@ -21,7 +21,7 @@ from fencepost.model.protocol.zookeeper import (
     SetDataOp,
     Stat,
 )
-from fencepost.model.zookeeper.data_tree import DataTree
+from fencepost.model.zookeeper.data_tree import DataTree, SharedEffects
 from fencepost.model.zookeeper.transactions import zxid_of
 
 ALICE = (("sasl", "alice"),)
@@ -240,6 +240,29 @@ def test_a_snapshot_and_what_follows_give_the_same_tree(operations, cut):
     for each in transactions[cut:]:
         other.apply(each)
     assert (other.digest, other.last_zxid) == (leader.tree.digest, leader.tree.last_zxid)
+
+
+@given(st.lists(OPERATIONS, max_size=20))
+def test_trees_that_share_effects_equal_one_that_does_not(operations):
+    leader, effects = Leader(), SharedEffects()
+    trees = [DataTree(effects), DataTree(effects)]
+    for operation in (CreateSessionOp(1), *operations, CloseSessionOp()):
+        each = leader.prepare(operation)
+        leader.apply(each)
+        for tree in trees:
+            assert tree.apply(each) == leader.applied[-1]
+            assert tree.snapshot() == leader.tree.snapshot()
+
+
+def test_shared_effects_do_not_hide_a_divergence():
+    leader, effects = Leader(), SharedEffects()
+    created, changed = leader.prepare(CreateOp("/a", "x")), leader.prepare(SetDataOp("/a", "y"))
+    one, other = DataTree(effects), DataTree(effects)
+    one.apply(created)
+    other.apply(Leader().prepare(CreateOp("/a", "x", ephemeral=True)))  # another transaction under the same zxid
+    owners = [tree.apply(changed).result.stat.ephemeral_owner for tree in (one, other)]
+    assert owners == [0, SESSION]
+    assert one.digest != other.digest
 
 
 @given(st.lists(OPERATIONS, max_size=20))
