@@ -127,11 +127,11 @@ class FollowerFetches:
                 if wall_us > follower.last_caught_up_us:
                     follower.last_caught_up_us = wall_us
 
-    def note_change(self) -> None:
-        """Wake the idle long polls after a change of a role or a high watermark."""
+    def note_change(self, name: str) -> None:
+        """Wake the idle long polls for the topic-partition after a change of its role, ISR or high watermark."""
         self.changes += 1
         for parked in self._parked.values():
-            if parked.idle_poll is not None:
+            if parked.idle_poll is not None and parked.waits_for(name):
                 parked.idle_poll.wake()
 
     def _collect_changes(self, request: FollowerFetchRequest, reply: Reply, count: bool) -> tuple[Answers, bool]:

@@ -130,7 +130,7 @@ class PartitionIsr(PartitionCore):
         if response.leader_epoch != self.leader_epoch or response.partition_epoch < self.partition_epoch:
             return
         self.pending = None
-        self._manager.follower_fetches.note_change()  # a removed follower rejoins only by a new fetch
+        self._manager.follower_fetches.note_change(self.name)  # a removed follower rejoins only by a new fetch
         self.isr = response.isr
         self.partition_epoch = response.partition_epoch
         self.observe_isr("answer")

@@ -31,7 +31,7 @@ def delete_records(node: Node, manager: ReplicaManager, request: DeleteRecordsRe
         partition.log.delete_records(offset)
         for follower in partition.followers.values():
             follower.last_sent = None
-        manager.follower_fetches.note_change()
+        manager.follower_fetches.note_change(partition.name)
         manager.follower_fetches.wake(partition)
         _answer_when_replicated(node, manager, partition, offset, node.now_us + request.timeout_us, reply)
 

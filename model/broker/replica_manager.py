@@ -155,7 +155,7 @@ class ReplicaManager:
         """Become leader or follower as the state says. A state with older epochs is ignored."""
         if self._node.disk.failed_directories and self.directories.is_offline(f"{topic}-{index}/{topic_id}"):
             return
-        self.follower_fetches.note_change()
+        self.follower_fetches.note_change(f"{topic}-{index}")
         partition = self._host(topic, topic_id, index)
         old_epoch, old_leader = partition.leader_epoch, partition.leader_id
         if state.leader == self._node.node_id:
@@ -209,7 +209,7 @@ class ReplicaManager:
         name = self._hosted.pop((topic_id, index), None)
         if name is None:
             return
-        self.follower_fetches.note_change()
+        self.follower_fetches.note_change(name)
         partition = self.partitions.pop(name)
         self._forget_fetching(partition, partition.leader_id)
         partition.role = None
@@ -255,7 +255,7 @@ class ReplicaManager:
 
     def on_high_watermark(self, partition: Partition) -> None:
         """Wake the fetches and listeners after the leader's high watermark has advanced."""
-        self.follower_fetches.note_change()
+        self.follower_fetches.note_change(partition.name)
         self.consumer_requests.complete(partition, role_changed=False)
         self.notify_high_watermark(partition)
 
