@@ -354,12 +354,15 @@ class ClientNode(Node):
     def with_leader(
         self, operation: Operation, topic: str, partition: int, then: Callable[..., None], *args: Any
     ) -> None:
-        """Call `then(leader, leader epoch, *args)` when the leader is known, if the operation is still open."""
+        """Call `then(leader, leader epoch, *args)` when the leader is known, if the operation is still open.
+
+        The backoff keeps growing while metadata names a leader that does not answer (KIP-580).
+        """
         if not operation.is_open:
             return
         leader, epoch = self.metadata.leader_of(topic, partition, self.scheduler.now_us)
         if leader >= 0:
-            operation.absences = operation.lookups = 0
+            operation.absences = 0
             then(leader, epoch, *args)
         elif operation.absences >= ABSENCES:
             operation.refusal = errors.UNKNOWN_TOPIC_OR_PARTITION

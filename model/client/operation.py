@@ -16,7 +16,7 @@ class Operation:
     is_open: it has not completed. Responses that arrive after the completion are ignored.
     in_doubt: the number of attempts that may have taken effect.
     refusal: the last error that proved that an attempt had no effect.
-    lookups: the number of consecutive failures to find the leader or coordinator.
+    lookups: the number of consecutive failures to find or reach the leader or coordinator.
     absences: the number of consecutive metadata responses without the partition.
     owner: set if it is a step of another operation. It is then not recorded, and `owner` gets its result.
     """

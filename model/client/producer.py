@@ -174,6 +174,7 @@ class Producer:
     def _acknowledge(self, response: ProduceResponse, operation: Operation, batch: ProducerBatch) -> None:
         data, batches = operation.data, self._batches
         batch.state, batch.answer = ACKNOWLEDGED, response
+        operation.lookups = 0
         if data["idempotent"]:
             end = batch.sequence + len(batch.values)
             self._sequences[data["topic"], data["partition"]] = max(self._next_sequence(operation), end)

@@ -119,8 +119,9 @@ def test_a_final_read_starts_over_after_a_failure_at_any_step() -> None:
     setup.broker.answers[ListOffsetsRequest] = [
         ListOffsetsResponse(None, 0), ListOffsetsResponse(errors.OFFSET_NOT_AVAILABLE), REFUSED]
     setup.broker.answers[FetchRequest] = [FetchResponse(errors.NOT_LEADER_OR_FOLLOWER), FetchResponse(None)]
-    ok = setup.run_until(SECOND)[-1]
+    ok = setup.run_until(5 * SECOND)[-1]
     assert ok.value["records"] == [[0, "p1-0"], [1, "p1-1"]]
+    assert ok.time_us > sum(map(setup.client.config.backoff_us, range(5))), "the backoff grows with each failure"
 
 
 def test_a_final_read_of_a_missing_partition_fails_soon() -> None:
