@@ -7,6 +7,9 @@ as soon as it learns of it. This member keeps its partitions until it gets new o
 A member loses its generation after ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID. Until then it commits
 with the old generation. This is how a paused or disconnected consumer becomes a zombie.
 
+While no coordinator is found, the lookups back off up to retry.backoff.max.ms, as those of a polling consumer do
+(KIP-580). Kafka's heartbeat thread also looks, at a constant rate; that is left out.
+
 Not modelled: the extra round trip for a new member id (KIP-394). Here a member that never received its id stays in the
 group until its session times out.
 """
@@ -35,7 +38,7 @@ class ClassicMember(GroupMember):
     """A member that sends JoinGroup, SyncGroup, Heartbeat and LeaveGroup."""
 
     _joining = False
-    _failed_joins = 0
+    _failed_joins = _failed_lookups = 0
     #: It rises when the member gives up a join. Responses to an earlier attempt are ignored.
     _attempt = 0
 
@@ -217,8 +220,11 @@ class ClassicMember(GroupMember):
             return
         if coordinator is None:
             # Kafka's heartbeat thread backs off twice: before it clears the failed lookup, and before the next one.
-            self._heartbeat_in(2 * self._client.config.retry_backoff_us)
+            config = self._client.config
+            self._heartbeat_in(max(2 * config.retry_backoff_us, config.backoff_us(self._failed_lookups)))
+            self._failed_lookups += 1
             return
+        self._failed_lookups = 0
         request = messages.GroupHeartbeatRequest(
             self.group, self.member_id, self.instance_id, generation, self._client.principal)
         self._client.request(
