@@ -123,8 +123,9 @@ def test_stale_views_are_shown_with_the_actual_value(zombie: StoredRun) -> None:
     cluster = {line[2:10]: line for line in ask("show").splitlines()}
     assert cluster[node].endswith(f"  {node[-1]} (actual {controller})")
     assert cluster["orders-1"].endswith(node[-1])
-    assert "broker 3  down" in ask("goto 6s", "show broker-3")
-    assert "broker 3 is down" in ask("show orders-0")
+    killed = zombie.at("4.9s").controller
+    assert f"broker {killed}  down" in ask("goto 6s", f"show broker-{killed}")
+    assert f"broker {killed} is down" in ask("show orders-0")
 
 
 def test_what_changed_between_two_moments(zombie: StoredRun) -> None:
