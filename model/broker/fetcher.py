@@ -33,7 +33,6 @@ class ReplicaFetcher:
         self._leader_id = leader_id
         self._partitions: dict[str, Partition] = {}
         self._delayed: dict[str, int] = {}
-        self._sent: dict[str, FetchRequest] = {}
         self._running = False
         self._max_bytes = max(1, config.replica_fetch_max_bytes)
 
@@ -42,7 +41,6 @@ class ReplicaFetcher:
         self.wake()
         self._partitions[partition.name] = partition
         self._delayed.pop(partition.name, None)
-        self._sent.pop(partition.name, None)
         if not self._running:
             self._running = True
             self._node.schedule(0, self._fetch)
@@ -51,7 +49,6 @@ class ReplicaFetcher:
         """Stop fetching the partition."""
         self.wake()
         self._partitions.pop(partition.name, None)
-        self._sent.pop(partition.name, None)
 
     def wake(self) -> None:
         """Wake the idle long poll, because the next fetch request will differ (see `kernel.long_poll`)."""
@@ -77,17 +74,13 @@ class ReplicaFetcher:
     def _ready_requests(self) -> list[FetchRequest]:
         """Return the parts of the next fetch. A partition's last one is reused if nothing has changed."""
         ready = []
-        last, delayed, broker_epoch = self._sent, self._delayed, self._manager.broker_epoch
+        delayed, epoch = self._delayed, self._manager.broker_epoch
         for name, partition in self._partitions.items():
             if partition.fetching_stopped or (name in delayed and delayed[name] > self._node.now_us):
                 continue
-            sent, log = last.get(name), partition.log
-            if (
-                sent is None or sent.fetch_offset != log.end_offset
-                or log.latest_epoch != sent.last_fetched_epoch != -1 or sent.replica_epoch != broker_epoch
-                or sent.current_leader_epoch != partition.leader_epoch or sent.log_start_offset != log.deleted_offset
-            ):
-                sent = last[name] = self.request_for(partition)
+            sent = partition.log.fetch_request
+            if sent is None or sent.replica_epoch != epoch or sent.current_leader_epoch != partition.leader_epoch:
+                sent = partition.log.fetch_request = self.request_for(partition)
             ready.append(sent)
         return ready
 

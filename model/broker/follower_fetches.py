@@ -34,17 +34,17 @@ _NAME = attrgetter("name")
 class ParkedFetch:
     """A fetch that waits for new data: on its `timer`, or as an idle long poll.
 
-    changes: the value of `FollowerFetches.changes` when it was parked; -1 if its response already has content.
+    changed: the names of the partitions that may have something for its response.
     """
 
-    __slots__ = ("changes", "idle_poll", "reply", "request", "timer")
+    __slots__ = ("changed", "idle_poll", "reply", "request", "timer")
 
-    def __init__(self, request: FollowerFetchRequest, reply: Reply, changes: int) -> None:
+    def __init__(self, request: FollowerFetchRequest, reply: Reply) -> None:
         self.request = request
         self.reply = reply
         self.timer: Timer | None = None
         self.idle_poll: IdlePoll | None = None
-        self.changes = changes
+        self.changed: set[str] = set()
 
     def waits_for(self, name: str) -> bool:
         """Return whether the topic-partition is one of those fetched."""
@@ -52,19 +52,15 @@ class ParkedFetch:
 
 
 class FollowerFetches:
-    """Serves the followers of the partitions that this broker leads.
+    """Serves the followers of the partitions that this broker leads."""
 
-    changes: counts the events that can affect a parked fetch: role changes, appends, high watermark updates.
-    """
-
-    __slots__ = ("_manager", "_node", "_parked", "changes")
+    __slots__ = ("_manager", "_node", "_parked")
 
     def __init__(self, node: Node, manager: "ReplicaManager") -> None:
         self._node = node
         self._manager = manager
         #: follower's broker id -> its parked fetch
         self._parked: dict[int, ParkedFetch] = {}
-        self.changes = 0
 
     def handle(self, request: FollowerFetchRequest, reply: Reply) -> None:
         """Answer the fetch, or park it for up to its maximum wait."""
@@ -75,11 +71,13 @@ class FollowerFetches:
         if parked is not None:
             self._wake_up(parked)
             parked.reply.discard()
-        answers, urgent = self._collect_changes(request, reply, True)
+        answers, urgent = self._collect_changes(request, reply)
         if urgent or request.max_wait_us <= 0:
             self._answer(reply, answers)
             return
-        parked = self._parked[request.replica_id] = ParkedFetch(request, reply, -1 if answers else self.changes)
+        parked = self._parked[request.replica_id] = ParkedFetch(request, reply)
+        for part, _ in answers:
+            parked.changed.add(part.name)
         if not answers and self._is_in_sync(request):
             parked.idle_poll = reply.go_idle(request.max_wait_us, self._on_wake, parked)
         if parked.idle_poll is None:
@@ -90,7 +88,7 @@ class FollowerFetches:
         parked = self._parked.get(request.replica_id)
         if parked is not None and parked.idle_poll is not None:
             parked.idle_poll.wake()
-        self._collect_changes(request, reply, True)
+        self._collect_changes(request, reply)
 
     def _is_in_sync(self, request: FollowerFetchRequest) -> bool:
         """Return whether the follower is in the ISR of every partition that it fetches.
@@ -129,22 +127,27 @@ class FollowerFetches:
 
     def note_change(self, name: str) -> None:
         """Wake the idle long polls for the topic-partition after a change of its role, ISR or high watermark."""
-        self.changes += 1
         for parked in self._parked.values():
+            parked.changed.add(name)
             if parked.idle_poll is not None and parked.waits_for(name):
                 parked.idle_poll.wake()
 
-    def _collect_changes(self, request: FollowerFetchRequest, reply: Reply, count: bool) -> tuple[Answers, bool]:
+    def _collect_changes(
+        self, request: FollowerFetchRequest, reply: Reply, changed: set[str] | None = None
+    ) -> tuple[Answers, bool]:
         """Return the responses for the changed partitions, and whether they must be sent at once.
 
-        count: also update the follower's state from the request.
+        changed: for a parked fetch, the only partitions to look at. A new fetch also updates the follower's state.
         """
         answers: Answers = []
         urgent = False
         manager, replica_id, connection = self._manager, request.replica_id, reply.connection
-        partitions, now_us = manager.partitions, self._node.wall_us
+        partitions, count = manager.partitions, changed is None
+        now_us = self._node.wall_us if count else 0
         is_stale = count and manager.image.is_stale_incarnation(replica_id, request.replica_epoch)
         for part in request.partitions:
+            if changed is not None and part.name not in changed:
+                continue
             partition = partitions.get(part.name)
             if partition is None:
                 answers.append((part, FetchResponse(manager.missing_error(part.topic, part.partition, part.topic_id))))
@@ -185,18 +188,18 @@ class FollowerFetches:
             return
         request, reply = parked.request, parked.reply
         answers: Answers = []
-        if parked.changes != self.changes:
-            answers, _ = self._collect_changes(request, reply, False)
+        if parked.changed:
+            answers, _ = self._collect_changes(request, reply, parked.changed)
         self._answer(reply, answers)
 
     def complete(self, partition: Partition) -> None:
         """Answer the parked fetches after an append."""
-        self.changes += 1
         for replica_id in partition.followers:
             parked = self._parked.get(replica_id)
             if parked is None:
                 continue
-            answers, urgent = self._collect_changes(parked.request, parked.reply, False)
+            parked.changed.add(partition.name)
+            answers, urgent = self._collect_changes(parked.request, parked.reply, parked.changed)
             if urgent:
                 self._wake_up(parked)
                 self._answer(parked.reply, answers)

@@ -11,6 +11,7 @@ from fencepost.model.broker.storage.batch_file import BatchFile
 from fencepost.model.broker.storage.producer_state import ProducerState
 from fencepost.model.broker.storage.transaction_index import TransactionIndex
 from fencepost.model.kernel.node import Node
+from fencepost.model.protocol.data import FetchRequest
 from fencepost.model.protocol.records import RecordBatch
 
 UNDEFINED = (-1, -1)
@@ -22,11 +23,12 @@ class ReplicaLog:
     start_offset, end_offset: the log start offset, and the log end offset (LEO), exclusive.
     latest_epoch: the newest epoch in the cache, -1 for an empty one.
     compacted_end: the end of the last compaction since the log was opened, truncated or reset.
+    fetch_request: a follower's request for what follows this log. Every change of the log drops it.
     """
 
     __slots__ = (
         "_checkpoint", "_checkpoint_name", "_file", "_node", "compacted_end", "deleted_offset", "end_offset", "epochs",
-        "flushed_us", "latest_epoch", "name", "producers", "start_offset", "transactions",
+        "fetch_request", "flushed_us", "latest_epoch", "name", "producers", "start_offset", "transactions",
     )
 
     def __init__(self, node: Node, name: str) -> None:
@@ -35,6 +37,7 @@ class ReplicaLog:
         file = node.disk.log(name, BatchFile)
         assert isinstance(file, BatchFile)
         self._file = file
+        self.fetch_request: FetchRequest | None = None
         self._replay()
         self._checkpoint_name = f"leader-epoch-checkpoint/{name}"
         self._checkpoint = node.disk.cell(self._checkpoint_name, ())
@@ -74,7 +77,7 @@ class ReplicaLog:
         if batch.leader_epoch != self.latest_epoch:
             self.assign_epoch(batch.leader_epoch, batch.base_offset)
         self._file.append(self._node.now_us, batch)
-        self.end_offset = batch.end_offset
+        self.end_offset, self.fetch_request = batch.end_offset, None
         if batch.producer_id >= 0:
             self._learn(batch)
 
@@ -86,7 +89,7 @@ class ReplicaLog:
     def _replay(self) -> None:
         """Derive the producers and transactions from the file. A transaction whose marker is gone is open again."""
         self.start_offset, self.end_offset = self._file.start_offset, self._file.end_offset
-        self.compacted_end = 0
+        self.compacted_end, self.fetch_request = 0, None
         self.deleted_offset = self._file.deleted_offset = min(self._file.deleted_offset, self.end_offset)
         self.producers = ProducerState()
         self.transactions = TransactionIndex()
@@ -142,7 +145,9 @@ class ReplicaLog:
 
         That is Kafka's log start offset. Here the batches stay, and followers still copy them.
         """
-        self.deleted_offset = self._file.deleted_offset = max(self.deleted_offset, offset)
+        if offset > self.deleted_offset:
+            self.deleted_offset = self._file.deleted_offset = offset
+            self.fetch_request = None
 
     def reset(self, start_offset: int) -> None:
         """Empty the log and restart it at `start_offset`."""
@@ -158,6 +163,7 @@ class ReplicaLog:
 
     def _note_latest_epoch(self) -> None:
         self.latest_epoch = self.epochs[-1][0] if self.epochs else -1
+        self.fetch_request = None
 
     def _write_checkpoint(self) -> None:
         """Write and sync the epoch checkpoint. Every change of the cache ends here."""
