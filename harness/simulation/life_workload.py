@@ -93,23 +93,26 @@ def thinned(plain: Operations, number: int, rng: Stream, times: Phases) -> Opera
 def _reads_of(write: dict[str, Any], rng: Stream) -> Operations:
     """Return the reads that can show the write's effect, in random order: one in each read mode."""
     f, key = write["f"], write.get("key")
-    offsets = [
-        {"f": "fetch-offsets", "group": write.get("group", NAME), "partitions": partitions_of((*TOPICS, NAME)),
-         "require_stable": stable} for stable in (True, False)]
     reads: Operations = []
     if f == "produce":
         reads = [{"f": "list-offsets", "topic": write["topic"], "partition": write["partition"]}]
     elif f in ("commit-offsets", "delete-offsets", "delete-group", "unsubscribe"):
-        reads = offsets
+        reads = _offset_reads(write)
     elif f in ("create-topic", "alter-config"):
         reads = [{"f": "describe-config", "key": key}]
     elif f == "delete-topic":
-        reads = [{"f": "describe-topics"}, {"f": "describe-client", "key": f"user:{key}"}, *offsets]
+        reads = [{"f": "describe-topics"}, {"f": "describe-client", "key": f"user:{key}"}, *_offset_reads(write)]
     elif f in ("create-acl", "delete-acl"):
         reads = [{"f": "describe-acls", "key": key}]
     elif f == "alter-client":
         reads = [{"f": "describe-client", "key": key}]
     return rng.shuffled(reads)
+
+
+def _offset_reads(write: dict[str, Any]) -> Operations:
+    return [
+        {"f": "fetch-offsets", "group": write.get("group", NAME), "partitions": partitions_of((*TOPICS, NAME)),
+         "require_stable": stable} for stable in (True, False)]
 
 
 def _reads_during(write: dict[str, Any], rng: Stream, clients: int) -> Operations:

@@ -49,7 +49,7 @@ class Context:
 
     def after(self, *faults: Fault) -> "Context":
         """Return the context for the step that follows these faults."""
-        return replace(self, earlier=(*self.earlier, *faults))
+        return replace(self, earlier=(*self.earlier, *faults)) if faults else self
 
 
 Generator = Callable[[Context], list[Fault]]

@@ -81,7 +81,7 @@ class Swarm:
         context = Context(rng, self.timing, group, self.kinds, at_us)
         faults = without_dangling(rng.weighted(self.entries).generate(context))
         end_us = at_us + length_us(context, faults) + rng.between(context.timeout_us // 4, context.timeout_us * 3 // 2)
-        used = [name for fault in faults for _, name in references(fault)]
+        used = [None, *(name for fault in faults for _, name in references(fault))]
         return [fault if fault.name in used else replace(fault, name=None) for fault in faults], end_us
 
     def scattered(self, count: int) -> list[Fault]:
