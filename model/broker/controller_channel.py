@@ -12,7 +12,8 @@ sends single requests, and with that limit they would wait for each other.
 """
 
 from collections.abc import Callable
-from typing import Any, NamedTuple, Protocol
+from dataclasses import dataclass
+from typing import Any, Protocol
 
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
@@ -34,7 +35,8 @@ class ControllerLocator(Protocol):
         """The controller's node id, or None if it is unknown."""
 
 
-class _PendingRequest(NamedTuple):
+@dataclass(slots=True)
+class _PendingRequest:
     request: Any
     callback: Callable[..., None]
     context: tuple[Any, ...]

@@ -149,10 +149,8 @@ class BrokerLifecycle:
             return
         self._in_flight = True
         request = BrokerHeartbeatRequest(
-            self._node.node_id, self.broker_epoch, self._metadata_offset(),
-            want_fence=self.state == STARTING, want_shut_down=self.state == PENDING_CONTROLLED_SHUTDOWN,
-            offline_replicas=self.offline_replicas,
-        )
+            self._node.node_id, self.broker_epoch, self._metadata_offset(), self.state == STARTING,
+            self.state == PENDING_CONTROLLED_SHUTDOWN, self.offline_replicas)
         self._channel.send(request, self._on_heartbeat)
 
     def _on_heartbeat(self, response: BrokerHeartbeatResponse | None) -> None:

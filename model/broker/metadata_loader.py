@@ -11,9 +11,9 @@ from typing import Any, Protocol
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
-from fencepost.model.metadata.records import NO_LEADER_CHANGE, NoOpRecord, PartitionChangeRecord, PartitionRecord
+from fencepost.model.metadata.records import NO_LEADER_CHANGE, WITHOUT_METADATA, PartitionChangeRecord, PartitionRecord
 from fencepost.model.metadata.snapshot_schedule import SnapshotSchedule
-from fencepost.model.protocol.raft import CONTROL_RECORDS, RaftBatch, SnapshotId
+from fencepost.model.protocol.raft import RaftBatch, SnapshotId
 from fencepost.model.raft.replica import RaftReplica
 
 
@@ -125,7 +125,7 @@ class MetadataLoader:
         for record in batch.records:
             image.apply(record, offset)
             offset += 1
-            real = real or not isinstance(record, (NoOpRecord, *CONTROL_RECORDS))
+            real = real or type(record) not in WITHOUT_METADATA
         image.epoch = batch.epoch
         if real:
             self.observe_applied(offset, batch.epoch)

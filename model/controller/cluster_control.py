@@ -165,7 +165,8 @@ class ClusterControl:
             error = errors.STALE_BROKER_EPOCH
             raise ApiError(error, *(entry._replace(error=error) for entry in evidence))
         self.heartbeats.renew_session(broker_id, registration.broker_epoch, now_us)
-        current = self._current_state(registration)
+        state = self.heartbeats.state(broker_id)
+        current = CONTROLLED_SHUTDOWN if state.shutting_down else FENCED if registration.fenced else UNFENCED
         following = self.next_state(request, registration, current)
         records: list[Any] = []
         points: tuple[str, ...] = ()
@@ -173,17 +174,16 @@ class ClusterControl:
             following = current
         if following != current:
             records, points = self._transition(registration, following)
-        state = self.heartbeats.state(broker_id)
         state.metadata_offset = request.current_metadata_offset
-        evidence += self._offset_evidence(request, registration, current, following)
-        result = Result(records, None, evidence, points)
-        if following in (FENCED, SHUTDOWN_NOW):
+        if following != current:
+            evidence += self._offset_evidence(request, registration, current, following)
+        result, is_fenced = Result(records, None, evidence, points), following in (FENCED, SHUTDOWN_NOW)
+        if is_fenced:
             state.controlled_shutdown_offset = -1
         elif following == CONTROLLED_SHUTDOWN:
             result.after_append = (self._note_controlled_shutdown, (broker_id,))
         result.response = BrokerHeartbeatResponse(
-            None, self.has_caught_up(request, registration), following in (FENCED, SHUTDOWN_NOW),
-            following == SHUTDOWN_NOW)
+            None, self.has_caught_up(request, registration), is_fenced, following == SHUTDOWN_NOW)
         return result
 
     def is_stale_heartbeat(self, request: BrokerHeartbeatRequest, registration: BrokerRegistration) -> bool:
@@ -208,11 +208,6 @@ class ClusterControl:
             return CONTROLLED_SHUTDOWN
         done = self.heartbeats.state(broker_id).controlled_shutdown_offset <= self._lowest_active_offset()
         return SHUTDOWN_NOW if done else CONTROLLED_SHUTDOWN
-
-    def _current_state(self, registration: BrokerRegistration) -> str:
-        if self.heartbeats.state(registration.broker_id).shutting_down:
-            return CONTROLLED_SHUTDOWN
-        return FENCED if registration.fenced else UNFENCED
 
     def has_caught_up(self, request: BrokerHeartbeatRequest, registration: BrokerRegistration) -> bool:
         """Return whether the broker has applied its registration. A busy log does not move that goal (KAFKA-13959)."""

@@ -13,6 +13,8 @@ class EventQueue:
     delay_us: extra delay before each event; the nemesis sets it to simulate a slow thread.
     """
 
+    __slots__ = ("_events", "_incarnation", "_node", "_stream", "_working", "delay_us")
+
     def __init__(self, node: Node) -> None:
         self._node = node
         self._incarnation = node.incarnation

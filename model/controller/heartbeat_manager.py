@@ -66,7 +66,7 @@ class HeartbeatManager:
     def has_valid_session(self, broker_id: int, broker_epoch: int, now_us: int) -> bool:
         """Return whether the session was renewed within the session timeout."""
         contact_us = self._contact_us.get((broker_id, broker_epoch))
-        return contact_us is not None and not self._is_expired(contact_us, now_us)
+        return contact_us is not None and now_us <= contact_us + self._session_us
 
     def silent_us(self, broker_id: int, broker_epoch: int, now_us: int) -> int | None:
         """Return the time since the session was renewed, or None if there is no session."""
@@ -76,10 +76,7 @@ class HeartbeatManager:
     def take_expired(self, now_us: int) -> tuple[int, int] | None:
         """Remove one expired session and return its (broker id, broker epoch); None if none has expired."""
         for session, contact_us in self._contact_us.items():
-            if self._is_expired(contact_us, now_us):
+            if contact_us + self._session_us < now_us:
                 del self._contact_us[session]
                 return session
         return None
-
-    def _is_expired(self, contact_us: int, now_us: int) -> bool:
-        return contact_us + self._session_us < now_us

@@ -37,7 +37,7 @@ from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.placement import Placement
-from fencepost.model.metadata.records import FeatureLevelRecord, NoOpRecord, RemoveTopicRecord
+from fencepost.model.metadata.records import WITHOUT_METADATA, FeatureLevelRecord, NoOpRecord, RemoveTopicRecord
 from fencepost.model.metadata.snapshot_schedule import SnapshotSchedule
 from fencepost.model.metadata.state_rows import observe_image
 from fencepost.model.protocol import errors
@@ -54,7 +54,7 @@ from fencepost.model.protocol.controller import (
     BrokerRegistrationResponse,
     EnvelopeRequest,
 )
-from fencepost.model.protocol.raft import CONTROL_RECORDS, LeaderChange, RaftBatch, SnapshotId, Voter
+from fencepost.model.protocol.raft import LeaderChange, RaftBatch, SnapshotId, Voter
 from fencepost.model.raft.core import LEADER
 from fencepost.model.raft.leader import NotLeaderError
 from fencepost.model.raft.listener import RaftListener
@@ -112,6 +112,7 @@ class QuorumController:
     """One controller process; a `RaftListener`.
 
     image: the optimistic state while active, the committed one otherwise.
+    is_active: whether this controller believes that it is the active one.
     controller_epoch: the claimed epoch, NOT_ACTIVE on standbys.
     next_write_offset: where this controller's next append goes, by its own count.
     """
@@ -136,7 +137,7 @@ class QuorumController:
         self._tasks = PeriodicTasks(node, config, self.cluster, self.replication, self._task_is_due)
         self.queue = EventQueue(node)
         self._deferred: deque[Deferred] = deque()
-        self.controller_epoch = NOT_ACTIVE
+        self.is_active, self.controller_epoch = False, NOT_ACTIVE
         self.next_write_offset = -1
         self._leader_change = (NOT_ACTIVE, -1)
         self._fails_next = False
@@ -154,11 +155,6 @@ class QuorumController:
 
     def start(self) -> None:
         """Do nothing: the controller waits for Raft's first notification."""
-
-    @property
-    def is_active(self) -> bool:
-        """Whether this controller believes that it is the active one."""
-        return self.controller_epoch != NOT_ACTIVE
 
     def describe(self) -> dict[str, Any]:
         """The controller's state as plain data; `metadata` is the committed part."""
@@ -281,7 +277,10 @@ class QuorumController:
             self._observe_all(refusal.evidence)
             _answer(reply, response_type(refusal.error))
             return
-        self.queue.work(self._work_us(result), self._finish_write, result, reply, response_type)
+        if result.records:
+            self.queue.work(self._work_us(result), self._finish_write, result, reply, response_type)
+        else:
+            self._complete(result, reply)
 
     def _work_us(self, result: Result) -> int:
         return self._config.partition_metadata_work_us * len(result.records)
@@ -311,11 +310,12 @@ class QuorumController:
             callback(*args, offset)
         if isinstance(response, AdminResponse):
             response.offset = offset
-        self._observe_all(result.evidence)
+        if result.evidence:
+            self._observe_all(result.evidence)
         if result.records or self.must_wait_for_pending():
             self._deferred.append(Deferred(offset, reply, response))
-        else:
-            _answer(reply, response)
+        elif reply is not None:
+            reply.send(response)
         for point in result.points:
             self._node.at_point(point)
 
@@ -343,15 +343,14 @@ class QuorumController:
         if not self.is_active or controller_epoch != self.controller_epoch:
             return
         result = task.operation()
-        self.queue.work(self._work_us(result), self._finish_task, task, result)
+        if result.records:
+            self.queue.work(self._work_us(result), self._finish_task, task, result)
+        else:
+            self._tasks.schedule(task, bool(result.response))
 
     def _finish_task(self, task: PeriodicTask, result: Result) -> None:
-        self._tasks.schedule(task, more_to_do=bool(result.response))
-        if result.records:
-            try:
-                self._complete(result, None)
-            except NotLeaderError:
-                self._renounce()
+        self._tasks.schedule(task, bool(result.response))
+        self._finish_write(result, None, AdminResponse)
 
     def _observe_all(self, evidence: tuple[Evidence, ...]) -> None:
         for entry in evidence:
@@ -366,7 +365,7 @@ class QuorumController:
             self._claim(epoch)
 
     def _claim(self, epoch: int) -> None:
-        self.controller_epoch = epoch
+        self.is_active, self.controller_epoch = True, epoch
         self._can_roll_back = True
         self.next_write_offset = self._raft.next_offset
         self.cluster.activate(self._node.now_us)
@@ -398,7 +397,7 @@ class QuorumController:
         """Step down: resign, fail the deferred requests and roll back uncommitted changes."""
         epoch = self.controller_epoch
         self.resign_from_quorum(epoch)
-        self.controller_epoch = NOT_ACTIVE
+        self.is_active, self.controller_epoch = False, NOT_ACTIVE
         self._tasks.deactivate()
         deferred, self._deferred = self._deferred, deque()
         for entry in deferred:
@@ -455,8 +454,7 @@ class QuorumController:
     def _observe_applied(self, batch: RaftBatch) -> None:
         records = [
             [offset, *record_as_data(record)] for offset, record in enumerate(batch.records, batch.base_offset)
-            if not isinstance(record, (NoOpRecord, *CONTROL_RECORDS))
-        ]
+            if type(record) not in WITHOUT_METADATA]
         if records:
             value = {
                 "end_offset": batch.end_offset, "digest": self._state.committed_digest, "role": "controller",

@@ -168,7 +168,7 @@ class Connection(Transport):
         if (
             self.on_idle_end is None or correlation != self.correlation or correlation not in self.pending
             or not self.alive or client.paused or client.waiting is not None or server.waiting is not None
-            or self.stuck != [None, None] or any(self._held)
+            or self.stuck[0] is not None or self.stuck[1] is not None or self._held[0] or self._held[1]
             or not self.links.are_healthy(client.node_id, server.node_id)
         ):
             return None

@@ -84,6 +84,11 @@ class LogFile(Generic[V]):
         self.entries.append(entry)
         return offset
 
+    def extend(self, now_us: int, entries: list[V]) -> None:
+        """Append several entries in one write."""
+        self._note_write(now_us, self.start_offset + len(self.entries))
+        self.entries += entries
+
     def _note_write(self, now_us: int, offset: int) -> None:
         marks = self._marks
         if not marks or now_us - marks[-1][0] > self._dirty_expire_us >> 3:

@@ -68,6 +68,8 @@ class Links:
 
     def are_healthy(self, one: int, other: int) -> bool:
         """Return whether both links between two nodes are free of faults."""
+        if not (self.cuts or self.loss or self.extra_latency_us):
+            return True
         for faults in (self.cuts, self.loss, self.extra_latency_us):
             if faults and ((one, other) in faults or (other, one) in faults):
                 return False

@@ -55,14 +55,14 @@ class IdlePoll:
     def end(self) -> int:
         """End the idle period and restart the client's timeout. Return when the current round's request arrived."""
         connection = self._connection
-        idle_us = connection.links.scheduler.now_us - self._began_us
-        arrived_us = self._began_us + idle_us - idle_us % self._round_us
+        now_us = connection.links.scheduler.now_us
+        arrived_us = now_us - (now_us - self._began_us) % self._round_us
         connection.idle_poll = None
         del connection.links.idle_polls[self]
         entry = connection.pending.get(self._correlation)
         if entry is not None:
-            wait_us = max(0, arrived_us + self._client_wait_us - connection.links.scheduler.now_us)
-            timer = connection.client.schedule(wait_us, connection.time_out, self._correlation)
+            wait_us = arrived_us + self._client_wait_us - now_us
+            timer = connection.client.schedule(wait_us if wait_us > 0 else 0, connection.time_out, self._correlation)
             connection.pending[self._correlation] = (entry[0], entry[1], timer)
             if arrived_us > self._began_us:
                 self._on_idle_end(arrived_us - connection.links.latency_us)

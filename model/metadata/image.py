@@ -143,7 +143,7 @@ class MetadataImage:
     @property
     def digest(self) -> str:
         """A hash of the content as 16 hexadecimal digits. It does not depend on the order of the changes."""
-        return f"{self._digest & 0xFFFFFFFFFFFFFFFF:016x}"
+        return (self._digest & 0xFFFFFFFFFFFFFFFF).to_bytes(8).hex()
 
     def drain_changes(self) -> list[tuple[str, Any]]:
         """Return the (table, key) pairs that changed since the last call, in order and without duplicates."""
@@ -280,7 +280,7 @@ class MetadataImage:
 
     def _change_partition(self, record: PartitionChangeRecord, offset: int, undo: list[Undo] | None) -> None:
         key = (record.topic_id, record.partition)
-        self._set("partitions", key, self.partitions[key].merge(record), undo)
+        self._set("partitions", key, _merged(self.partitions[key], record), undo)
 
     def _change_config(self, record: ConfigRecord | ClientQuotaRecord, offset: int, undo: list[Undo] | None) -> None:
         self._set("configs", record[:3], record.value, undo)
@@ -310,7 +310,11 @@ class MetadataImage:
         self._set("scalars", MIGRATION_STATE, record.zk_migration_state, undo)
 
 
-@lru_cache(maxsize=1024, typed=True)  # every node applies the same records
+# Every node applies the same records, so these results are shared.
+_merged = lru_cache(maxsize=256)(PartitionRegistration.merge)
+
+
+@lru_cache(maxsize=1024, typed=True)
 def _entry_hash(table: str, key: Any, value: Any) -> int:
     """Return a stable 64-bit hash of the entry. Its parts are plain data, so their repr is stable."""
     return int.from_bytes(hashlib.blake2b(f"{table}{key!r}{value!r}".encode(), digest_size=8).digest(), "big")

@@ -6,6 +6,8 @@ names are part of the digests in histories.
 
 from typing import NamedTuple
 
+from fencepost.model.protocol.raft import CONTROL_RECORDS
+
 NO_LEADER = -1
 #: PartitionChangeRecord.leader: the leader stays and the leader epoch is not raised.
 NO_LEADER_CHANGE = -2
@@ -206,3 +208,7 @@ class ZkMigrationStateRecord(NamedTuple):
 
 class NoOpRecord(NamedTuple):
     """Written every metadata.max.idle.interval.ms, so that the high watermark moves (KIP-835)."""
+
+
+#: The types of the records that change no metadata.
+WITHOUT_METADATA = frozenset((NoOpRecord, *CONTROL_RECORDS))

@@ -9,24 +9,25 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 
-class RaftBatch(NamedTuple):
-    """Records that were appended together in one epoch.
+@dataclass(slots=True, unsafe_hash=True)
+class RaftBatch:
+    """Records that were appended together in one epoch. All replicas share the object, so it must not be changed.
 
     base_offset: the offset of the first record.
     epoch: the epoch of the leader that wrote the batch.
     records: metadata records or control records.
     digest: a stable hash of (epoch, records). Checkers compare logs by it.
+    end_offset: the offset after the last record.
     """
 
     base_offset: int
     epoch: int
     records: tuple[Any, ...]
     digest: str
+    end_offset: int = field(init=False, repr=False)
 
-    @property
-    def end_offset(self) -> int:
-        """The offset after the last record."""
-        return self.base_offset + len(self.records)
+    def __post_init__(self) -> None:
+        self.end_offset = self.base_offset + len(self.records)
 
 
 class LeaderChange(NamedTuple):

@@ -169,7 +169,7 @@ class ReplicaCore:
 
         If the other voters do not have the removal record yet, they may need this replica (Raft thesis, 4.2.2).
         """
-        return self.is_voter or self._is_removal_uncommitted()
+        return self.is_voter or (self.may_join and self._is_removal_uncommitted())
 
     def _is_removal_uncommitted(self) -> bool:
         latest = self.log.voters.latest
@@ -280,10 +280,6 @@ class ReplicaCore:
 
     # --- the leader and epoch in messages -------------------------------------------------------------------------
 
-    def is_stale_epoch(self, epoch: int) -> bool:
-        """Return whether a message is from an older epoch."""
-        return epoch < self.epoch
-
     def is_consistent_leader(self, epoch: int, leader_id: int | None) -> bool:
         """Return whether the leader in a message agrees with this replica's state.
 
@@ -308,7 +304,7 @@ class ReplicaCore:
         self, error: str | None, leader_id: int | None, epoch: int, then: Then, *args: Any
     ) -> None:
         """Handle the leader and epoch in a response. Call `then` only if the rest of the response is usable."""
-        if self.is_stale_epoch(epoch) or error == errors.UNKNOWN_LEADER_EPOCH:
+        if epoch < self.epoch or error == errors.UNKNOWN_LEADER_EPOCH:
             return
         if epoch > self.epoch or error in (errors.FENCED_LEADER_EPOCH, errors.NOT_LEADER_OR_FOLLOWER):
             self._maybe_transition(leader_id, epoch, self._nothing)
@@ -335,9 +331,8 @@ class ReplicaCore:
         """Set and record the high watermark, and pass the newly committed batches to the listeners."""
         self.high_watermark = high_watermark
         if self._records_log_events:
-            value = {
-                "high_watermark": high_watermark, "state": self.state, "synced_end_offset": self.log.synced_end_offset
-            }
+            synced_end_offset = self.log.file.synced_end_offset
+            value = {"high_watermark": high_watermark, "state": self.state, "synced_end_offset": synced_end_offset}
             self.node.observe("raft-high-watermark", value=value, leader_epoch=self.epoch)
         max_records = self.config.raft_max_fetch_records
         for progress in self._listeners:
@@ -377,7 +372,7 @@ class ReplicaCore:
 
     def _observe_append(self, batches: Sequence[RaftBatch]) -> None:
         if self._records_log_events:
-            entries = [[base_offset, epoch, digest, len(records)] for base_offset, epoch, records, digest in batches]
+            entries = [[batch.base_offset, batch.epoch, batch.digest, len(batch.records)] for batch in batches]
             value = {"base_offset": batches[0].base_offset, "end_offset": self.log.end_offset, "entries": entries}
             self.node.observe("raft-append", value=value, leader_epoch=self.epoch)
 

@@ -56,9 +56,7 @@ class FollowerRole(ReplicaCore):
 
     def _fetch(self) -> None:
         """Send the next fetch, if this state fetches. No fetch may be in flight."""
-        if self.state not in (FOLLOWER, UNATTACHED):
-            return
-        destination = self._fetch_destination()
+        destination = self.leader_id if self.state == FOLLOWER and not self._leader_unreachable else self._any_server()
         if destination is None:
             return
         self._fetching = IN_FLIGHT
@@ -103,10 +101,9 @@ class FollowerRole(ReplicaCore):
     def _is_fetch_idle(self) -> bool:
         return self.leader_id is not None and self.node.network.is_idle(self.node, self.leader_id, CHANNEL)
 
-    def _fetch_destination(self) -> int | None:
-        if self.state == FOLLOWER and not self._leader_unreachable:
-            return self.leader_id
-        servers = self.servers
+    def _any_server(self) -> int | None:
+        """Return a random server to ask for the leader, or None if this state does not fetch."""
+        servers = self.servers if self.state in (FOLLOWER, UNATTACHED) else ()
         return self._random.choice(servers) if servers else None
 
     def _back_off_fetch(self) -> None:
@@ -139,12 +136,15 @@ class FollowerRole(ReplicaCore):
         self.thread.run(self._take_fetch_response, response, number, destination)
 
     def _take_fetch_response(self, response: RaftFetchResponse | None, number: int, destination: int) -> None:
-        error = None if response is None else response.error
-        current = self._note_answer(number, destination, error, response is not None)
-        if response is not None:
-            self._take_response(
-                response.error, response.leader_id, response.leader_epoch, self._use_fetched, response, current
-            )
+        if response is None:
+            self._note_answer(number, destination, None, False)
+            return
+        error, epoch = response.error, response.leader_epoch
+        current = self._note_answer(number, destination, error, True)
+        if error is None and epoch == self.epoch and self.leader_id is not None:  # the usual case needs no transition
+            self._use_fetched(response, current)
+        else:
+            self._take_response(error, response.leader_id, epoch, self._use_fetched, response, current)
 
     def _use_fetched(self, response: RaftFetchResponse, current: bool) -> None:
         """Apply the leader's response. Ignore it if the fetch was sent in an earlier state."""
@@ -205,13 +205,14 @@ class FollowerRole(ReplicaCore):
     def _finish_fetch(self, leader_high_watermark: int | None) -> None:
         """Complete a successful fetch: restart the fetch timeout and adopt the leader's high watermark."""
         self._has_fetched = True
-        if self.must_update_address():
+        if self.has_moved and self.node.now_us >= self._update_due_us:
             self._send_update_voter()
         if self.may_be_candidate():
             self._timer.reset(self.config.controller_quorum_fetch_timeout_us)
         if leader_high_watermark is None:
             return
-        high_watermark = min(self.log.end_offset, leader_high_watermark)
+        end_offset = self.log.end_offset
+        high_watermark = end_offset if end_offset < leader_high_watermark else leader_high_watermark
         if self.high_watermark is None or high_watermark > self.high_watermark:
             self._set_high_watermark(high_watermark)
         elif high_watermark < self.high_watermark:
@@ -219,11 +220,8 @@ class FollowerRole(ReplicaCore):
 
     # --- address updates ------------------------------------------------------------------------------------------
 
-    def must_update_address(self) -> bool:
-        """Return whether to report a new address to the leader now. A voter first fetches for a while (KAFKA-16534)."""
-        return self.has_moved and self.node.now_us >= self._update_due_us
-
     def _next_update_us(self) -> int:
+        """Return when to report a new address to the leader. A voter first fetches for a while (KAFKA-16534)."""
         return self.node.now_us + 3 * self.config.controller_quorum_fetch_timeout_us
 
     def _send_update_voter(self) -> None:

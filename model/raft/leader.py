@@ -213,7 +213,8 @@ class LeaderRole(ElectionRole):
 
     def _reset_check_quorum(self, ago_us: int = 0) -> None:
         self._leader.fetched.clear()
-        self._check_quorum.reset(max(0, self.config.controller_quorum_fetch_timeout_us * 3 // 2 - ago_us))
+        left_us = self.config.controller_quorum_fetch_timeout_us * 3 // 2 - ago_us
+        self._check_quorum.reset(left_us if left_us > 0 else 0)
 
     def depends_on_others(self) -> bool:
         """Return whether CheckQuorum applies. It does not if the leader is the only voter (KAFKA-16144)."""
@@ -358,21 +359,23 @@ class LeaderRole(ElectionRole):
         if error is not None:
             self._refuse_fetch(reply, error)
             return
-        diverging, snapshot_id = self._validate_fetch(request)
+        diverging, snapshot_id = self.log.validate(request.fetch_offset, request.last_fetched_epoch)
+        if request.fetch_offset == 0 and self.log.snapshots.latest_id is not None:
+            diverging, snapshot_id = None, self.log.snapshots.latest_id
         if diverging is not None or snapshot_id is not None:
             self._answer_fetch(reply, (), self._leader.high_watermark, diverging, snapshot_id)
             return
-        if reply.is_abandoned:
+        if not reply.connection.alive:
             # This stale fetch lowers the follower's offset. Wake the idle polls, so that a newer fetch corrects it.
             self.thread.node.network.links.wake()
         self._note_valid_fetch(request)
-        batches = self._read(request)
-        if batches or request.max_wait_us == 0:
-            self._answer_fetch(reply, batches, self._leader.high_watermark)
+        leader = self._leader
+        if request.fetch_offset < self.log.end_offset or request.max_wait_us == 0:
+            self._answer_fetch(reply, self._read(request), leader.high_watermark)
         else:
-            fetch = ParkedFetch(request, reply, self._leader.high_watermark)
+            fetch = ParkedFetch(request, reply, leader.high_watermark)
             self._parked[fetch] = None
-            if self._leader.last_response.get(request.replica_id) == (reply.connection, self._leader.high_watermark):
+            if leader.last_response.get(request.replica_id) == (reply.connection, leader.high_watermark):
                 fetch.idle_poll = reply.go_idle(request.max_wait_us, self._on_wake, fetch)
             if fetch.idle_poll is None:
                 fetch.timer = self.thread.schedule(request.max_wait_us, self._time_out_parked, fetch)
@@ -401,19 +404,13 @@ class LeaderRole(ElectionRole):
                 self._note_fetching_voter(fetch.request.replica_id, fetch.request.directory_id, arrived_us)
 
     def _fetch_error(self, current_leader_epoch: int) -> str | None:
-        if self.is_stale_epoch(current_leader_epoch):
+        if current_leader_epoch < self.epoch:
             return errors.FENCED_LEADER_EPOCH
         if current_leader_epoch > self.epoch:
             return errors.UNKNOWN_LEADER_EPOCH
         if self.state != LEADER:
             return errors.NOT_LEADER_OR_FOLLOWER
         return errors.BROKER_NOT_AVAILABLE if self._shutting_down else None
-
-    def _validate_fetch(self, request: RaftFetchRequest) -> tuple[EpochEnd | None, SnapshotId | None]:
-        latest = self.log.snapshots.latest_id
-        if request.fetch_offset == 0 and latest is not None:
-            return None, latest
-        return self.log.validate(request.fetch_offset, request.last_fetched_epoch)
 
     def _note_valid_fetch(self, request: RaftFetchRequest) -> None:
         """Note the replica's progress. It has all records below the fetch offset, and a voter has synced them."""
@@ -427,10 +424,7 @@ class LeaderRole(ElectionRole):
             self._advance_high_watermark()
 
     def _read(self, request: RaftFetchRequest) -> tuple[RaftBatch, ...]:
-        end_offset = self.log.end_offset
-        if request.fetch_offset >= end_offset:
-            return ()
-        return self.log.read(request.fetch_offset, end_offset, self.config.raft_max_fetch_records)
+        return self.log.read(request.fetch_offset, self.log.end_offset, self.config.raft_max_fetch_records)
 
     def _complete_parked(self) -> None:
         """Respond to all parked fetches, because the log has grown."""
@@ -449,7 +443,7 @@ class LeaderRole(ElectionRole):
         self, reply: Reply, batches: tuple[RaftBatch, ...], high_watermark: int | None,
         diverging: EpochEnd | None = None, snapshot_id: SnapshotId | None = None,
     ) -> None:
-        self._leader.last_response[reply.peer] = reply.connection, high_watermark
+        self._leader.last_response[reply.connection.client.node_id] = reply.connection, high_watermark
         reply.send(RaftFetchResponse(
             None, self.leader_id, self.epoch, high_watermark, batches, diverging, snapshot_id
         ))

@@ -36,12 +36,13 @@ class MetadataLog:
     """Batches stored in a `LogFile`. The file's entry at each offset is the batch that contains the offset.
 
     file: the file on disk. The caller syncs it after appends.
+    end_offset: the offset of the next record (LEO).
     snapshots: the durable snapshots.
     voters: the voter sets in the latest snapshot and in the log after it.
     torn_from: the end offset before recovery dropped an incomplete batch, or None.
     """
 
-    __slots__ = ("_epochs", "_starts", "file", "snapshots", "torn_from", "voters")
+    __slots__ = ("_epochs", "_starts", "end_offset", "file", "snapshots", "torn_from", "voters")
 
     def __init__(self, disk: Disk) -> None:
         self.file: LogFile[RaftBatch] = disk.log(LOG_FILE)
@@ -50,6 +51,7 @@ class MetadataLog:
         self._epochs: list[int] = []
         self._starts: list[int] = []
         self.torn_from = self._drop_torn_batch()
+        self.end_offset = self.file.end_offset
         self._load_epochs()
         latest = self.snapshots.latest_id
         if latest is not None and self._is_behind(latest):
@@ -60,11 +62,6 @@ class MetadataLog:
     @property
     def start_offset(self) -> int:
         return self.file.start_offset
-
-    @property
-    def end_offset(self) -> int:
-        """The offset of the next record (LEO)."""
-        return self.file.start_offset + len(self.file.entries)
 
     @property
     def synced_end_offset(self) -> int:
@@ -85,10 +82,10 @@ class MetadataLog:
         """Return whole batches in [from_offset, end_offset): about `max_records` records, or at least one batch."""
         entries, start_offset = self.file.entries, self.file.start_offset
         batches: list[RaftBatch] = []
-        limit = min(end_offset, from_offset + max_records)
-        while from_offset < limit:
+        limit = from_offset + max_records
+        while from_offset < end_offset and from_offset < limit:
             batch = entries[from_offset - start_offset]
-            from_offset = batch.base_offset + len(batch.records)
+            from_offset = batch.end_offset
             if from_offset > end_offset:
                 break
             batches.append(batch)
@@ -114,7 +111,7 @@ class MetadataLog:
         the other log must start from a snapshot.
         """
         start_offset = self.file.start_offset
-        if offset == start_offset == 0:
+        if offset == start_offset == 0 or (start_offset < offset <= self.end_offset and epoch == self._epochs[-1]):
             return None, None
         earliest = self.snapshots.earliest_id
         if earliest is not None and (
@@ -151,14 +148,15 @@ class MetadataLog:
 
     def append(self, now_us: int, batch: RaftBatch) -> None:
         """Write a batch to the page cache. Raises ValueError unless it follows the last one."""
-        if batch.base_offset != self.end_offset or batch.epoch < self.last_epoch:
+        is_new_epoch = not self._epochs or batch.epoch != self._epochs[-1]
+        if batch.base_offset != self.end_offset or (is_new_epoch and batch.epoch < self.last_epoch):
             raise ValueError(f"batch {batch.base_offset} of epoch {batch.epoch} at the log end {self.end_offset}")
         self.voters.note(batch)
-        if not self._epochs or batch.epoch > self._epochs[-1]:
+        if is_new_epoch:
             self._epochs.append(batch.epoch)
             self._starts.append(batch.base_offset)
-        for _ in batch.records:
-            self.file.append(now_us, batch)
+        self.file.extend(now_us, [batch] * len(batch.records))
+        self.end_offset = batch.end_offset
 
     def truncation_offset(self, diverging: EpochEnd) -> int:
         """Return the offset to truncate to, given the leader's diverging epoch (ReplicatedLog.truncateToEndOffset)."""
@@ -174,6 +172,7 @@ class MetadataLog:
         if end_offset < self.end_offset:
             end_offset = max(self.file.entries[end_offset - self.start_offset].base_offset, self.start_offset)
             self.file.truncate_to(end_offset)
+            self.end_offset = end_offset
             self.voters.truncate_to(end_offset)
         while self._starts and self._starts[-1] >= end_offset:
             self._starts.pop()
@@ -183,6 +182,7 @@ class MetadataLog:
         """Drop the whole log and all earlier snapshots, and continue at the end of this snapshot."""
         self.snapshots.delete_before(snapshot_id)
         self.file.reset(snapshot_id.end_offset)
+        self.end_offset = snapshot_id.end_offset
         self._epochs.clear()
         self._starts.clear()
         self._load_voters()
@@ -198,7 +198,7 @@ class MetadataLog:
     def delete_records_before(self, end_offset: int) -> None:
         """Move the log start to `end_offset`. A snapshot must cover the records before it."""
         self.file.delete_before(end_offset)
-        start_offset = self.start_offset
+        start_offset, self.end_offset = self.start_offset, self.file.end_offset
         while len(self._starts) > 1 and self._starts[1] <= start_offset:
             del self._starts[0], self._epochs[0]
         if self._starts:

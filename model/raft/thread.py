@@ -96,7 +96,11 @@ class Deadline:
 
     def remaining_us(self) -> int | None:
         """Return the remaining wall-clock time: 0 if overdue, None if not set."""
-        return None if self._due_us is None else max(0, self._due_us - self._thread.node.wall_us)
+        if self._due_us is None:
+            return None
+        node = self._thread.node
+        left_us = self._due_us - node.scheduler.now_us - node.wall_offset_us
+        return left_us if left_us > 0 else 0
 
     def rearm(self) -> None:
         """Schedule a check for the time of the deadline, assuming that the wall clock does not jump."""
@@ -117,7 +121,7 @@ class Deadline:
             return
         if remaining_us > 0:
             if self._timer is None:
-                self.rearm()
+                self._timer = self._thread.node.schedule(remaining_us, self._wake)
             return
         self._due_us = None
         self._callback()

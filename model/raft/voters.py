@@ -61,17 +61,13 @@ class VotersEntry(NamedTuple):
 
 
 class VoterHistory:
-    """The voter sets in one log, in order."""
+    """The voter sets in one log, in order. `latest` is the last of them, or None."""
 
-    __slots__ = ("_entries",)
+    __slots__ = ("_entries", "latest")
 
     def __init__(self) -> None:
         self._entries: list[VotersEntry] = []
-
-    @property
-    def latest(self) -> VotersEntry | None:
-        """The latest voter set, or None if the log has none."""
-        return self._entries[-1] if self._entries else None
+        self.latest: VotersEntry | None = None
 
     @property
     def before_latest(self) -> VoterSet:
@@ -88,16 +84,18 @@ class VoterHistory:
         if latest is not None and not have_overlapping_majorities(latest.voters, record.voters):
             raise ValueError(f"the voters {format_voters(record.voters)} after {format_voters(latest.voters)}: "
                              "majorities of them need not overlap")
-        self._entries.append(VotersEntry(batch.end_offset - 1, record.voters))
+        self._keep([*self._entries, VotersEntry(batch.end_offset - 1, record.voters)])
 
     def truncate_to(self, end_offset: int) -> None:
         """Drop the voter sets at or after `end_offset`, so that the previous set applies again."""
-        while self._entries and self._entries[-1].offset >= end_offset:
-            self._entries.pop()
+        self._keep([entry for entry in self._entries if entry.offset < end_offset])
 
     def load(self, end_offset: int, voters: VoterSet | None) -> None:
         """Restart the history from a snapshot that ends at `end_offset`."""
-        self._entries = [] if voters is None else [VotersEntry(end_offset - 1, voters)]
+        self._keep([] if voters is None else [VotersEntry(end_offset - 1, voters)])
+
+    def _keep(self, entries: list[VotersEntry]) -> None:
+        self._entries, self.latest = entries, entries[-1] if entries else None
 
     def before(self, end_offset: int) -> VoterSet | None:
         """Return the voter set for a snapshot that ends at `end_offset`."""
