@@ -75,7 +75,7 @@ class Logs(PartitionHistory):
     def shared_state(self) -> SharedState:
         state = SharedState(self.header, Policy(self.header))
         for event in self.events:
-            for _, take in state.updates(event.f, False):
+            for _, take in state.updates(event):
                 take(event)
         assert [loss.excused for each in state.ledger.partitions.values() for loss in each.known_losses] == [True]
         return state
