@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from fencepost.model.broker.groups.classic.state import STABLE
+from fencepost.model.broker.groups.classic.state import DEAD, STABLE
 from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
 from fencepost.model.broker.groups.records import OffsetKey, escaped
 from fencepost.model.protocol.group import partition_name
@@ -11,7 +11,8 @@ from fencepost.model.protocol.group import partition_name
 def coordinator_rows(shard: GroupPartition, is_just_loaded: bool) -> dict[str, Any]:
     """Return the offsets and groups of a partition of __consumer_offsets.
 
-    A group that rebalances is ahead of the log, so only stable groups are included, except just after the load.
+    A group that rebalances is ahead of the log, so only stable groups are included, except just after the load. A
+    dead group has no record, so it must not be in memory; it is included to show that.
     """
     rows: dict[str, Any] = {}
     for table, offsets in (("latest offset", shard.latest), ("stable offset", shard.stable)):
@@ -19,7 +20,7 @@ def coordinator_rows(shard: GroupPartition, is_just_loaded: bool) -> dict[str, A
     for producer_id, pending in shard.pending.items():
         rows.update((f"pending offset/{key}/{producer_id}", str(value)) for key, (_, value) in pending.items())
     for name, group in shard.groups.items():
-        if group.state == STABLE or (is_just_loaded and group.generation):
+        if group.state in (STABLE, DEAD) or (is_just_loaded and group.generation):
             rows[f"group/{escaped(name)}"] = [group.generation, sorted(map(escaped, group.members))]
         if is_just_loaded:
             rows.update(

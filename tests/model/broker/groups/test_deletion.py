@@ -3,6 +3,8 @@
 import pytest
 from group_broker import CLICKS, ORDERS, Answer, loaded_broker
 
+from fencepost.model.broker.groups.classic.state import DEAD
+from fencepost.model.broker.state_rows import coordinator_rows
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import DeleteGroupRequest, OffsetDeleteRequest
 
@@ -71,3 +73,11 @@ def test_a_deleted_group_starts_again_without_offsets_in_generation_1(broker, fa
     assert broker.fetch_offset(group="other").only.offsets == ((ORDERS, 6),)
     broker.form_group(None)
     assert [event.epochs["generation"] for event in broker.seen("group-generation")] == [1, 1]
+
+
+def test_a_dead_group_in_memory_shows_in_the_derived_state(broker):
+    broker.commit_offset(5)
+    shard, _ = broker.coordinator.loaded_shard_of("g")
+    assert "group/g" not in coordinator_rows(shard, False)
+    shard.groups["g"].state = DEAD
+    assert "group/g" in coordinator_rows(shard, False)
