@@ -27,7 +27,7 @@ CAUGHT_UP = Rule(
     "KIP-631", modes=WITH_QUORUM)
 ONE_CHANGE = Rule(
     "ShutdownAwaitsOneChange",
-    "A controlled shutdown waits only for the change that moved the broker's leaderships, not for later ones.",
+    "A controlled shutdown waits for the change that moved the broker's leaderships, and not for later ones.",
     "KAFKA-14292", modes=WITH_QUORUM)
 LEADS_NOTHING = Rule(
     "ShutdownLeadsNothing", "A controlled shutdown ends only when the broker leads no partition.",
@@ -86,6 +86,11 @@ class BrokerAdmission(BaseChecker):
                 ONE_CHANGE, f"At {seconds(event.time_us)} controller {event.node} ended the controlled shutdown of "
                 f"broker {value['broker']} only after all others had applied offset {value['awaited_offset']}. Offset "
                 f"{noted[0]} had already moved its leaderships (event {noted[1]}).", event, (noted[1],))
+        elif noted is not None and value["state"] == "SHUTDOWN_NOW" and value["awaited_offset"] < noted[0]:
+            self.report(
+                ONE_CHANGE, f"At {seconds(event.time_us)} controller {event.node} ended the controlled shutdown of "
+                f"broker {value['broker']} without waiting for the others to apply offset {noted[0]}, which moved its "
+                f"leaderships (event {noted[1]}).", event, (noted[1],))
 
     def _check_leads_nothing(self, event: Event) -> None:
         leads = event.value.get("leads")

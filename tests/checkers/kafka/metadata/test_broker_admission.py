@@ -29,9 +29,10 @@ def test_a_broker_shuts_down_only_when_it_leads_nothing(leads: list[str] | None)
 
 
 @pytest.mark.parametrize(("awaited", "meanwhile", "broken"), [
-    (41, None, 0), (47, None, 1), (47, "controller-claimed", 0), (47, "RegisterBrokerRecord", 0)])
+    (41, None, 0), (47, None, 1), (47, "controller-claimed", 0), (47, "RegisterBrokerRecord", 0),
+    (-1, None, 1), (-1, "controller-claimed", 0)])
 def test_a_shutdown_waits_for_one_change(awaited: int, meanwhile: str | None, broken: int) -> None:
-    """It must not wait for later changes, unless a new epoch or incarnation has begun."""
+    """It waits for no other offset, unless a new epoch or incarnation has begun."""
     history = WrittenHistory(observations=["broker-changed", "controller-claimed", "metadata-write"])
     leaving = ["BrokerRegistrationChangeRecord", {"broker_id": 3, "in_controlled_shutdown": True}]
     write = {"base_offset": 40, "end_offset": 42, "records": [leaving, ["PartitionChangeRecord", {}]]}
