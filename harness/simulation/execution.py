@@ -271,5 +271,6 @@ class Execution:
             **({"reports_rebalances": True} if reports_rebalances(config, self.spec.workload) else {}),
             "api_timeout_us": config.client.default_api_timeout_us,
             **({"zookeeper_properties": config.zookeeper_properties} if spec.mode in ON_ZOOKEEPER else {}),
+            **({"scheduled_operations": len(spec.workload)} if spec.workload else {}),
             **asked_in_header(spec.faults or ()),
         }

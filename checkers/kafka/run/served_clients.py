@@ -47,9 +47,12 @@ class ServedClients(BaseChecker):
             errors[event.error or _NO_RESPONSE] = errors.get(event.error or _NO_RESPONSE, 0) + 1
 
     def finish(self) -> Result:
-        """The result is UNKNOWN if no operation succeeded, and not applicable if there were no operations."""
+        """The result is UNKNOWN if no operation succeeded, and not applicable if the workload has none."""
         if not self._tried:
-            self.notes.append("no client sent a request")
+            if self.header.get("scheduled_operations"):
+                self.gap("no client sent a request, although the workload has operations")
+            else:
+                self.notes.append("no client sent a request")
             return self.not_applicable()
         for f, tried in self._tried.items():
             if f not in self._done:

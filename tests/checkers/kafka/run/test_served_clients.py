@@ -6,6 +6,8 @@ from written_history import WrittenHistory
 from fencepost.checkers.core.findings import NOT_APPLICABLE, UNKNOWN, VALID, Result
 from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import conclude
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
 
 
 def checked(history: WrittenHistory) -> dict[str, Result]:
@@ -40,3 +42,10 @@ def test_a_rule_that_had_nothing_to_check_says_so() -> None:
 
 def test_a_history_in_which_nothing_happened_is_unknown() -> None:
     assert conclude({}, [], list(checked(WrittenHistory()).values())).verdict == UNKNOWN
+
+
+@pytest.mark.parametrize(("workload", "verdict"), [(None, UNKNOWN), ([], NOT_APPLICABLE)])
+def test_a_workload_that_never_began_is_no_evidence(workload: list | None, verdict: str) -> None:
+    history = WrittenHistory()
+    history.header = Execution(RunSpec(1, faults=[], workload=workload)).header
+    assert checked(history)["evidence"].verdict == verdict
