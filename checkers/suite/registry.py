@@ -12,6 +12,7 @@ from fencepost.checkers.kafka.black_box.stale_requests import StaleRequests
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.clients.access import DenialEnforced
 from fencepost.checkers.kafka.clients.consistent_read import ConsistentRead
+from fencepost.checkers.kafka.clients.consulted_acls import ConsultedAcls
 from fencepost.checkers.kafka.clients.duplicates import Duplicates
 from fencepost.checkers.kafka.clients.false_refusals import FalseRefusals
 from fencepost.checkers.kafka.clients.latest_offsets import LatestOffsets
@@ -53,6 +54,7 @@ from fencepost.checkers.kafka.quorum.snapshots import RaftSnapshots
 from fencepost.checkers.kafka.recovery.during_faults import DuringFaults
 from fencepost.checkers.kafka.recovery.liveness import Liveness
 from fencepost.checkers.kafka.recovery.liveness_zookeeper import ZkLiveness
+from fencepost.checkers.kafka.recovery.periodic_work import LaggingFollowers, PreferredLeaders
 from fencepost.checkers.kafka.recovery.unfinished_work import UnfinishedWork
 from fencepost.checkers.kafka.replication.commitment import Commitment
 from fencepost.checkers.kafka.replication.committed_records import CommittedRecords
@@ -60,6 +62,7 @@ from fencepost.checkers.kafka.replication.configured_acks import ConfiguredAcks
 from fencepost.checkers.kafka.replication.isr_membership import IsrMembership
 from fencepost.checkers.kafka.replication.logs import Replication
 from fencepost.checkers.kafka.replication.min_isr import MinIsr
+from fencepost.checkers.kafka.replication.reassignments import Reassignments
 from fencepost.checkers.kafka.run.catastrophes import BeyondPromises
 from fencepost.checkers.kafka.run.gaps import RunGaps
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
@@ -82,6 +85,7 @@ from fencepost.checkers.kafka.zookeeper.eligible_members import EligibleMembers
 from fencepost.checkers.kafka.zookeeper.log import ZooKeeperLog
 from fencepost.checkers.kafka.zookeeper.registration import ZkRegistration
 from fencepost.checkers.kafka.zookeeper.sessions import ZooKeeperSessions
+from fencepost.checkers.kafka.zookeeper.stats import ZooKeeperStats
 from fencepost.checkers.kafka.zookeeper.write_fencing import ZkWriteFencing
 
 #: In the order of their results.
@@ -90,14 +94,14 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     SingleController, ZkWriteFencing, EpochFencing, BrokerAdmission, MetadataConsistency, MetadataReads, AclEnforced,
     DenialEnforced, CommittedRecords, MinIsr, ConsistentRead, Replication, IsrMembership, CommittedOffsets, ClientLogs,
     ProducerOrder, ConfiguredAcks, Duplicates, Commitment, ClientOffsets, OffsetOwners,
-    MetadataEntries, OffsetDeletions, LatestOffsets,
+    MetadataEntries, OffsetDeletions, LatestOffsets, ConsultedAcls, Reassignments,
     TransactionReads, ExactlyOnce, ReplacedProducers, TransactionProgress,
     Markers, TransactionalOffsets, TransactionTimeouts,
     ConsumerGroupStates, Ownership, Delivery, Convergence,
     Refusals, ReadLogs, KeptWrites, ReportedLeaders, ReportedEpochs, Services, StaleRequests, DescribedOwners,
     ClientMetadata, InvalidRequestRefused, FalseRefusals,
-    DuringFaults, DuringMigration, Liveness, ZkLiveness, UnfinishedWork,
-    ZkRegistration, EligibleMembers, ZooKeeperLog, ZooKeeperSessions,
+    DuringFaults, DuringMigration, Liveness, ZkLiveness, UnfinishedWork, LaggingFollowers, PreferredLeaders,
+    ZkRegistration, EligibleMembers, ZooKeeperLog, ZooKeeperSessions, ZooKeeperStats,
     Handover, DualWrites, MigrationProgress, StrayReplicas,
     DerivedFromLogs, StableOffsets, Compactions, Images, ZkCaches, Indexes, Promises, Decisions, Timeouts, Disruptions,
     ClientLosses, ClientWrites, ClientReads, ClientLocks, ClientService,

@@ -24,7 +24,7 @@ _HEADER = """\
 - `recovery_us`: the time limits for the recovery of connections, quorum, brokers, replicas, groups and clients.
   Without it, recovery during faults is not checked.
 - `api_timeout_us`: the clients' read timeout.
-- `scheduled_faults`: the number of faults. A valid run injects at least one.
+- `scheduled_faults`, `scheduled_operations`: their numbers. A valid run begins at least one of each.
 - `requested_faults`: the positions of the faults that a valid run must inject.
 - `asked`, `beyond`: the kinds with that [flag](schedules.md#faults), if any.
 - `gaps`: on real clusters, what went wrong with the run itself; any entry prevents VALID. If `recovery_checked` is

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 
-_NOTE = "<!-- Written by `make docs` from the code; changes here are overwritten. -->"
+_NOTE = "<!-- `make docs` overwrites this. -->"
 
 
 def body(docstring: str | None) -> str:

@@ -11,7 +11,7 @@ from fencepost.checkers.suite.registry import CHECKERS, RULES
 
 _MODES = {
     KAFKA_MODES: "", WITH_QUORUM: "KRaft", WITH_ZOOKEEPER: "ZK", (KRAFT,): "KRaft-only", (ZK,): "ZK-only",
-    (MIGRATION,): "", (ENSEMBLE,): "ensemble"}
+    (KRAFT, ZK): "", (MIGRATION,): "", (ENSEMBLE,): "ensemble"}
 
 
 def render() -> str:
@@ -22,15 +22,15 @@ def render() -> str:
     sections = [part for package, rules in subjects.items() for part in _section(package, rules)]
     return page(
         "Rules",
-        "A violation is reported under its rule's name. Three names are used twice: for the metadata quorum and for "
-        "partitions. The parentheses after a rule give its source, unless that is Kafka's manual, and its scope:",
+        "Violations have their rule's name. Three names apply to both the metadata quorum and "
+        "partitions. Parentheses give a rule's source (unless Kafka's manual) and scope:",
         "- *TLA+* is Kafka's TLA+ specifications, and *guide* is ZooKeeper's Programmer's Guide.\n"
         "- A rule is checked in every simulated mode unless it is marked *KRaft* or *ZK*. Both include migrations; "
         "*KRaft-only* and *ZK-only* do not.\n"
         "- *real*: it is also checked on real Kafka. *ensemble*: it is checked only on real ZooKeeper.\n"
         "- *local*: it must hold even after a [catastrophic fault](schedules.md#beyond-what-is-promised).",
         *sections, "## Expected losses",
-        "A finding is a violation unless these steps, in this order, decide otherwise:",
+        "A finding is a violation unless these steps, in order, decide otherwise:",
         "\n".join(f"{number}. {step.__doc__}" for number, step in enumerate(STEPS, 1)),
         "The known reasons are these. Kafka accepts those with \\* by design.",
         "\n".join(

@@ -117,7 +117,7 @@ class DenialEnforced(BaseChecker):
             return
         invocation, bound = begun
         principal = self._principals[event.process % len(self._principals)]
-        for operation, resource_type, name in _permissions(invocation, event):
+        for operation, resource_type, name in needed_permissions(invocation, event):
             for denial, index in bound.items():
                 if self._in_force.get(denial) == index and _denies(denial, principal, operation, resource_type, name):
                     self.report(
@@ -135,7 +135,7 @@ def _denies(denial: Denial, principal: str, operation: str, resource_type: str, 
         and denial[3] in (name, "*"))
 
 
-def _permissions(invocation: Event, completion: Event) -> Iterator[tuple[str, str, str]]:
+def needed_permissions(invocation: Event, completion: Event) -> Iterator[tuple[str, str, str]]:
     """Yield the permissions that a successful request needed: (operation, resource type, resource name)."""
     request, response = invocation.value or {}, completion.value or {}
     key = invocation.key or ""

@@ -1,6 +1,6 @@
 """Metadata quorum.
 
-- Where voters can change, a majority is counted among the voters that the node has in its log.
+- Where voters can change, a majority is counted among the voters the node has in its log.
 - The logs of observers are not checked.
 - StaleLeaderBoundedTime has a margin of 0.75 fetch timeouts. Its limit restarts after a pause, a delayed fsync or
   timer, or a change of voters. A sole voter is exempt, and so is a process whose clock was moved, because Raft's timers

@@ -1,8 +1,8 @@
 """Recovery.
 
-A node is *healthy* if it runs and no fault affects it or its links. Topics that are being deleted are exempt.
+A node is *healthy* if it runs and no fault affects it or its links. Topics being deleted are exempt.
 
-The `BoundedTime` rules apply during the faults, while a majority of the quorum or ensemble is healthy. Their time
+The `BoundedTime` rules apply during the faults, while a majority of the quorum or ensemble is healthy. Their
 limits follow from the configuration (`recovery_us` in the header). A limit restarts after a fault on the nodes
 involved, after a change of controller, and when an unhealthy leader is replaced. Broken connections and ZooKeeper's own
 failover get extra time. A failed log directory exempts only its own replicas.
@@ -12,6 +12,6 @@ not checked. One successful request is enough, and a permanent refusal, such as 
 failures:
 
 - a client's first error about a stale leader or generation;
-- a request that is still open at the end, within its timeout;
+- a request still open at the end, within its timeout;
 - a request that began before its topic existed.
 """

@@ -42,7 +42,7 @@ class Disruptions(BaseChecker):
         super().__init__(header, state)
         self._health = Health(header, state)
         self._zookeepers: tuple[int, ...] = tuple(header.get("zookeepers") or ())
-        self._slack = _slack(header) if _can_be_checked(header) else {}
+        self._slack = _slack(header) if has_known_timing(header) else {}
         #: The time for which a new leader of the quorum or the ensemble can still lose to a concurrent election.
         self._election_us: int = header["recovery_us"]["quorum"] // 3 if self._slack else 0
         #: node -> the state of its process in the quorum or the ensemble; -> the session of its registration
@@ -183,8 +183,8 @@ class Disruptions(BaseChecker):
             f"Active faults elsewhere: {self.state.faults.describe(event.time_us)}.", event, others, node)
 
 
-def _can_be_checked(header: dict[str, Any]) -> bool:
-    """Older histories keep their verdicts."""
+def has_known_timing(header: dict[str, Any]) -> bool:
+    """Whether a healthy node acts on time: no simulated work delays it. Older histories keep their verdicts."""
     settings = {**(header.get("properties") or {}), **(header.get("zookeeper_properties") or {})}
     has_work = any(name.startswith("fencepost.work.") and value != "0" for name, value in settings.items())
     return MEMBER_EXPIRED in (header.get("observations") or ()) and "recovery_us" in header and not has_work

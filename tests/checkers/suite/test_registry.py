@@ -11,6 +11,8 @@ from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.registry import CHECKERS, RULES, find_rule
+from fencepost.harness.simulation.execution import Execution
+from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.vocabulary import APPLICATION_OPERATIONS, ENSEMBLE_OPERATIONS, MARKS, OBSERVATIONS, OPERATIONS
 from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.nemesis.kinds import KINDS
@@ -44,7 +46,8 @@ def test_only_the_rules_of_both_kinds_of_log_share_a_name():
 
 @pytest.mark.parametrize("mode", [*KAFKA_MODES, ENSEMBLE])
 def test_each_rule_of_a_mode_has_a_checker_in_that_mode(mode):
-    suites = [CheckerSet({**NODES, "mode": mode, "transactions": True, "reports_rebalances": True, **target})
+    header = {**Execution(RunSpec(1, faults=[], workload=[])).header, **NODES, "mode": mode}
+    suites = [CheckerSet({**header, "transactions": True, "reports_rebalances": True, **target})
               for target in ({}, {"target": "kafka"}, {"application": {"allow": []}})]
     checked = {rule for suite in suites for checker in suite.checkers for rule in checker.rules}
     assert [rule.name for rule in RULES if mode in rule.modes and rule not in checked] == []

@@ -1,0 +1,37 @@
+"""ReassignmentKeepsCopies: a reassignment adds first, and removes afterwards.
+
+Otherwise a partition has fewer copies for a while, which no other rule notices unless a fault hits just then. Example:
+orders-0 moves from [1, 2, 3] to [1, 4, 5]. Brokers 2 and 3 stop being replicas while the ISR is [1].
+"""
+
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+
+KEEPS_COPIES = Rule(
+    "ReassignmentKeepsCopies", "A reassignment removes replicas only once the new ones are in sync.", "KIP-455")
+
+
+class Reassignments(BaseChecker):
+    """Checks each committed change of a partition's replicas."""
+
+    name = "reassignments"
+    rules = (KEEPS_COPIES,)
+    needs = consumes = frozenset({"metadata-applied"})
+
+    def feed(self, event: Event) -> None:
+        changes = self.state.metadata.changes
+        for change in changes.partitions if changes else ():
+            before, after = change.before, change.after
+            if before is None or after is None or before.replicas == after.replicas:
+                continue
+            original = {*before.replicas}.difference(before.adding)
+            removed = original.difference(after.replicas)
+            lagging = {*after.replicas}.difference(original, before.isr, after.isr)
+            if removed and lagging:
+                key = change.partition.partition("/")[0]
+                self.report(
+                    KEEPS_COPIES, f"At {seconds(event.time_us)} the replicas of {key} went from "
+                    f"{list(before.replicas)} to {list(after.replicas)}. That removed {sorted(removed)}, although "
+                    f"{sorted(lagging)} had not joined the ISR {list(after.isr)}", event, key=key)
