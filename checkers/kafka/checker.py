@@ -41,6 +41,9 @@ class View(Enum):
 class BaseChecker:
     """Set `name`, `rules` and `consumes`, implement `feed`, and add the class to `suite.registry.CHECKERS`."""
 
+    # Python's fast access to other attributes ends at 30 for each object.
+    __slots__ = ("__dict__", "_expected_counts", "counts", "excused", "gaps", "header", "notes", "state", "violations")
+
     #: The name of its result.
     name: ClassVar[str] = ""
     #: The rules that it may report. Their modes decide in which runs it is used.

@@ -15,10 +15,11 @@ from typing import Any
 from fencepost.checkers.state.fault_ends import ENDED_EARLY, FaultEnds
 from fencepost.checkers.state.voters import VoterSets
 from fencepost.histories.event import FAULT, Event
-from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.vocabulary import MARKS
 
 FOREVER_US = 1 << 62
+DIRECTORY_FAULTS = frozenset(kinds_with(Trait.FAILS_LOG_DIRECTORY))
 
 Place = int | tuple[int, int]
 
@@ -75,7 +76,7 @@ class FaultWindows:
         after_us = sum(value.get(name) or 0 for name in ("latency_us", "delay_us"))
         after_us += abs(value.get("offset_us") or 0) + duration_us * abs(value.get("rate_ppm") or 0) // 1_000_000
         until_us = FOREVER_US - after_us if value.get("remains") else event.time_us + duration_us
-        if has_trait(event.f, Trait.FAILS_LOG_DIRECTORY):
+        if event.f in DIRECTORY_FAULTS:
             self._directories.add(event, value.get("nodes", ()), until_us, after_us)
             return
         links = value.get("links")
@@ -110,9 +111,10 @@ class FaultWindows:
                 since_us = self._started_us[node]
             if node in until_us and until_us[node] > since_us:
                 since_us = until_us[node]
-            for other in self._linked.get(node, ()):
-                if other in nodes and until_us[node, other] > since_us:
-                    since_us = until_us[node, other]
+            if node in self._linked:
+                for other in self._linked[node].intersection(nodes):
+                    if until_us[node, other] > since_us:
+                        since_us = until_us[node, other]
         return since_us
 
     def earliest_majority(self, members: Sequence[int], *others: int) -> tuple[int, tuple[int, ...]]:

@@ -14,12 +14,11 @@ from typing import Any, NamedTuple
 
 from fencepost.checkers.core.observations import (
     ACKS_ALL,
-    HighWatermark,
     LeaderStarted,
     OptionalEpochs,
-    ProduceAnswered,
     ProduceRequest,
     ProduceResponse,
+    records_of,
 )
 from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.policy.causes import LAST_REPLICA, REPLACED_LEADER, Cause
@@ -196,14 +195,13 @@ class Ledger(ReplicaState):
         if leader is None or leader.epoch != epoch_of(event):
             return
         leader.high_watermark = high_watermark
-        moved = HighWatermark(event)
-        if moved.min_isr is not None:
-            leader.min_isr = moved.min_isr
+        if value.get("min_isr") is not None:
+            leader.min_isr = value["min_isr"]
         partition.min_isr = self.required_isr_size(partition, leader)
-        isr = leader.isr if moved.isr is None else tuple(moved.isr)
+        isr, maximal = leader.isr if value.get("isr") is None else tuple(value["isr"]), value.get("maximal_isr")
         if isr != leader.isr and sorted(isr) != sorted(leader.isr):
             leader.partition_epoch = None
-        leader.set_isr(isr, leader.maximal if moved.maximal_isr is None else moved.maximal_isr)
+        leader.set_isr(isr, leader.maximal if maximal is None else maximal)
         self._commit(partition, leader, log, event)
 
     def _commit(self, partition: PartitionLedger, leader: LeaderView, log: ReplicaLog, event: Event) -> None:
@@ -216,7 +214,7 @@ class Ledger(ReplicaState):
         if partition.newest is not None and leader.epoch < partition.newest.epoch:
             return
         committed = partition.committed
-        end = min(leader.high_watermark, log.end)
+        end = leader.high_watermark if leader.high_watermark < len(log.entries) else len(log.entries)
         if end <= len(committed) or (committed and not log.holds(committed[-1])):
             return
         committed.extend(log.entries[len(committed):end])
@@ -228,11 +226,10 @@ class Ledger(ReplicaState):
     # --- acknowledgements -----------------------------------------------------------------------------------------
 
     def _produce_answered(self, event: Event) -> None:
-        response = ProduceAnswered(event)
-        if event.error is not None or response.acks != ACKS_ALL:
+        if event.error is not None or event.value.get("acks", ACKS_ALL) != ACKS_ALL:
             return
         (partition, log), epoch = self._replica(event), epoch_of(event)
-        base, records = response.base_offset, response.records
+        base, records = event.value["base_offset"], records_of(event)
         leader = partition.leaders.get(log.node)
         if leader is not None and leader.epoch == epoch and len(leader.isr) < self.required_isr_size(partition, leader):
             partition.below_minimum.update((entry, leader.isr) for entry in log.entries[base:base + len(records)])

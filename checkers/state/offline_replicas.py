@@ -4,9 +4,11 @@ The fault affects only these replicas. The broker may keep running: it must serv
 failure.
 """
 
+from collections.abc import Sequence
+
 from fencepost.checkers.state.fault_ends import ENDED_EARLY, FaultEnds
+from fencepost.checkers.state.fault_windows import DIRECTORY_FAULTS
 from fencepost.histories.event import FAULT, Event
-from fencepost.histories.fault_traits import Trait, has_trait
 
 
 class OfflineReplicas:
@@ -20,7 +22,7 @@ class OfflineReplicas:
         self._offline: set[tuple[str, int]] = set()
 
     def take(self, event: Event) -> None:
-        if has_trait(event.f, Trait.FAILS_LOG_DIRECTORY) and event.error is None and event.node is not None:
+        if event.f in DIRECTORY_FAULTS and event.error is None and event.node is not None:
             replicas = [(key, event.node) for key in event.value["partitions"]]
             self._repairs.add(event, replicas, event.time_us + event.value["duration_us"])
             self._offline.update(replicas)
@@ -35,3 +37,7 @@ class OfflineReplicas:
     def has(self, name: str, broker: int) -> bool:
         """Whether the broker's replica of a partition (`orders-0/<topic id>`) is offline."""
         return bool(self._offline) and (name.partition("/")[0], broker) in self._offline
+
+    def without(self, name: str, brokers: Sequence[int]) -> Sequence[int]:
+        """Return the brokers except those whose replica of the partition is offline."""
+        return [broker for broker in brokers if not self.has(name, broker)] if self._offline else brokers

@@ -67,7 +67,7 @@ class ReplicaState:
 
     def written(self, key: str, record: str) -> list[tuple[PartitionLedger, LogEntry]]:
         """Return every entry that any replica ever wrote for the record, in all partitions with that key."""
-        return self._written.get((key, record), [])
+        return self._written.get((key, record)) or []
 
     # --- processes and disks --------------------------------------------------------------------------------------
 

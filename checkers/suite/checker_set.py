@@ -1,5 +1,6 @@
 """Runs the checkers of one history together."""
 
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from typing import Any
 
@@ -115,8 +116,13 @@ class _Group:
         self._routes: list[dict[str, dict[str, _Route]]] = [{}, {}, {}, {}]
         #: These include the routes that a failure has retired.
         self._all_routes: list[_Route] = []
-        #: name of an event -> the checkers that consume it
-        self._consumers: dict[str, list[BaseChecker]] = {}
+        #: name of an event -> the checkers that name it
+        self._consumers: dict[str, list[BaseChecker]] = defaultdict(list)
+        for checker in self.active:
+            for name in checker.consumes or ():
+                self._consumers[name].append(checker)
+        self._has_unselective = any(checker.consumes is None for checker in self.active)
+        self._with_before = {checker for checker in self.active if type(checker).before is not BaseChecker.before}
         self._counts: dict[str, int] = {}
 
     def feed(self, events: Iterable[Event], until: Collection[str] = ()) -> Event | None:
@@ -143,22 +149,18 @@ class _Group:
 
     def _route(self, event: Event) -> _Route:
         name, is_fault = event.f, event.type == FAULT
-        checkers = None if is_fault else self._consumers.get(name)
-        if checkers is None:
+        checkers = self._consumers[name]
+        if is_fault or self._has_unselective or self._failures:
             checkers = [
-                checker for checker in self.active
-                if (consumes := checker.consumes) is None or name in consumes or (is_fault and checker.consumes_faults)]
-            if not is_fault:
-                self._consumers[name] = checkers
-        if self._failures:
-            checkers = [checker for checker in checkers if checker not in self._failures]
+                checker for checker in self.active if checker not in self._failures
+                and (checker.consumes is None or name in checker.consumes or (is_fault and checker.consumes_faults))]
         calls: list[tuple[BaseChecker | str, Handler]] = [
-            (checker, checker.before) for checker in checkers if type(checker).before is not BaseChecker.before]
+            (checker, checker.before) for checker in checkers if checker in self._with_before]
         calls += self._state.updates(event)
         for checker in checkers:
             try:
                 handler = checker.handler_for(event) if type(checker).feed is BaseChecker.feed else checker.feed
-            except Exception:  # Its `feed` raises this again, at which it fails.
+            except Exception:  # Its `feed` raises the same error, and so the checker fails at this event.
                 handler = checker.feed
             if handler is not None:
                 calls.append((checker, handler))

@@ -98,21 +98,23 @@ class DerivedFromLogs(RowChecker):
             start.missing_in_epoch or (start.entries and start.entries[-1].epoch > start.epoch) for start in starts)
 
     def _replay_producers(self, event: Event, log: ReplicaLog) -> Rows:
-        rows: Rows = {}
-        expired = self._expired.get(log, {})
+        rows: dict[int, list[Any]] = {}
+        expired = self._expired.get(log)
         for entry in log.entries:
             batch = self._batches.starting_at(event.key, entry)
             if batch is not None:
-                row = rows.setdefault(f"producer/{batch.producer_id}", [batch.epoch, -1, []])
+                row = rows.get(batch.producer_id) or rows.setdefault(batch.producer_id, [batch.epoch, -1, []])
                 if batch.epoch > row[0]:
                     row[0], row[2] = batch.epoch, []
                 if batch.marker is not None:
                     row[1] = batch.marker[1]
                 elif batch.sequence >= 0:
-                    row[2] = [*row[2], [batch.sequence, entry.offset]][-_RETAINED_BATCHES:]
-            for producer_id in expired.get(entry.offset + 1, ()):
-                rows.pop(f"producer/{producer_id}", None)
-        return rows
+                    row[2].append([batch.sequence, entry.offset])
+            if expired:
+                for producer_id in expired.get(entry.offset + 1, ()):
+                    rows.pop(producer_id, None)
+        return {f"producer/{producer_id}": [epoch, coordinator_epoch, batches[-_RETAINED_BATCHES:]]
+                for producer_id, (epoch, coordinator_epoch, batches) in rows.items()}
 
     def _coordinator_log(self, event: Event) -> ReplicaLog:
         topic_id = self._topic_ids[event.node, event.key]
@@ -172,7 +174,7 @@ class DerivedFromLogs(RowChecker):
 
 
 def _epoch_rows(epochs: Sequence[Sequence[int]]) -> Rows:
-    return {"epochs and their start offsets": [list(entry) for entry in epochs]}
+    return {"epochs and their start offsets": list(map(list, epochs))}
 
 
 def _replay_epochs(entries: Sequence[LogEntry], cached: Sequence[Sequence[int]]) -> Rows:

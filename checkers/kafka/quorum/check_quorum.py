@@ -149,7 +149,7 @@ class StaleLeader(BaseChecker):
             self._clock_faults.end_early(event)
             self._stalls.end_early(event)
             self._shorten_exemptions(event.time_us)
-        if event.error is not None or event.f not in DELAY_FAULTS | CLOCK_FAULTS:
+        if event.error is not None or (event.f not in DELAY_FAULTS and event.f not in CLOCK_FAULTS):
             return
         value = event.value or {}
         nodes = value.get("nodes") or ([] if event.node is None else [event.node])

@@ -60,8 +60,10 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.voters import VOTERS
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, FAULT, OK, Event
-from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.fault_traits import Trait, kinds_with
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+
+_SLOW_CONTROLLERS = frozenset(kinds_with(Trait.HITS_CONTROLLER)).intersection(kinds_with(Trait.SLOWS_PROCESS))
 
 
 class DuringFaults(BaseChecker):
@@ -160,7 +162,7 @@ class DuringFaults(BaseChecker):
 
     def _on_disruption(self, event: Event) -> None:
         self._due_us = 0
-        if has_trait(event.f, Trait.HITS_CONTROLLER) and has_trait(event.f, Trait.SLOWS_PROCESS) and not event.error:
+        if event.f in _SLOW_CONTROLLERS and not event.error:
             self._slowed.add(event, event.value["nodes"], event.time_us + event.value["duration_us"])
         elif event.f == ENDED_EARLY:
             self._slowed.end_early(event)
@@ -321,14 +323,14 @@ class DuringFaults(BaseChecker):
             self._note_election(name, state.leader, state.leader_epoch, event)
         end_offset, high_watermark, _ = self._ends.get(name, (0, 0, 0))
         is_unloaded = name.startswith(OFFSETS_TOPIC) and self._loaded.get(name.partition("/")[0]) != (leader, epoch)
-        if works and high_watermark >= end_offset and not is_unloaded and not set(state.replicas).difference(state.isr):
+        if works and high_watermark >= end_offset and not is_unloaded and set(state.isr).issuperset(state.replicas):
             if name not in self._unsettled:
                 return
             self._unsettled.remove(name)
         self._set_pending((LEADER, name, -1), not works, event)
         self._set_pending((COMMIT, name, -1), works and high_watermark < end_offset, event)
         for replica in self._brokers:
-            if works and replica in state.replicas and replica not in state.isr and self._is_unfenced(replica):
+            if works and replica not in state.isr and replica in state.replicas and self._is_unfenced(replica):
                 self._set_pending((ISR, name, replica), True, event)
             elif self._pending:
                 self._pending.pop((ISR, name, replica), None)
@@ -416,7 +418,7 @@ class DuringFaults(BaseChecker):
         if rule == UNFENCED:
             return [(node,)]
         state = self.state.metadata.partitions[name]
-        online = [member for member in state.isr if not self.state.offline.has(name, member)]
+        online = self.state.offline.without(name, state.isr)
         if rule == LEADER:
             leads = state.leader >= 0 and self._stays_leader(state.leader)
             members = [member for member in online if member not in self._unregistered]

@@ -11,6 +11,7 @@ simulates processing times: an overloaded cluster may miss its timeouts.
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.stability.health import Health, has_slack
@@ -56,24 +57,32 @@ class Disruptions(BaseChecker):
     def finish(self) -> Result:
         return super().finish() if self._slack else self.not_applicable()
 
-    def feed(self, event: Event) -> None:
+    def handler_for(self, event: Event) -> Handler | None:
         if not self._slack:
-            return
+            return None
         if event.type == FAULT or event.f in Health.CONSUMES:
-            self._health.take(event)
-            if event.f == "node-started":
-                self._states.pop(event.node, None)
-                self._sessions.pop(event.node, None)
-        elif event.f == "metadata-applied":
-            changes = self.state.metadata.changes
-            for change in changes.order if changes else ():
+            return self._on_health
+        if event.f == "metadata-applied":
+            return self._on_metadata
+        return self._on_state if event.f in ("raft-state", "zk-state") else self._on_other
+
+    def _on_health(self, event: Event) -> None:
+        self._health.take(event)
+        if event.f == "node-started":
+            self._states.pop(event.node, None)
+            self._sessions.pop(event.node, None)
+
+    def _on_metadata(self, event: Event) -> None:
+        changes = self.state.metadata.changes
+        if changes is not None:
+            for change in changes.order:
                 if isinstance(change, BrokerChange):
                     self._on_broker(event, change)
                 else:
                     self._on_partition(event, change)
-        elif event.f in ("raft-state", "zk-state"):
-            self._on_state(event)
-        elif event.f == "controller-claimed":
+
+    def _on_other(self, event: Event) -> None:
+        if event.f == "controller-claimed":
             self._controllers.append(event)
         elif event.f == "controller-renounced":
             self._on_renounced(event)

@@ -251,8 +251,10 @@ class ZooKeeperLog(BaseChecker):
                 f"At {seconds(event.time_us)} server {node} applied zxid {zxid:#x} after {last[0]:#x} (event "
                 f"{last[1]}). Transactions must be applied in zxid order.", event, (last[1],))
         self._last_applied[node] = (zxid, event.index)
-        known = self._applied.setdefault(zxid, (digest, node, event.index))
-        if known[0] != digest:
+        known = self._applied.get(zxid)
+        if known is None:
+            self._applied[zxid] = (digest, node, event.index)
+        elif known[0] != digest:
             self.report(
                 TOTAL_ORDER,
                 f"At {seconds(event.time_us)} the tree of server {node} after zxid {zxid:#x} differs from that of "
