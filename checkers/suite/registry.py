@@ -32,6 +32,7 @@ from fencepost.checkers.kafka.groups.delivery import Delivery
 from fencepost.checkers.kafka.groups.ownership import Ownership
 from fencepost.checkers.kafka.metadata.authorisation import AclEnforced
 from fencepost.checkers.kafka.metadata.broker_admission import BrokerAdmission
+from fencepost.checkers.kafka.metadata.broker_process import BrokerProcess
 from fencepost.checkers.kafka.metadata.consistency import MetadataConsistency
 from fencepost.checkers.kafka.metadata.entries import MetadataEntries
 from fencepost.checkers.kafka.metadata.epoch_fencing import EpochFencing
@@ -67,6 +68,7 @@ from fencepost.checkers.kafka.run.catastrophes import BeyondPromises
 from fencepost.checkers.kafka.run.gaps import RunGaps
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
+from fencepost.checkers.kafka.run.unanswered_operations import UnansweredOperations
 from fencepost.checkers.kafka.stability.disruptions import Disruptions
 from fencepost.checkers.kafka.stability.timeouts import Timeouts
 from fencepost.checkers.kafka.transactions.exactly_once import ExactlyOnce
@@ -94,7 +96,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     SingleController, ZkWriteFencing, EpochFencing, BrokerAdmission, MetadataConsistency, MetadataReads, AclEnforced,
     DenialEnforced, CommittedRecords, MinIsr, ConsistentRead, Replication, IsrMembership, CommittedOffsets, ClientLogs,
     ProducerOrder, ConfiguredAcks, Duplicates, Commitment, ClientOffsets, OffsetOwners,
-    MetadataEntries, OffsetDeletions, LatestOffsets, ConsultedAcls, Reassignments,
+    MetadataEntries, OffsetDeletions, LatestOffsets, ConsultedAcls, Reassignments, BrokerProcess,
     TransactionReads, ExactlyOnce, ReplacedProducers, TransactionProgress,
     Markers, TransactionalOffsets, TransactionTimeouts,
     ConsumerGroupStates, Ownership, Delivery, Convergence,
@@ -105,7 +107,7 @@ CHECKERS: tuple[type[BaseChecker], ...] = (
     Handover, DualWrites, MigrationProgress, StrayReplicas,
     DerivedFromLogs, StableOffsets, Compactions, Images, ZkCaches, Indexes, Promises, Decisions, Timeouts, Disruptions,
     ClientLosses, ClientWrites, ClientReads, ClientLocks, ClientService,
-    Application, ServedClients, RequestedFaults, BeyondPromises, RunGaps,
+    Application, ServedClients, UnansweredOperations, RequestedFaults, BeyondPromises, RunGaps,
 )
 
 RULES: tuple[Rule, ...] = tuple(dict.fromkeys(rule for checker in CHECKERS for rule in checker.rules))

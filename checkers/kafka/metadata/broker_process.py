@@ -1,0 +1,67 @@
+"""Checks what one process of a broker must remember, and how it must stop. Neither needs a fault to show.
+
+*EpochFencing.* `epoch_fencing` compares a request with the epoch that the receiver claims to have. Here that claim is
+compared with what the receiver has accepted. Example: broker 2 obeys the controller of epoch 4, and later still has
+epoch 3. It would obey the deposed controller too.
+
+*ShutdownIsControlled.* Example: broker 2 gets SIGTERM and exits at once. Its partitions have no leader until the
+controller notices. In a migration, a broker that the quorum refuses exits like that.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.rule import KRAFT, MIGRATION, ZK, Rule
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.kafka.metadata.epoch_fencing import EPOCH_FENCING
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+
+CONTROLLED = Rule(
+    "ShutdownIsControlled", "Outside a migration, brokers obey `controlled.shutdown.enable`.", "manual",
+    modes=(KRAFT, ZK))
+
+
+class BrokerProcess(BaseChecker):
+    """Takes constant time for each event."""
+
+    name = "broker-process"
+    rules = (EPOCH_FENCING, CONTROLLED)
+    views = (View.WHOLE,)
+    consumes = frozenset({"request-accepted", "broker-state", "node-started"})
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        setting = (header.get("properties") or {}).get("controlled.shutdown.enable")
+        self._must_ask = str(setting).lower() == "true" and header.get("mode") != MIGRATION
+        #: node -> its accepted request with the highest controller epoch; -> its last state
+        self._obeyed: dict[int | None, tuple[int, Event]] = {}
+        self._states: dict[int | None, Event] = {}
+
+    def feed(self, event: Event) -> None:
+        if event.f == "node-started":
+            self._obeyed.pop(event.node, None)
+            self._states.pop(event.node, None)
+        elif event.f == "broker-state":
+            self._on_state(event)
+        elif event.value and "local_controller_epoch" in event.value:
+            self._on_obeyed(event, event.value["local_controller_epoch"])
+
+    def _on_obeyed(self, event: Event, own: int) -> None:
+        highest, obeyed = self._obeyed.get(event.node, (-1, event))
+        if own < highest:
+            self.report(
+                EPOCH_FENCING, f"At {seconds(event.time_us)} node {event.node} had the controller epoch {own}, "
+                f"although it had obeyed the controller of epoch {highest} at {seconds(obeyed.time_us)}. So it would "
+                "not refuse a deposed controller", event, (obeyed.index,))
+        epoch = (event.epochs or {}).get("controller_epoch", -1)
+        if epoch > highest:
+            self._obeyed[event.node] = epoch, event
+
+    def _on_state(self, event: Event) -> None:
+        before = self._states.get(event.node, event)
+        self._states[event.node] = event
+        if self._must_ask and (before.value["state"], event.value["state"]) == ("RUNNING", "SHUTTING_DOWN"):
+            self.report(
+                CONTROLLED, f"At {seconds(event.time_us)} broker {event.node} shut down without asking the controller "
+                "to move its leaderships, although controlled.shutdown.enable is true", event, (before.index,))

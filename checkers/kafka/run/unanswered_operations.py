@@ -1,0 +1,75 @@
+"""A kind of operation that gets no answer even from a healthy cluster was not tested, so the verdict is UNKNOWN.
+
+Rules accept a timeout as an outcome under faults, and the rules of recovery try only some kinds of operation. Example:
+each describe-acls of a run times out, also the one before the first fault. No rule then sees an ACL that is read.
+
+Only operations that never wait for another client are counted. A poll, for example, may time out in a rebalance.
+"""
+
+from typing import Any
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.observations import METADATA_READS, OFFSET_DELETIONS
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.kafka.stability.disruptions import has_known_timing
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import FAULT, INVOKE, OK, Event
+from fencepost.histories.vocabulary import MARKS
+
+#: The errors that say nothing about a server or a connection.
+_SILENT = (None, "TIMED_OUT", "NEVER_SENT")
+
+
+class UnansweredOperations(BaseChecker):
+    """The cluster counts as healthy before the first fault, and once it has recovered without a permanent one."""
+
+    name = "unanswered-operations"
+    views = (View.WHOLE,)
+    consumes = frozenset({
+        *METADATA_READS, *OFFSET_DELETIONS, "alter-client", "create-partitions", "delete-acl", "elect-leader",
+        "reassign"})
+    consumes_faults = True
+
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        return has_known_timing(header)
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        self._is_healthy = True
+        self._has_lost_nodes = False
+        #: process -> its open invocation, if the cluster has been healthy ever since
+        self._open: dict[int | None, Event] = {}
+        #: kind of operation -> its first invocation that a healthy cluster left without an answer
+        self._unanswered: dict[str, Event] = {}
+        self._answered: set[str] = set()
+
+    def feed(self, event: Event) -> None:
+        if event.type == FAULT:
+            self._on_fault(event)
+        elif event.type == INVOKE:
+            if self._is_healthy:
+                self._open[event.process] = event
+        else:
+            invocation = self._open.pop(event.process, None)
+            if event.type == OK or event.error not in (*_SILENT, "DISCONNECTED"):
+                self._answered.add(event.f)
+            elif invocation is not None and event.error in _SILENT:
+                self._unanswered.setdefault(event.f, invocation)
+
+    def _on_fault(self, event: Event) -> None:
+        if event.f == "heal":
+            self._has_lost_nodes = bool((event.value or {}).get("outside"))
+        elif event.f == "recovered":
+            self._is_healthy = not self._has_lost_nodes
+        elif event.f not in MARKS and event.error is None:
+            self._is_healthy = False
+            self._open.clear()
+
+    def finish(self) -> Result:
+        for f, invocation in self._unanswered.items():
+            if f not in self._answered:
+                self.gap(f"{f} never got an answer, not even without faults at {seconds(invocation.time_us)}, so it "
+                         "was not tested")
+        return super().finish()
