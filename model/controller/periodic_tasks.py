@@ -1,4 +1,8 @@
-"""The periodic tasks of the active controller (PeriodicTaskControlManager of 4.0)."""
+"""The periodic tasks of the active controller (PeriodicTaskControlManager of 4.0).
+
+Simplification: a no-op record is left out if the log has grown since the last one was due. It only has to keep the high
+watermark moving, and the other records have done that.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -9,6 +13,7 @@ from fencepost.model.controller.replication_control import ReplicationControl
 from fencepost.model.controller.result import Result
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer, cancel
+from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.metadata.records import NoOpRecord
 
 #: The pause before a task that has more to do runs again.
@@ -31,16 +36,19 @@ class PeriodicTasks:
 
     def __init__(
         self, node: Node, config: KafkaConfig, cluster: ClusterControl, replication: ReplicationControl,
-        run: Callable[[PeriodicTask], None],
+        image: MetadataImage, run: Callable[[PeriodicTask], None],
     ) -> None:
         self._node = node
         self._cluster = cluster
+        self._image = image
         self._run = run
+        #: The image's next offset if nothing was appended since the last no-op was due.
+        self._idle_offset = -1
         self._timers: dict[str, Timer] = {}
         self._tasks = [
             PeriodicTask("fence-stale-broker", self._fence_one_stale_broker,
                          max(1_000, config.broker_session_timeout_us // CHECKS_PER_SESSION)),
-            PeriodicTask("write-no-op", _write_no_op, config.metadata_max_idle_interval_us),
+            PeriodicTask("write-no-op", self._write_no_op, config.metadata_max_idle_interval_us),
             PeriodicTask("elect-unclean-leaders", replication.elect_unclean_leaders,
                          config.unclean_leader_election_interval_us),
         ]
@@ -68,6 +76,7 @@ class PeriodicTasks:
     def _fence_one_stale_broker(self) -> Result:
         return self._cluster.fence_one_stale_broker(self._node.now_us)
 
-
-def _write_no_op() -> Result:
-    return Result([NoOpRecord()], response=False)
+    def _write_no_op(self) -> Result:
+        records = [NoOpRecord()] if self._image.next_offset == self._idle_offset else []
+        self._idle_offset = self._image.next_offset + len(records)
+        return Result(records, response=False)

@@ -134,7 +134,7 @@ class QuorumController:
             config, self.cluster, topics, self.replication, self.configuration,
             composer(AclControl)(self.image), composer(ClientControl)(self.image))
         self._late = composer(LateRequests)()
-        self._tasks = PeriodicTasks(node, config, self.cluster, self.replication, self._task_is_due)
+        self._tasks = PeriodicTasks(node, config, self.cluster, self.replication, self.image, self._task_is_due)
         self.queue = EventQueue(node)
         self._deferred: deque[Deferred] = deque()
         self.is_active, self.controller_epoch = False, NOT_ACTIVE
