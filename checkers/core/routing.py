@@ -1,7 +1,6 @@
 """The form in which checkers get events."""
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Any
 
 from fencepost.histories.event import Event
@@ -20,25 +19,3 @@ class ClientEvent(Event):
     """The parameter type of a handler that is chosen only for events with a process."""
 
     process: int
-
-
-@dataclass(slots=True, init=False)
-class SlottedEvent:
-    """Stands in for an `Event`, but is not a tuple.
-
-    The checkers read about 30 fields of each event, and Python 3.11 reads slots much faster than a tuple's fields.
-    """
-
-    index: int
-    time_us: int
-    type: str
-    f: str
-    process: int | None
-    node: int | None
-    key: str | None
-    value: Any
-    error: str | None
-    epochs: dict[str, int] | None
-
-    def _replace(self, **changes: Any) -> Event:
-        return Event(**{name: getattr(self, name) for name in Event._fields} | changes)

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable, Sequence
 from typing import Any
 
 from fencepost.checkers.core.findings import VALID, Result
-from fencepost.checkers.core.routing import Handler, SlottedEvent
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import ENSEMBLE, KAFKA_MODES, KRAFT, MIGRATION, ZK
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.kafka.migration.merged_log import MergedMetadataLog
@@ -128,12 +128,9 @@ class _Group:
     def feed(self, events: Iterable[Event], until: Collection[str] = ()) -> Event | None:
         """Pass on the events. Stop at one whose name is in `until`, and return it instead."""
         routes = self._routes
-        for recorded in events:
-            event: Any = SlottedEvent()
-            (event.index, event.time_us, event.type, event.f, event.process, event.node, event.key, event.value,
-             event.error, event.epochs) = recorded
+        for event in events:
             if event.f in until:
-                return recorded
+                return event
             by_type = routes[(0 if event.process is None else 2) + (0 if event.node is None else 1)]
             try:
                 route = by_type[event.type][event.f]

@@ -1,8 +1,8 @@
-"""Optional fast paths in C (`native/`) for the kernel's most frequent methods.
+"""Optional fast paths in C (`native/`) for the kernel's most frequent methods, and for reading an event's fields.
 
 The Python methods define the behaviour. A fast path handles the common case, without a fault, a probe or a tracer, and
 calls its Python method in every other. A run is the same with and without them. So a change to one of these methods
-needs the same change in `native/module.c`; a test compares the histories.
+needs the same change in `native/methods.h`; a test compares the histories.
 
 Without a C compiler the package installs without them. `FENCEPOST_PURE=1` in the environment switches them off.
 """
@@ -23,7 +23,7 @@ from fencepost.model.kernel.simulation import Simulation
 from fencepost.model.kernel.transport import Transport
 
 #: Increase this whenever the C code changes. A stale build with another number is ignored.
-_INTERFACE = 1
+_INTERFACE = 2
 _CLASSES = (Connection, Event, Links, Network, Node, Probes, Recorder, Reply, Scheduler, Simulation, Stream, Transport)
 
 
@@ -35,7 +35,7 @@ def _load() -> list[tuple[type, str, Any, Any]]:
     return extension.methods_for({cls.__name__: cls for cls in _CLASSES}) if extension.INTERFACE == _INTERFACE else []
 
 
-#: (class, name of the method, fast path, Python method). It is empty if the extension was not built.
+#: (class, attribute, fast path, what it replaces). It is empty if the extension was not built.
 METHODS = _load()
 
 

@@ -14,7 +14,7 @@
 
 #define FIELDS(X) \
     X(Connection, correlation) X(Connection, on_idle_end) X(Connection, pending) X(Connection, stuck) \
-    X(Connection, unanswered) \
+    X(Connection, stream) X(Connection, unanswered) \
     X(Links, cuts) X(Links, extra_latency_us) X(Links, jitter_bits) X(Links, latency_us) X(Links, loss) \
     X(Links, scheduler) \
     X(Network, _connections) \
@@ -25,7 +25,7 @@
     X(Reply, connection) X(Reply, correlation) \
     X(Scheduler, distant) X(Scheduler, events) X(Scheduler, heap) X(Scheduler, horizon_us) X(Scheduler, now_us) \
     X(Scheduler, probes) X(Scheduler, sequence) X(Scheduler, stopped) X(Scheduler, tracer) \
-    X(Simulation, recorder) \
+    X(Simulation, failpoint_hook) X(Simulation, recorder) \
     X(Stream, bits) \
     X(Transport, _held) X(Transport, _last_arrival_us) X(Transport, _random_bits) X(Transport, alive) \
     X(Transport, client) X(Transport, client_incarnation) X(Transport, links) X(Transport, lost) X(Transport, routes) \
@@ -33,8 +33,9 @@
 
 /* The methods that have a fast path. */
 #define METHODS(X) \
-    X(Connection, deliver) X(Connection, deliver_response) X(Network, request) X(Node, deliver) X(Node, observe) \
-    X(Node, request) X(Node, schedule) X(Reply, send) X(Scheduler, _run_heap) X(Stream, below) X(Transport, transmit)
+    X(Connection, deliver) X(Connection, deliver_response) X(Connection, send) X(Network, request) X(Node, at_point) \
+    X(Node, deliver) X(Node, observe) X(Node, request) X(Node, schedule) X(Reply, push) X(Reply, send) \
+    X(Scheduler, _run_heap) X(Stream, below) X(Transport, transmit)
 
 #define NAMES(X) X(_add) X(deliver) X(deliver_response) X(error) X(key) X(observe) X(on_idle_end) X(request) \
     X(time_out) X(transmit) X(value)
@@ -52,9 +53,10 @@ NAMES(DECLARE_NAME)
 #define FIELD(object, class, field) (*(PyObject **)((char *)(object) + class##_##field##_offset))
 #define IS(object, class) is_instance(object, class##_type)
 
-/* As in ../scheduler.py and ../transport.py. */
+/* As in ../scheduler.py, ../transport.py and ../connection.py. */
 enum { TIME_US, SEQUENCE, CALLBACK, ARGS, NODE, INCARNATION, ENTRY_SIZE };
 enum { TO_SERVER, TO_CLIENT };
+enum { MESSAGE = -1 };
 
 /* The sum of a few numbers below this limit cannot overflow. */
 #define NUMBER_LIMIT (1LL << 60)
