@@ -8,6 +8,8 @@ An error is reported only if nothing in the history could explain it:
 - A topic or a group is not authorised, but no broker has denied anything.
 - A topic is unknown after all servers have recovered, but it was created before the heal and never deleted.
 - A sequence is out of order, but every earlier write to the partition succeeded, and no replica lost a record.
+- A topic already exists, says a quick response after the recovery, but nobody had created it.
+- A consumer's leave is malformed, although the same client was able to join.
 """
 
 from typing import Any
@@ -19,12 +21,14 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, OK, Event
 
 FALSE_REFUSAL = Rule(
-    "NoFalseRefusal", "A request is refused as unauthorised, out of sequence or for an unknown topic only if it is.",
+    "NoFalseRefusal", "A permanent refusal, such as a denial or a wrong sequence, states a true fact.",
     "manual", assumes=INTACT_RECORDS)
 
 _ON_PARTITION = ("produce", "list-offsets", "final-read")
 _ON_TOPIC = ("describe-config", "alter-config")
 _ON_GROUP = ("poll", "subscribe", "commit-offsets", "fetch-offsets")
+#: No timeout is this short, so a faster response is not that of a retry.
+_QUICK_US = 100_000
 
 
 class FalseRefusals(BaseChecker):
@@ -36,7 +40,7 @@ class FalseRefusals(BaseChecker):
     needs = frozenset({"authorised", "log-truncate"})
     consumes = frozenset({
         *_ON_PARTITION, *_ON_TOPIC, *_ON_GROUP, "create-topic", "delete-topic", "authorised", "log-truncate",
-        "disk-lost", "replica-stopped", "heal", "recovered"})
+        "disk-lost", "replica-stopped", "heal", "recovered", "consumer-state"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -50,9 +54,31 @@ class FalseRefusals(BaseChecker):
         self._with_gaps: set[str] = set()
         #: process -> whether its open operation began after the recovery
         self._is_late: dict[int, bool] = {}
+        #: topic -> the request to create it; None if there were several, or if the topic existed before
+        self._first_creations: dict[str | None, Event | None] = {}
 
     def handler_for(self, event: Event) -> Handler | None:
+        if event.f == "consumer-state":
+            return self._on_consumer
+        if event.f == "create-topic" and event.process is not None:
+            return self._on_creation
         return self._on_other if event.process is None else self._on_operation
+
+    def _on_consumer(self, event: Event) -> None:
+        if event.error == "INVALID_REQUEST" and event.value["state"] == "left":
+            self.report(FALSE_REFUSAL, f"The leave of member {event.value['member']} from group {event.key} was "
+                        "refused with INVALID_REQUEST, although its client had been able to join", event)
+
+    def _on_creation(self, event: ClientEvent) -> None:
+        first = self._first_creations.get(event.key)
+        if event.type == INVOKE:
+            is_new = self._has_recovered and event.key not in self._first_creations and not any(
+                name.startswith(f"{event.key}-") for name in self.state.metadata.partitions)
+            self._first_creations[event.key] = event if is_new else None
+        elif event.error == "TOPIC_ALREADY_EXISTS" and first and event.time_us < first.time_us + _QUICK_US:
+            self.report(FALSE_REFUSAL, f"A client's create-topic {event.key} was refused with {event.error}, although "
+                        "nobody else had created that topic", event, (first.index,))
+        self._on_operation(event)
 
     def _on_other(self, event: Event) -> None:
         if event.f == "authorised":

@@ -45,3 +45,23 @@ def test_a_refusal_needs_a_reason(
     history.add(INVOKE, "produce", process=0, key=key, value=WRITE)
     history.add(FAIL, "produce", process=0, key=key, value=WRITE, error=error)
     assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * is_false
+
+
+@pytest.mark.parametrize(("topic", "before", "is_false"), [
+    ("new", recover, True), (TOPIC, recover, False), ("new", lambda history: None, False),
+    ("new", lambda history: (history.asks("create-topic", "new", {}, INFO, {}), recover(history)), False)])
+def test_a_topic_exists_only_if_it_was_created(
+    topic: str, before: Callable[[PartitionHistory], object], is_false: bool
+) -> None:
+    history = PartitionHistory()
+    before(history)
+    history.add(INVOKE, "create-topic", process=0, key=topic, value={})
+    history.add(INFO, "create-topic", process=0, key=topic, error="TOPIC_ALREADY_EXISTS")
+    assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * is_false
+
+
+@pytest.mark.parametrize(("error", "is_false"), [("INVALID_REQUEST", True), ("NOT_COORDINATOR", False), (None, False)])
+def test_a_leave_is_not_malformed(error: str | None, is_false: bool) -> None:
+    history = PartitionHistory()
+    history.add("observe", "consumer-state", node=1001, key="g", value={"state": "left", "member": "m"}, error=error)
+    assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * is_false
