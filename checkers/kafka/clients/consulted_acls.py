@@ -9,6 +9,7 @@ Only ACLs that reached every broker before the first fault count. A broker that 
 
 from typing import Any
 
+from fencepost.checkers.core.routing import ClientEvent, Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.clients.access import DenialEnforced, needed_permissions
@@ -16,7 +17,7 @@ from fencepost.checkers.kafka.stability.disruptions import has_known_timing
 from fencepost.checkers.state.fault_windows import FOREVER_US
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.event import FAULT, INVOKE, OK, Event
 from fencepost.histories.vocabulary import MARKS
 
 CONSULTED = Rule(
@@ -56,26 +57,39 @@ class ConsultedAcls(BaseChecker):
         self._decided: dict[tuple[str, str, str | None], int] = {}
         self._open: dict[int, Event] = {}
 
-    def feed(self, event: Event) -> None:
-        value, process = event.value, event.process
-        if event.f == "authorised":
-            self._decided[value["principal"], value["operation"], event.key] = event.index
-        elif process is None:
-            if event.f not in MARKS and event.error is None:
-                self._first_fault_us = min(self._first_fault_us, event.time_us)
-        elif event.type == INVOKE:
-            self._open[process] = event
-            if event.f == "delete-acl":
-                self._deleted.add((event.key, _acl(event)))
-                self._acls.get(event.key, {}).pop(_acl(event), None)
-        elif event.type == OK and event.f != "delete-acl":
-            invocation = self._open[process]
-            if event.f != "create-acl":
-                self._check(invocation, event, self._principals[process % len(self._principals)])
-            elif (event.key, _acl(invocation)) not in self._deleted:
-                self._acls.setdefault(event.key, {}).setdefault(_acl(invocation), event)
+    def handler_for(self, event: Event) -> Handler | None:
+        if event.process is None:
+            return self._on_fault if event.type == FAULT else self._on_decision
+        if event.f == "delete-acl":
+            return self._on_deletion if event.type == INVOKE else None
+        return {INVOKE: self._on_invocation, OK: self._on_created if event.f == "create-acl" else self._check}.get(
+            event.type)
 
-    def _check(self, invocation: Event, event: Event, principal: str) -> None:
+    def _on_fault(self, event: Event) -> None:
+        if event.f not in MARKS and event.error is None:
+            self._first_fault_us = min(self._first_fault_us, event.time_us)
+
+    def _on_decision(self, event: Event) -> None:
+        self._decided[event.value["principal"], event.value["operation"], event.key] = event.index
+
+    def _on_invocation(self, event: ClientEvent) -> None:
+        self._open[event.process] = event
+
+    def _on_deletion(self, event: Event) -> None:
+        self._deleted.add((event.key, _acl(event)))
+        self._acls.get(event.key, {}).pop(_acl(event), None)
+
+    def _on_created(self, event: ClientEvent) -> None:
+        acl = _acl(self._open[event.process])
+        if (event.key, acl) not in self._deleted and event.time_us + _SPREAD_US <= self._first_fault_us:
+            self._acls.setdefault(event.key, {}).setdefault(acl, event)
+
+    def _check(self, event: ClientEvent) -> None:
+        if event.f == "produce" and f"topic:{(event.key or '').rpartition('-')[0]}" not in self._acls:
+            return  # The usual case.
+        if event.f == "poll" and not event.value["records"]:
+            return
+        invocation, principal = self._open[event.process], self._principals[event.process % len(self._principals)]
         for operation, resource_type, name in needed_permissions(invocation, event):
             resource = f"{resource_type}:{name}"
             acls = self._acls.get(resource)

@@ -13,13 +13,14 @@ leader.imbalance.check.interval.seconds is 5. By 10 s a healthy controller must 
 from collections import Counter
 from typing import Any
 
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import INTACT_CLOCKS, KRAFT, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.stability.disruptions import has_known_timing
-from fencepost.checkers.state.metadata_view import NO_LEADER, Changes, PartitionMetadata
+from fencepost.checkers.state.metadata_view import NO_LEADER, Changes, PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import FAULT, Event
+from fencepost.histories.event import FAULT, INVOKE, Event
 
 LAGGING = Rule(
     "LaggingFollowerRemoved", "A healthy leader drops a follower that lags for 1.5 times `replica.lag.time.max.ms`.",
@@ -34,7 +35,7 @@ _LAG, _BALANCE = "replica_lag_time_max_us", "leader_imbalance_check_interval_us"
 
 
 class _PeriodicWork(BaseChecker):
-    """Deadlines are checked before an event, because a fault or a change removes the evidence that one had passed."""
+    """Deadlines are checked when the awaited state changes, and at each event of the nemesis."""
 
     consumes_faults = True
 
@@ -47,10 +48,11 @@ class _PeriodicWork(BaseChecker):
 class _Leader:
     """start: its `leader-start`. waiting: the event since which its high watermark has been stuck below its log end."""
 
-    __slots__ = ("end_offset", "high_watermark", "is_proposing", "start", "waiting")
+    __slots__ = ("end_offset", "high_watermark", "is_proposing", "isr", "start", "waiting")
 
     def __init__(self, start: Event) -> None:
         self.start = start
+        self.isr: list[int] = start.value["isr"]
         self.end_offset: int = start.value["end_offset"]
         self.high_watermark: int = start.value["high_watermark"]
         self.is_proposing = False
@@ -58,72 +60,93 @@ class _Leader:
 
 
 class LaggingFollowers(_PeriodicWork):
-    """Takes constant time for each event of a replica."""
+    """A follower lags if the high watermark stands still although the ISR is large enough. Constant time per event."""
 
     name = "lagging-followers"
     rules = (LAGGING,)
     needs = frozenset({"log-append", "isr-proposed"})
     consumes = needs | {
-        "high-watermark", "isr-changed", "leader-start", "follower-start", "replica-stopped", "node-stopped"}
+        "high-watermark", "isr-changed", "leader-start", "follower-start", "replica-stopped", "node-stopped",
+        "alter-config", "alter-client"}
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._limit_us: int = header["timing"][_LAG] * 3 // 2 + _MARGIN_US
-        #: partition -> the leader that started last, until it stops
-        self._leaders: dict[str | None, _Leader] = {}
+        #: (broker, partition) -> its leadership
+        self._leaders: dict[tuple[int | None, str | None], _Leader] = {}
+        #: Whether min.insync.replicas may differ from what leaders reported at their start.
+        self._may_need_all = False
 
-    def before(self, event: Event) -> None:
-        name = event.f
-        if event.type == FAULT or name == "node-stopped":
-            for each in self._leaders.values():
-                self._check(each, event)
-            if name == "node-stopped":
-                self._leaders = {key: each for key, each in self._leaders.items() if each.start.node != event.node}
-            return
-        leader = self._leaders.get(event.key)
-        if leader is not None and leader.waiting and event.time_us > leader.waiting.time_us + self._limit_us:
-            self._check(leader, event)
-        if name == "leader-start":
-            self._leaders[event.key] = _Leader(event)
-        elif leader is not None and leader.start.node == event.node:
-            self._follow(leader, event)
+    def handler_for(self, event: Event) -> Handler | None:
+        if event.type == FAULT:
+            return self._check_all
+        if event.process is not None:
+            return self._on_setting if event.type == INVOKE else None
+        handlers: dict[str, Handler] = {
+            "log-append": self._on_append, "high-watermark": self._on_high_watermark, "node-stopped": self._on_stopped}
+        handler: Handler = handlers.get(event.f, self._on_role)
+        return handler
 
-    def _follow(self, leader: _Leader, event: Event) -> None:
-        name, value = event.f, event.value
-        if name == "log-append":
-            leader.end_offset = value["base_offset"] + value.get("count", len(value["records"]))
-            leader.waiting = leader.waiting or event
-            return
-        if name == "high-watermark":
+    def _on_setting(self, event: Event) -> None:
+        self._may_need_all |= event.value.get("name") == "min.insync.replicas"
+
+    def _on_append(self, event: Event) -> None:
+        value = event.value
+        if value["role"] == "leader" and (leader := self._leaders.get((event.node, event.key))):
+            leader.end_offset = value["base_offset"] + (value["count"] if "count" in value else len(value["records"]))
+            if leader.waiting is None:
+                leader.waiting = event
+
+    def _on_high_watermark(self, event: Event) -> None:
+        value = event.value
+        if value["role"] == "leader" and (leader := self._leaders.get((event.node, event.key))):
+            if leader.waiting is not None and event.time_us - leader.waiting.time_us > self._limit_us:
+                self._check(leader, event)
             leader.high_watermark = value["high_watermark"]
-        elif name == "isr-proposed":
-            leader.is_proposing = True
-        elif name == "isr-changed":
-            # A change in the metadata may or may not be the one that was proposed.
-            leader.is_proposing &= value.get("why") not in ("answer", "reverted")
-        else:
-            del self._leaders[event.key]
-        leader.waiting = event if leader.high_watermark < leader.end_offset else None
+            leader.waiting = event if leader.high_watermark < leader.end_offset else None
+
+    def _on_role(self, event: Event) -> None:
+        replica = event.node, event.key
+        leader = self._leaders.pop(replica, None)
+        if leader is not None and leader.waiting is not None:
+            self._check(leader, event)
+        if event.f == "leader-start":
+            self._leaders[replica] = _Leader(event)
+        elif leader is not None and event.f in ("isr-proposed", "isr-changed"):
+            self._leaders[replica] = leader
+            leader.waiting = leader.waiting and event
+            if event.f == "isr-proposed":
+                leader.is_proposing = True
+            else:
+                leader.isr = event.value["isr"]
+                # A change in the metadata may or may not be the one that was proposed.
+                leader.is_proposing &= event.value["why"] not in ("answer", "reverted")
+
+    def _on_stopped(self, event: Event) -> None:
+        self._leaders = {replica: each for replica, each in self._leaders.items() if replica[0] != event.node}
+
+    def _check_all(self, event: Event) -> None:
+        for leader in self._leaders.values():
+            if leader.waiting is not None:
+                self._check(leader, event)
 
     def _check(self, leader: _Leader, event: Event) -> None:
-        waiting, node = leader.waiting, leader.start.node or 0
-        if waiting is None or leader.is_proposing:
+        waiting, start = leader.waiting, leader.start
+        if waiting is None or leader.is_proposing or event.time_us <= waiting.time_us + self._limit_us:
             return
-        due_us = max(waiting.time_us, self.state.faults.healthy_since((node,))) + self._limit_us
-        if event.time_us <= due_us:
-            return
-        partition = self.state.ledger.of(leader.start)
-        view = partition.leaders[node]
-        behind = [member for member in view.isr
-                  if member in partition.replicas and partition.replicas[member].end <= leader.high_watermark]
-        # With too small an ISR the high watermark stands still, so it does not show what the leader knows.
-        if behind and len(view.isr) >= view.min_isr:
+        needed, replicas = start.value["min_isr"], len(start.value["replicas"])
+        if self._may_need_all or needed == replicas:
+            # The minimum is capped at the number of replicas, which a reassignment may have raised.
+            state = self.state.metadata.partitions.get(identity(start.key or "", start.value["topic_id"]))
+            needed = max(replicas, len(state.replicas) if state else 0)
+        due_us = max(waiting.time_us, self.state.faults.healthy_since((start.node or 0,))) + self._limit_us
+        if event.time_us > due_us and len(leader.isr) >= needed:
             leader.is_proposing = True  # Report each wait once.
             self.report(
-                LAGGING, f"Broker {behind[0]} has lacked offset {leader.high_watermark} of {partition.key} since "
-                f"{seconds(waiting.time_us)}. The leader {node} was healthy, and should have proposed an ISR without "
-                f"it by {seconds(due_us)}. At {seconds(event.time_us)} it had not", event, (waiting.index,), node,
-                partition.key)
+                LAGGING, f"The high watermark of {start.key} has stood at {leader.high_watermark}, below the log's "
+                f"end, since {seconds(waiting.time_us)}. The leader {start.node} was healthy, and should have proposed "
+                f"to shrink the ISR {leader.isr} by {seconds(due_us)}. At {seconds(event.time_us)} it had not", event,
+                (waiting.index,), start.node, start.key)
 
 
 class PreferredLeaders(_PeriodicWork):
@@ -149,25 +172,31 @@ class PreferredLeaders(_PeriodicWork):
             self._limit_us += timing.get("isr_change_max_delay_us", 0) + timing.get("isr_change_check_interval_us", 0)
         self._percentage = int((header.get("properties") or {}).get("leader.imbalance.per.broker.percentage", 10))
         self._claim: Event | None = None
-        #: The partitions that another replica leads than the preferred one.
+        #: The partitions whose preferred replica is in the ISR, but does not lead.
         self._displaced: dict[str, PartitionMetadata] = {}
         #: (partition, preferred replica) -> the event since which it could have been elected
         self._electable: dict[tuple[str, int], Event] = {}
+        #: broker -> the number of partitions that prefer it; empty during a reassignment. None if it is outdated.
+        self._shares: Counter[int] | None = None
         #: No deadline is earlier.
         self._due_us = 0
         #: In ZooKeeper mode: the brokers in controlled shutdown, which the metadata does not show.
         self._stopping: set[int | None] = set()
 
-    def before(self, event: Event) -> None:
+    def handler_for(self, event: Event) -> Handler | None:
+        return self._on_applied if event.f == "metadata-applied" else self._on_other
+
+    def _on_applied(self, event: Event) -> None:
+        changes = self.state.metadata.changes
+        if changes is not None and changes.order:
+            if event.time_us > self._due_us and self._claim is not None:
+                self._check(self._claim, event)
+            self._on_changes(changes, event)
+
+    def _on_other(self, event: Event) -> None:
         if event.time_us > self._due_us and self._claim is not None:
             self._check(self._claim, event)
-
-    def feed(self, event: Event) -> None:
-        if event.f == "metadata-applied":
-            changes = self.state.metadata.changes
-            if changes is not None and changes.order:
-                self._on_changes(changes, event)
-        elif event.f == "controller-claimed":
+        if event.f == "controller-claimed":
             self._claim = event
         elif event.f == "controlled-shutdown":
             self._stopping.add(event.value["broker"])
@@ -179,27 +208,33 @@ class PreferredLeaders(_PeriodicWork):
 
     def _on_changes(self, changes: Changes, event: Event) -> None:
         for change in changes.partitions:
-            state = change.after
-            if state is None or state.leader in (NO_LEADER, *state.replicas[:1]):
+            before, state = change.before, change.after
+            if not before or not state or before.replicas != state.replicas or _is_moving(before) or _is_moving(state):
+                self._shares = None
+            # Only the partitions that might be electable are kept, because each change looks at all of them.
+            if not state or not state.replicas or state.leader == NO_LEADER or state.leader == state.replicas[0] or (
+                    state.replicas[0] not in state.isr or _is_moving(state)):
                 self._displaced.pop(change.partition, None)
             else:
                 self._displaced[change.partition] = state
-        self._electable = {each: self._electable.get(each, event) for each in self._find_electable()}
+        if self._displaced or self._electable:
+            self._electable = {each: self._electable.get(each, event) for each in self._find_electable()}
 
     def _find_electable(self) -> list[tuple[str, int]]:
+        """On ZooKeeper, a reassignment suspends the balance, and a broker may lack a share of its partitions."""
         partitions, brokers = self.state.metadata.partitions, self.state.metadata.brokers
-        found = [
-            (name, first) for name, state in self._displaced.items() for first in state.replicas[:1]
-            if first in state.isr and first in brokers and brokers[first].eligible and not _is_moving(state)
-            and not self._may_be_deleted(name)]
+        found = [(name, first) for name, state in self._displaced.items()
+                 if (first := state.replicas[0]) in brokers and brokers[first].eligible
+                 and not self._may_be_deleted(name)]
         if not found or not self._zookeepers:
             return found
-        # On ZooKeeper, a reassignment suspends the balance, and a broker may lack a share of its partitions.
-        if any(map(_is_moving, partitions.values())):
-            return []
-        preferred = Counter(first for state in partitions.values() for first in state.replicas[:1])
-        lacking = Counter(first for _, first in found)
-        return [(name, first) for name, first in found if 100 * lacking[first] > self._percentage * preferred[first]]
+        if self._shares is None:
+            is_suspended = any(map(_is_moving, partitions.values()))
+            self._shares = Counter(() if is_suspended else [
+                state.replicas[0] for state in partitions.values() if state.replicas])
+        shares, lacking = self._shares, [first for _, first in found]
+        is_short = {first: 100 * lacking.count(first) > self._percentage * shares[first] for first in shares}
+        return [each for each in found if is_short.get(each[1])]
 
     def _check(self, claim: Event, event: Event) -> None:
         self._due_us = event.time_us + self._limit_us

@@ -7,6 +7,7 @@ update them, their trees are still equal, but the client never hears of the chan
 
 from typing import Any
 
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
@@ -17,7 +18,7 @@ CURRENT = Rule(
     "ZkStatCurrent", "A response's `mzxid` and `pzxid` reflect every change up to its zxid.", "guide",
     modes=WITH_ZOOKEEPER)
 
-_WRITES = ("Create", "SetData", "Delete")
+_WRITES = frozenset({"Create", "SetData", "Delete"})
 
 
 class ZooKeeperStats(BaseChecker):
@@ -35,27 +36,26 @@ class ZooKeeperStats(BaseChecker):
         self._data: dict[str, tuple[int, int]] = {}
         self._children: dict[str, tuple[int, int]] = {}
 
-    def feed(self, event: Event) -> None:
+    def handler_for(self, event: Event) -> Handler | None:
+        return self._on_session if event.f == "zk-session" else self._on_answered
+
+    def _on_session(self, event: Event) -> None:
+        for path in event.value.get("removed", ()):
+            _note(self._children, _parent(path), event)
+
+    def _on_answered(self, event: Event) -> None:
         value = event.value
-        if event.f == "zk-session":
-            for path in value.get("removed", ()):
-                _note(self._children, _parent(path), event)
-            return
-        path, operation = value["path"], value["operation"]
+        path = value["path"]
         # The response to a write has the zxid of that write.
-        if operation in _WRITES and event.error is None:
-            if operation != "SetData":
+        if value["operation"] in _WRITES and event.error is None:
+            if value["operation"] != "SetData":
                 _note(self._children, _parent(path), event)
-            if operation != "Delete":
+            if value["operation"] != "Delete":
                 _note(self._data, path, event)
-        if "pzxid" not in value:
-            return
-        known = self._children.get(path)
-        if known is not None and value["pzxid"] < known[0] <= value["zxid"]:
-            self._report(event, "pzxid", "children", known)
-        known = self._data.get(path)
-        if known is not None and value["mzxid"] < known[0] <= value["zxid"]:
-            self._report(event, "mzxid", "data", known)
+        if path in self._children and "pzxid" in value and value["pzxid"] < self._children[path][0] <= value["zxid"]:
+            self._report(event, "pzxid", "children", self._children[path])
+        if path in self._data and "mzxid" in value and value["mzxid"] < self._data[path][0] <= value["zxid"]:
+            self._report(event, "mzxid", "data", self._data[path])
 
     def _report(self, event: Event, field: str, what: str, known: tuple[int, int]) -> None:
         value = event.value

@@ -33,7 +33,8 @@ def lagging(isr: tuple[int, ...] = (1, 2, 3), **header: Any) -> PartitionHistory
     """Broker 3 does not fetch the record that the leader 1 has appended."""
     history = PartitionHistory(**HEADER, **header)
     history.leads(1, 0, isr)
-    history.everyone_writes(0, "a", nodes=(1, 2))
+    history.writes(1, 0, "a", role="leader")
+    history.writes(2, 0, "a")
     return history
 
 
@@ -56,6 +57,9 @@ def test_only_a_healthy_leader_without_a_proposal_must_act(step: Step, is_broken
 
 def test_the_high_watermark_may_stand_still_while_the_isr_is_too_small() -> None:
     assert broken_at(lagging((1, 3), properties={"min.insync.replicas": "3"}), 9 * SECOND, LaggingFollowers) == []
+    history = lagging((1, 3))
+    history.add(INVOKE, "alter-config", process=0, key=TOPIC, value={"name": "min.insync.replicas", "value": "3"})
+    assert broken_at(history, 9 * SECOND, LaggingFollowers) == []
 
 
 def displaced(**header: Any) -> PartitionHistory:
