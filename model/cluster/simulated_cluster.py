@@ -91,8 +91,8 @@ class SimulatedCluster(DiskFaults):
             self.simulation.scheduler.probes = None
 
     def on_general_points(self, points: Sequence[str], hook: ProbeHook) -> None:
-        """Call the hook at these messages, fsyncs and observations."""
-        self.simulation.scheduler.probes = Probes(points, hook)
+        """Call the hook at these messages, fsyncs and observations, instead of those given before."""
+        self.simulation.scheduler.probes = Probes(points, hook) if points else None
 
     # --- faults ---------------------------------------------------------------------------------------------------
 

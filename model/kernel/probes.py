@@ -28,9 +28,11 @@ class Probes:
     def __init__(self, points: Collection[str], hook: ProbeHook) -> None:
         self._hook = hook
         self._points = frozenset(points)
-        self.sends, self.receipts, self.observations, self._syncing, self._synced = (
-            {point.removeprefix(prefix): point for point in points if point.startswith(prefix)}
-            for prefix in ("sent:", "received:", "observed:", "syncing:", "synced:"))
+        families: dict[str, dict[str, str]] = {"sent": {}, "received": {}, "observed": {}, "syncing": {}, "synced": {}}
+        self.sends, self.receipts, self.observations, self._syncing, self._synced = families.values()
+        for point in points:
+            family, _, name = point.partition(":")
+            families.get(family, {})[name] = point
 
     def sent(self, connection: "Transport", direction: int, item: "Item") -> None:
         """Report a message that leaves its sender."""

@@ -33,14 +33,13 @@ class Triggers:
         #: The triggers that do not count yet, by the name of the fault that they come after.
         self._dormant: dict[str, list[_Wait]] = {}
         self._begun: dict[str, None] = {}
+        #: The general points that the cluster reports. Each report costs time, so they are only the awaited ones.
+        self._probed: list[str] = []
 
     def listen(self, triggers: Iterable[Trigger]) -> None:
-        """Ask the cluster to report the points of these triggers, and no others."""
-        points = dict.fromkeys(trigger.point for trigger in triggers if trigger.point not in (FAULT_BEGAN, FAULT_ENDED))
-        if not all(map(is_general, points)):
+        """Ask the cluster to report its failpoints, if one of these triggers needs that."""
+        if not all(is_general(trigger.point) for trigger in triggers):
             self._cluster.on_point(self._on_point)
-        if any(map(is_general, points)):
-            self._cluster.on_general_points(tuple(points), self._on_point)
 
     def wait(self, trigger: Trigger, on_fire: OnFire, index: int) -> None:
         """Call `on_fire` in an event of its own, once the trigger has fired and its delay has passed."""
@@ -59,6 +58,7 @@ class Triggers:
     def clear(self) -> None:
         """Stop waiting."""
         self._cluster.on_point(None)
+        self._probed.clear()
         self._waiting.clear()
         self._dormant.clear()
 
@@ -69,15 +69,25 @@ class Triggers:
         else:
             key = f"{point} {after}" if point in (FAULT_BEGAN, FAULT_ENDED) else point
             self._waiting.setdefault(key, []).append(wait)
+            if key == point and is_general(point) and point not in self._probed:
+                self._probe([*self._probed, point])
+
+    def _probe(self, points: list[str]) -> None:
+        self._probed = points
+        self._cluster.on_general_points(tuple(points), self._on_point)
 
     def _on_point(self, point: str, node: int, peer: int | None = None, socket: Any = None) -> None:
-        if self._waiting.get(point) and self._can_be_hit(node):
+        if not self._waiting.get(point):
+            if point in self._probed:
+                self._probe([other for other in self._probed if other != point])
+        elif self._can_be_hit(node):
             self._reach(point, Occurrence(node, peer if self._can_be_hit(peer) else None, socket))
 
     def _can_be_hit(self, node: int | None) -> bool:
         """Return False for the operator's client, which must undo the faults that it has requested."""
         cluster = self._cluster
-        return node in (*cluster.brokers, *cluster.controllers, *cluster.zookeepers, *cluster.client_ids)
+        return (node in cluster.brokers or node in cluster.controllers or node in cluster.zookeepers
+                or node in cluster.client_ids)
 
     def _reach(self, key: str, occurrence: Occurrence) -> None:
         waiting = self._waiting.get(key, [])
