@@ -452,13 +452,14 @@ class QuorumController:
         return True
 
     def _observe_applied(self, batch: RaftBatch) -> None:
-        records = [
-            [offset, *record_as_data(record)] for offset, record in enumerate(batch.records, batch.base_offset)
-            if type(record) not in WITHOUT_METADATA]
-        if records:
+        if batch.as_data is None:
+            batch.as_data = [
+                [offset, *record_as_data(record)] for offset, record in enumerate(batch.records, batch.base_offset)
+                if type(record) not in WITHOUT_METADATA]
+        if batch.as_data:
             value = {
                 "end_offset": batch.end_offset, "digest": self._state.committed_digest, "role": "controller",
-                "records": records,
+                "records": batch.as_data,
             }
             self._node.observe("metadata-applied", value=value, leader_epoch=batch.epoch)
 

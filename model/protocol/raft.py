@@ -11,13 +11,14 @@ from typing import Any, NamedTuple
 
 @dataclass(slots=True, unsafe_hash=True)
 class RaftBatch:
-    """Records that were appended together in one epoch. All replicas share the object, so it must not be changed.
+    """Records that were appended together in one epoch. All replicas share the object, so the records must not change.
 
     base_offset: the offset of the first record.
     epoch: the epoch of the leader that wrote the batch.
     records: metadata records or control records.
     digest: a stable hash of (epoch, records). Checkers compare logs by it.
     end_offset: the offset after the last record.
+    as_data: the metadata records for the history. The first controller that applies the batch sets it.
     """
 
     base_offset: int
@@ -25,6 +26,7 @@ class RaftBatch:
     records: tuple[Any, ...]
     digest: str
     end_offset: int = field(init=False, repr=False)
+    as_data: list[list[Any]] | None = field(default=None, init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
         self.end_offset = self.base_offset + len(self.records)

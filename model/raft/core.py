@@ -64,6 +64,14 @@ class ReplicaCore:
     has_moved: the voter set has an outdated address for this replica.
     """
 
+    # Python's fast access to attributes ends at 30 in `__dict__`, and the roles add their own.
+    __slots__ = (
+        "__dict__", "_election_file", "_has_fetched", "_initial_voters", "_listeners", "_random", "_records_log_events",
+        "_shutting_down", "_term", "_timer", "_voters_by_id", "config", "epoch", "has_moved", "high_watermark",
+        "is_voter", "leader_id", "log", "may_join", "membership", "node", "node_id", "other_voters", "own", "state",
+        "thread", "voted_id", "voter_set", "voters",
+    )
+
     voter_set: VoterSet
     voters: tuple[int, ...]
     other_voters: tuple[int, ...]

@@ -23,7 +23,7 @@ from fencepost.model.protocol.raft import (
     SnapshotId,
     UpdateVoterRequest,
 )
-from fencepost.model.raft.core import CHANNEL, FOLLOWER, UNATTACHED, ReplicaCore
+from fencepost.model.raft.core import CHANNEL, FOLLOWER, ReplicaCore
 from fencepost.model.raft.snapshots import Snapshot
 
 READY, IN_FLIGHT, BACKING_OFF = range(3)
@@ -55,7 +55,7 @@ class FollowerRole(ReplicaCore):
         cancel(self._fetch_timer)
 
     def _fetch(self) -> None:
-        """Send the next fetch, if this state fetches. No fetch may be in flight."""
+        """Send the next fetch of a follower or an unattached replica. No fetch may be in flight."""
         destination = self.leader_id if self.state == FOLLOWER and not self._leader_unreachable else self._any_server()
         if destination is None:
             return
@@ -102,8 +102,8 @@ class FollowerRole(ReplicaCore):
         return self.leader_id is not None and self.node.network.is_idle(self.node, self.leader_id, CHANNEL)
 
     def _any_server(self) -> int | None:
-        """Return a random server to ask for the leader, or None if this state does not fetch."""
-        servers = self.servers if self.state in (FOLLOWER, UNATTACHED) else ()
+        """Return a random server to ask for the leader, or None if there is none."""
+        servers = self.servers
         return self._random.choice(servers) if servers else None
 
     def _back_off_fetch(self) -> None:

@@ -349,9 +349,6 @@ class LeaderRole(ElectionRole):
 
     # --- serving fetches ------------------------------------------------------------------------------------------
 
-    def _handle_fetch(self, request: RaftFetchRequest, reply: Reply) -> None:
-        self.thread.run(self._take_fetch_request, request, reply)
-
     def _take_fetch_request(self, request: RaftFetchRequest, reply: Reply) -> None:
         error = self._fetch_error(request.current_leader_epoch)
         if request.last_fetched_epoch > request.current_leader_epoch:
@@ -452,9 +449,6 @@ class LeaderRole(ElectionRole):
         reply.send(RaftFetchResponse(error, self.leader_id, self.epoch))
 
     # --- serving snapshots ----------------------------------------------------------------------------------------
-
-    def _handle_fetch_snapshot(self, request: FetchSnapshotRequest, reply: Reply) -> None:
-        self.thread.run(self._take_snapshot_request, request, reply)
 
     def _take_snapshot_request(self, request: FetchSnapshotRequest, reply: Reply) -> None:
         error = self._fetch_error(request.current_leader_epoch)

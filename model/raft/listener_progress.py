@@ -31,8 +31,7 @@ class ListenerProgress:
 
     def advance(self, log: MetadataLog, high_watermark: int, max_records: int) -> None:
         """Hand over all batches below the high watermark. Start with a snapshot if the log starts too late."""
-        latest = log.snapshots.latest_id
-        if latest is not None and self.next_offset < log.start_offset:
+        if self.next_offset < log.file.start_offset and (latest := log.snapshots.latest_id) is not None:
             self.load(log, latest)
         while self.next_offset < high_watermark:
             batches = log.read(self.next_offset, high_watermark, max_records)

@@ -15,6 +15,7 @@ The behaviour is that of Kafka 4.0. `fencepost.raft.prevote` switches off only P
 """
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -30,7 +31,7 @@ from fencepost.model.protocol.raft import (
     UpdateVoterRequest,
     VoteRequest,
 )
-from fencepost.model.raft.core import CANDIDATE, FOLLOWER, LEADER, RESIGNED
+from fencepost.model.raft.core import CANDIDATE, FOLLOWER, LEADER, RESIGNED, UNATTACHED
 from fencepost.model.raft.follower import READY, FollowerRole
 from fencepost.model.raft.leader import NotLeaderError
 from fencepost.model.raft.snapshots import Snapshot
@@ -56,8 +57,8 @@ class RaftReplica(VoterChanges, FollowerRole):
         node.handlers[VoteRequest] = self._handle_vote
         node.handlers[BeginQuorumEpochRequest] = self._handle_begin_quorum_epoch
         node.handlers[EndQuorumEpochRequest] = self._handle_end_quorum_epoch
-        node.handlers[RaftFetchRequest] = self._handle_fetch
-        node.handlers[FetchSnapshotRequest] = self._handle_fetch_snapshot
+        node.handlers[RaftFetchRequest] = partial(self.thread.run, self._take_fetch_request)
+        node.handlers[FetchSnapshotRequest] = partial(self.thread.run, self._take_snapshot_request)
         node.handlers[ApiVersionsRequest] = self._handle_api_versions
         node.handlers[UpdateVoterRequest] = self._handle_update_voter
 
@@ -128,7 +129,7 @@ class RaftReplica(VoterChanges, FollowerRole):
     def _poll(self) -> None:
         if self._shutting_down and self.state == LEADER:
             self._resign()
-        if self._fetching == READY and self.state != LEADER:
+        if self._fetching == READY and self.state in (FOLLOWER, UNATTACHED):
             self._fetch()
         if self._on_shut_down is not None and self._may_stop():
             callback, args = self._on_shut_down
