@@ -9,6 +9,8 @@ An error is reported only if nothing in the history could explain it:
 - A topic is unknown after all servers have recovered, but it was created before the heal and never deleted.
 - A sequence is out of order, but every earlier write to the partition succeeded, and no replica lost a record.
 - A topic already exists, says a quick response after the recovery, but nobody had created it.
+- An election or a reassignment finds its topic invalid, but the topic was created and never deleted.
+- A reassignment is refused because none is in progress, but it does not ask to cancel one.
 - A consumer's leave is malformed, although the same client was able to join.
 """
 
@@ -40,7 +42,7 @@ class FalseRefusals(BaseChecker):
     needs = frozenset({"authorised", "log-truncate"})
     consumes = frozenset({
         *_ON_PARTITION, *_ON_TOPIC, *_ON_GROUP, "create-topic", "delete-topic", "authorised", "log-truncate",
-        "disk-lost", "replica-stopped", "heal", "recovered", "consumer-state"})
+        "disk-lost", "replica-stopped", "heal", "recovered", "consumer-state", "elect-leader", "reassign"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -54,12 +56,16 @@ class FalseRefusals(BaseChecker):
         self._with_gaps: set[str] = set()
         #: process -> whether its open operation began after the recovery
         self._is_late: dict[int, bool] = {}
+        #: process -> its open election or reassignment
+        self._moves: dict[int, Event] = {}
         #: topic -> the request to create it; None if there were several, or if the topic existed before
         self._first_creations: dict[str | None, Event | None] = {}
 
     def handler_for(self, event: Event) -> Handler | None:
         if event.f == "consumer-state":
             return self._on_consumer
+        if event.f in ("elect-leader", "reassign"):
+            return None if event.process is None else self._on_move
         if event.f == "create-topic" and event.process is not None:
             return self._on_creation
         return self._on_other if event.process is None else self._on_operation
@@ -68,6 +74,21 @@ class FalseRefusals(BaseChecker):
         if event.error == "INVALID_REQUEST" and event.value["state"] == "left":
             self.report(FALSE_REFUSAL, f"The leave of member {event.value['member']} from group {event.key} was "
                         "refused with INVALID_REQUEST, although its client had been able to join", event)
+
+    def _on_move(self, event: ClientEvent) -> None:
+        if event.type == INVOKE:
+            self._moves[event.process] = event
+            return
+        asked = self._moves.pop(event.process)
+        created = self._created.get((event.key or "").rpartition("-")[0])
+        if event.error == "NO_REASSIGNMENT_IN_PROGRESS" and asked.value.get("replicas") is not None:
+            why = "it did not ask to cancel one"
+        elif event.error == "INVALID_TOPIC_EXCEPTION" and created is not None:
+            why = f"the topic has existed since event {created.index}, and nobody has asked to delete it"
+        else:
+            return
+        self.report(FALSE_REFUSAL, f"A client's {event.f} {event.key} was refused with {event.error}, although {why}",
+                    event, (asked.index,))
 
     def _on_creation(self, event: ClientEvent) -> None:
         first = self._first_creations.get(event.key)

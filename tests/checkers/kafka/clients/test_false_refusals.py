@@ -65,3 +65,18 @@ def test_a_leave_is_not_malformed(error: str | None, is_false: bool) -> None:
     history = PartitionHistory()
     history.add("observe", "consumer-state", node=1001, key="g", value={"state": "left", "member": "m"}, error=error)
     assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * is_false
+
+
+@pytest.mark.parametrize(("f", "value", "error", "is_deleted", "is_false"), [
+    ("reassign", {"replicas": [1]}, "NO_REASSIGNMENT_IN_PROGRESS", False, True),
+    ("reassign", {"replicas": None}, "NO_REASSIGNMENT_IN_PROGRESS", False, False),
+    ("elect-leader", {}, "INVALID_TOPIC_EXCEPTION", False, True),
+    ("elect-leader", {}, "INVALID_TOPIC_EXCEPTION", True, False)])
+def test_a_refused_move_needs_a_reason(f: str, value: dict, error: str, is_deleted: bool, is_false: bool) -> None:
+    history = PartitionHistory()
+    history.asks("create-topic", TOPIC, {"partitions": 1}, OK, {"partitions": 1})
+    if is_deleted:
+        history.asks("delete-topic", TOPIC, {}, INFO, {})
+    history.add(INVOKE, f, process=0, key=KEY, value=value)
+    history.add(INFO, f, process=0, key=KEY, error=error)
+    assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * is_false
