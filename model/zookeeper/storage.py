@@ -157,7 +157,9 @@ class Storage:
         if snapshot is not None:
             tree.restore(snapshot)
             if self.last_zxid < snapshot.zxid:
-                # The power failed when the snapshot was durable but the end of the log was not.
+                # The power failed when the snapshot was durable but the end of the log was not. Or the process
+                # was killed before the snapshot's fsync; it must be durable before it replaces the log.
+                self._snapshot.synced(self._snapshot.written())
                 self._begin_log_after(snapshot, "recovered")
         self.catch_up(tree)
         return tree
