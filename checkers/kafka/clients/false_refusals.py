@@ -9,7 +9,8 @@ An error is reported only if nothing in the history could explain it:
 - A topic is unknown after all servers have recovered, but it was created before the heal and never deleted.
 - A sequence is out of order, but every earlier write to the partition succeeded, and no replica lost a record.
 - A topic already exists, says a quick response after the recovery, but nobody had created it.
-- An election or a reassignment finds its topic invalid, but the topic was created and never deleted.
+- An election or a reassignment finds its topic invalid or unknown, but the topic was created and never deleted. (A
+  deposed controller may not know a topic, so an unknown one must have been created before any fault on a server.)
 - A reassignment is refused because none is in progress, but it does not ask to cancel one.
 - A consumer's leave is malformed, although the same client was able to join.
 """
@@ -56,6 +57,8 @@ class FalseRefusals(BaseChecker):
         self._with_gaps: set[str] = set()
         #: process -> whether its open operation began after the recovery
         self._is_late: dict[int, bool] = {}
+        #: The topics that were created before any fault on a server.
+        self._created_early: set[str | None] = set()
         #: process -> its open election or reassignment
         self._moves: dict[int, Event] = {}
         #: topic -> the request to create it; None if there were several, or if the topic existed before
@@ -80,10 +83,14 @@ class FalseRefusals(BaseChecker):
             self._moves[event.process] = event
             return
         asked = self._moves.pop(event.process)
-        created = self._created.get((event.key or "").rpartition("-")[0])
+        topic, _, index = (event.key or "").rpartition("-")
+        created = self._created.get(topic)
+        is_known = (created is not None and topic in self._created_early and created.index < asked.index
+                    and index.isdecimal() and int(index) < created.value["partitions"])
         if event.error == "NO_REASSIGNMENT_IN_PROGRESS" and asked.value.get("replicas") is not None:
             why = "it did not ask to cancel one"
-        elif event.error == "INVALID_TOPIC_EXCEPTION" and created is not None:
+        elif created and (event.error == "INVALID_TOPIC_EXCEPTION" or (
+                event.error == "UNKNOWN_TOPIC_OR_PARTITION" and is_known)):
             why = f"the topic has existed since event {created.index}, and nobody has asked to delete it"
         else:
             return
@@ -96,6 +103,10 @@ class FalseRefusals(BaseChecker):
             is_new = self._has_recovered and event.key not in self._first_creations and not any(
                 name.startswith(f"{event.key}-") for name in self.state.metadata.partitions)
             self._first_creations[event.key] = event if is_new else None
+        elif event.type == OK:
+            servers = [node for role in ("brokers", "controllers", "zookeepers") for node in self.header.get(role, ())]
+            if self.state.faults.healthy_since(servers) == 0:
+                self._created_early.add(event.key)
         elif event.error == "TOPIC_ALREADY_EXISTS" and first and event.time_us < first.time_us + _QUICK_US:
             self.report(FALSE_REFUSAL, f"A client's create-topic {event.key} was refused with {event.error}, although "
                         "nobody else had created that topic", event, (first.index,))

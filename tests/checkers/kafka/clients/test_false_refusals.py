@@ -80,3 +80,14 @@ def test_a_refused_move_needs_a_reason(f: str, value: dict, error: str, is_delet
     history.add(INVOKE, f, process=0, key=KEY, value=value)
     history.add(INFO, f, process=0, key=KEY, error=error)
     assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * is_false
+
+
+@pytest.mark.parametrize(("key", "paused", "is_false"), [
+    (KEY, 1001, True), (KEY, 101, False), ("orders-1", 1001, False)])
+def test_a_controller_knows_a_partition_from_before_the_faults(key: str, paused: int, is_false: bool) -> None:
+    history = PartitionHistory()
+    history.add(FAULT, "pause", value={"nodes": [paused], "duration_us": 1})
+    history.asks("create-topic", TOPIC, {"partitions": 1}, OK, {"partitions": 1})
+    history.add(INVOKE, "reassign", process=0, key=key, value={"replicas": [1]})
+    history.add(INFO, "reassign", process=0, key=key, error=UNKNOWN)
+    assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * is_false
