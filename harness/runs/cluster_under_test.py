@@ -13,6 +13,7 @@ from fencepost.harness.simulation.generated_cluster import (
     GENERATED,
     GENERATED_WORDS,
     REPLICAS_WORDS,
+    given_producer_properties,
     release_of,
 )
 from fencepost.harness.simulation.spec import RunSpec, config_of
@@ -75,8 +76,8 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
     """Describe the cluster of a spec. Raises InputError if its configuration contradicts itself."""
     config = config_of(spec)
     settings = key_settings(
-        config, spec.profile, spec.properties, spec.sources, spec.topic_config, spec.producer_properties)
-    given = {**spec.properties, **spec.zookeeper_properties, **spec.consumer_properties}
+        config, spec.profile, spec.properties, spec.sources, spec.topic_config, given_producer_properties(spec))
+    given = {**spec.properties, **spec.zookeeper_properties, **spec.consumer_properties, **spec.producer_properties}
     drawn = [f"{name}={value}" for name, value in given.items() if spec.sources.get(name) == GENERATED]
     is_own = spec.profile in (AS_CONFIGURED, SHORTENED) or len(spec.sources) > len(drawn) or bool(spec.topic_config)
     if drawn or spec.draws_cluster:

@@ -8,7 +8,7 @@ from typing import Any, Self
 
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.simulation.client_settings import generate_client_settings
-from fencepost.harness.simulation.generated_cluster import GENERATED, with_generated_cluster
+from fencepost.harness.simulation.generated_cluster import GENERATED, given_producer_properties, with_generated_cluster
 from fencepost.harness.simulation.group_workload import with_member_lives
 from fencepost.harness.simulation.life_workload import with_life_cycles
 from fencepost.harness.simulation.recovered import has_recovered, have_converged
@@ -85,7 +85,7 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
                 workload, Stream(spec.seed, "transactions"), spec.shape.clients, factor, config, times,
                 spec.consumer_properties.get("isolation.level"), 2 if spec.workload_kind == TRANSACTIONS else 1)
         workload = keeping_placement(workload, spec.shape, spec.assignments)
-        if spec.producer_properties:
+        if given_producer_properties(spec):
             workload = sent_as_configured(workload, config.producer)
     return replace(spec, faults=faults, workload=workload, draws_cluster=False, workload_kind="")
 
@@ -265,7 +265,7 @@ class Execution:
             "consumer_config": config.consumer_properties, "excuses": spec.excuses,
             "recovery_us": recovery_us(spec.mode, config),
             **({"times_divided_by": SHORTENED_BY} if spec.profile == SHORTENED else {}),
-            **({"producer_properties": {"acks": config.producer.acks}} if spec.producer_properties else {}),
+            **({"producer_properties": {"acks": config.producer.acks}} if given_producer_properties(spec) else {}),
             **({"retries_without_idempotence": True} if any(map(_retries, spec.workload or ())) else {}),
             **({"transactions": True} if uses_transactions(spec) else {}),
             **({"reports_rebalances": True} if reports_rebalances(config, self.spec.workload) else {}),

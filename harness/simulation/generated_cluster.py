@@ -14,6 +14,8 @@ from fencepost.harness.simulation.setting_ranges import (
     CONSUMER_RANGES,
     ENSEMBLE_RANGES,
     ID_EXPIRY_RANGES,
+    MINOR_RANGES,
+    PRODUCER_RANGES,
     SERVER_RANGES,
     TRANSACTION_RANGES,
     random_settings,
@@ -50,7 +52,7 @@ _CHOICES_BY_MODE: dict[str, dict[str, tuple[tuple[str, ...], int]]] = {
     "kraft": {_ELR_SETTING: (("true",), 6)}, "zk": {"inter.broker.protocol.version": (("2.6",), 6)}, "migration": {}}
 #: A seed changes one in this many of the timeouts and sizes.
 _ONE_IN = (2, 4, 8)
-_COMPACTS_ONE_IN = 3
+_COMPACTS_ONE_IN, _VARIES_PRODUCERS_ONE_IN = 3, 4
 _BROKERS = ((3, 6), (4, 2), (5, 1), (6, 1))
 #: The ranges of brokers and replicas, for the terminal output.
 BROKERS_WORDS, REPLICAS_WORDS = "3 to 6 brokers", "2 to 4 replicas"
@@ -63,6 +65,11 @@ def release_of(spec: RunSpec) -> str:
     if spec.draws_cluster and spec.mode == "kraft":
         return "4.0 or 4.1"
     return "4.1" if spec.sources.get(_ELR_SETTING) == GENERATED else RELEASE_OF_MODE[spec.mode]
+
+
+def given_producer_properties(spec: RunSpec) -> dict[str, str]:
+    """Return the producers' settings that the user gave. If there are any, the workload's own acks do not apply."""
+    return {name: value for name, value in spec.producer_properties.items() if spec.sources.get(name) != GENERATED}
 
 
 def with_generated_cluster(spec: RunSpec) -> RunSpec:
@@ -98,6 +105,10 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
     compaction = Stream(spec.seed, "compaction")
     if compaction.chance(1, _COMPACTS_ONE_IN):
         servers |= random_settings(compaction, COMPACTION_RANGES, 1, needed)
+    minor, producers = Stream(spec.seed, "minor settings"), {}
+    if minor.chance(1, _VARIES_PRODUCERS_ONE_IN):
+        servers |= random_settings(minor, MINOR_RANGES[spec.mode], 2, needed)
+        producers = {} if spec.producer_properties else random_settings(minor, PRODUCER_RANGES, 2)
     if uses_transactions(spec):
         servers |= _transaction_settings(Stream(spec.seed, "transaction settings"), needed)
     consumers = random_settings(rng, CONSUMER_RANGES, one_in)
@@ -108,7 +119,8 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
         servers |= coordinators
     return replace(
         spec, properties=servers | spec.properties, consumer_properties=consumers | spec.consumer_properties,
-        zookeeper_properties=ensemble, sources=dict.fromkeys((*servers, *consumers, *ensemble), GENERATED))
+        producer_properties=producers | spec.producer_properties, zookeeper_properties=ensemble,
+        sources=dict.fromkeys((*servers, *consumers, *producers, *ensemble), GENERATED))
 
 
 def _transaction_settings(rng: Stream, needed: dict[str, str]) -> dict[str, str]:

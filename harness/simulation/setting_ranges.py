@@ -71,6 +71,16 @@ CONSUMER_RANGES: Ranges = {
     "session.timeout.ms": (10_000, 45_000), "heartbeat.interval.ms": (1500, 9000),
     "max.poll.interval.ms": (30_000, 120_000), "metadata.max.age.ms": (5000, 100_000), "retry.backoff.ms": (50, 1000),
     "fetch.max.wait.ms": (250, 2500), "max.poll.records": (1, 100)}
+#: Also in Kafka's scale. A producer must not give up before the longest request.timeout.ms.
+PRODUCER_RANGES: Ranges = {
+    "delivery.timeout.ms": (40_000, 200_000), "max.block.ms": (40_000, 120_000), "retry.backoff.max.ms": (200, 3000),
+    "max.in.flight.requests.per.connection": (1, 5)}
+_MINOR: Ranges = {"add.partitions.to.txn.retry.backoff.ms": (1, 20)}
+_MINOR_KRAFT: Ranges = {
+    **_MINOR, "fencepost.raft.max.fetch.wait.ms": (15, 60), "fencepost.raft.election.backoff.base.ms": (2, 50),
+    "unclean.leader.election.interval.ms": (100, 8000)}
+#: The settings of servers that vary only in the seeds whose producers' settings vary.
+MINOR_RANGES: dict[str, Ranges] = {"kraft": _MINOR_KRAFT, "zk": _MINOR, "migration": _MINOR_KRAFT}
 
 #: The settings of brokers in a run with transactions. The workload gives each id a part of transaction.timeout.ms.
 TRANSACTION_RANGES: Ranges = {

@@ -116,7 +116,8 @@ def drop_generated_settings(shrinker: Shrinker) -> None:
     def keeping(names: Sequence[str]) -> dict[str, Any]:
         return {field: {name: value for name, value in getattr(spec, field).items()
                         if name in names or name not in generated}
-                for field in ("properties", "consumer_properties", "zookeeper_properties", "sources")}
+                for field in ("properties", "consumer_properties", "producer_properties", "zookeeper_properties",
+                              "sources")}
 
     minimise(generated, lambda lists: shrinker.first_accepted(map(keeping, lists)))
 

@@ -10,7 +10,7 @@ from command_line import Command, in_process
 
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.generated_cluster import GENERATED, with_generated_cluster
-from fencepost.harness.simulation.setting_ranges import SERVER_RANGES
+from fencepost.harness.simulation.setting_ranges import MINOR_RANGES, PRODUCER_RANGES, SERVER_RANGES
 from fencepost.harness.simulation.spec import RunSpec, check_spec, config_of, spec_from_data
 
 SEEDS = range(200)
@@ -26,12 +26,26 @@ def test_clusters_differ_in_size_and_settings(mode: str) -> None:
     generated = [with_generated_cluster(RunSpec(seed, mode=mode, draws_cluster=True)) for seed in SEEDS]
     assert {spec.shape.brokers for spec in generated} == {3, 4, 5, 6}
     assert {spec.shape.combined for spec in generated} == ({False, True} if mode == "kraft" else {False})
-    assert {name for spec in generated for name in spec.properties} >= set(SERVER_RANGES[mode])
+    assert {name for spec in generated for name in spec.properties} >= {*SERVER_RANGES[mode], *MINOR_RANGES[mode]}
+    assert {name for spec in generated for name in spec.producer_properties} == set(PRODUCER_RANGES)
     for spec in generated:
         check_spec(spec, "generated")
         assert spec.sources == dict.fromkeys(
-            (*spec.properties, *spec.consumer_properties, *spec.zookeeper_properties), GENERATED)
+            (*spec.properties, *spec.consumer_properties, *spec.producer_properties, *spec.zookeeper_properties),
+            GENERATED)
         assert config_of(spec).kafka.default_replication_factor <= spec.shape.brokers
+
+
+def test_generated_producer_settings_leave_the_acks_to_the_workload_and_yield_to_the_users() -> None:
+    seed = next(seed for seed in SEEDS if "delivery.timeout.ms" in with_generated_cluster(
+        RunSpec(seed, draws_cluster=True)).producer_properties)
+    generated = Execution(RunSpec(seed, draws_cluster=True))
+    delivery_us = int(generated.spec.producer_properties["delivery.timeout.ms"]) * 100
+    assert generated.cluster.clients[0].producer_config.delivery_timeout_us == delivery_us
+    assert {one["acks"] for one in generated.spec.workload if one["f"] == "produce"} == {-1, 0, 1}
+    assert "producer_properties" not in generated.header
+    given = Execution(RunSpec(seed, draws_cluster=True, producer_properties={"acks": "1"}))
+    assert given.spec.producer_properties == given.header["producer_properties"] == {"acks": "1"}
 
 
 def test_combined_nodes_keep_their_registration_timeout() -> None:
