@@ -248,6 +248,10 @@ class Liveness(BaseChecker):
         # replicas as writes.
         return why or self._failed.why_too_few(state, topic_of(identity), self.state.metadata)
 
+    def _why_not_deleted(self, identity: str) -> str | None:
+        """Return why the deletion of the partition's topic cannot complete, or None. KRaft waits for no replica."""
+        return None
+
     def _why_without_leader(self, identity: str, state: PartitionMetadata) -> str | None:
         """Return why no surviving node can lead a partition, or None."""
         return self._failed.why_without_leader(state)
@@ -394,6 +398,10 @@ class Liveness(BaseChecker):
                     REASSIGNED, f"the reassignment of partition {name} has not completed (adding "
                     f"{list(partition.adding)}, removing {list(partition.removing)}), although all target "
                     f"replicas are in the ISR {isr}", event, None, others, name)
+            elif missing and (waits := self._why_not_deleted(identity)) is not None:
+                self.report(
+                    ISR, f"The ISR of partition {name} is {isr}, without the running replicas {missing}: {waits}",
+                    event, others, cause=NODE_MISSING)
             elif missing:
                 self._report_final(
                     ISR, f"the ISR of partition {name} is {isr}, without the running replicas {missing}", event,

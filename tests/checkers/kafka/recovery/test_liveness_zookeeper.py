@@ -84,6 +84,20 @@ def test_a_topic_is_deleted_as_a_whole(replica: int, expected: list[str]) -> Non
     assert sorted({violation.rule for violation in result.violations}) == expected
 
 
+@pytest.mark.parametrize(("outside", "asked_us", "fires"), [
+    ([3], 40_000_000, False), ([3], None, True), ([3], 1_000_000, True), ([202], 40_000_000, True)])
+def test_replicas_stay_out_of_the_isr_only_while_a_deletion_waits_for_a_failed_broker(
+    outside: list[int], asked_us: int | None, fires: bool
+) -> None:
+    def shrink(states: dict[int, Any]) -> None:
+        for broker in (1, 2):
+            states[broker]["broker"]["cache"]["partitions"]["orders-0/orders@1"]["isr"] = [1]
+    asked = None if asked_us is None else Event(9, asked_us, OK, "delete-topic", process=0, key="orders", value={})
+    result = check_run(shrink, outside, asked, {**PARTITION, "replicas": [1, 2, 3], "isr": [1]})
+    assert [violation.rule for violation in result.violations] == ["IsrEventuallyConverges"] * fires
+    assert [excuse.reason for excuse in result.excused] == ["outside-the-core"] * (not fires)
+
+
 def two_controllers(states: dict[int, Any]) -> None:
     states[2]["controller"] = {"active": True, "controller_epoch": 4}
 
