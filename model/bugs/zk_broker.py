@@ -8,6 +8,7 @@ from fencepost.model.broker.partition import Partition
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import PartitionRegistration
+from fencepost.model.protocol.zk_controller import UpdateMetadataRequest
 from fencepost.model.zk_broker.control_requests import ControlRequests
 
 
@@ -16,6 +17,10 @@ class ObeysAbandonedRequests(ControlRequests):
 
     def is_abandoned(self, reply: Reply) -> bool:
         return False
+
+    def must_forget_other_topics(self, request: UpdateMetadataRequest, reply: Reply) -> bool:
+        """Kafka's request has no list of topics, so its late copy removes no newer topic."""
+        return not reply.is_abandoned and super().must_forget_other_topics(request, reply)
 
 
 class ObeysZombieLeaderAndIsr(ObeysAbandonedRequests):
@@ -51,6 +56,13 @@ class KnowsNoControllerAtFirst(ControlRequests):
 
     def first_controller_epoch(self, written: int) -> int:
         return 0
+
+
+class KeepsDeletedTopics(ControlRequests):
+    """Every UpdateMetadata of a ZooKeeper-mode controller counts as a list of changes, even its first."""
+
+    def must_forget_other_topics(self, request: UpdateMetadataRequest, reply: Reply) -> bool:
+        return request.is_kraft_controller and super().must_forget_other_topics(request, reply)
 
 
 class TakesAnyLeaderEpoch(ControlRequests):
@@ -125,6 +137,13 @@ BUGS: tuple[KnownBug, ...] = (
         "power loss. A follower that also missed the new controller truncates its log to match.",
         "ReplicaManager.controllerEpoch of 3.9, from reading the source",
         ("CommittedOffsetReadable", "NoAckedRecordLost", "LeaderCompleteness"), (KnowsNoControllerAtFirst,),
+    ),
+    KnownBug(
+        "ZK-MISSED-DELETION", "zk",
+        "A broker without a ZooKeeper session misses the deletion of a topic of which it has no replica. It lists that "
+        "topic until it restarts.",
+        "KafkaController.onBrokerStartup and ZkMetadataCache.updateMetadata of 3.9",
+        ("MetadataMatchesRecords",), (KeepsDeletedTopics,),
     ),
     KnownBug(
         "KAFKA-1188", "zk",

@@ -54,9 +54,10 @@ class HybridRequestBatch(ControllerBrokerRequestBatch):
         self._is_full = True
         self._leader_and_isr = {broker_id: {} for broker_id in broker_ids}
 
-    def _send(self, broker_id: int, request_type: Any, *content: Any) -> None:
+    def _send(self, broker_id: int, request_type: Any, *content: Any, **named: Any) -> None:
         request = request_type(
-            self._node.node_id, self._context.epoch, self.broker_epoch(broker_id), *content, is_kraft_controller=True)
+            self._node.node_id, self._context.epoch, self.broker_epoch(broker_id), *content, is_kraft_controller=True,
+            **named)
         if isinstance(request, LeaderAndIsrRequest):
             request.is_full = self._is_full
         self._channels.send(broker_id, request)
@@ -86,6 +87,7 @@ class MigrationPropagator:
         partitions = [self._take_partition(image, key) for key in sorted(image.partitions)]
         batch.begin()
         batch.add_update_metadata(context.on_zookeeper, partitions)
+        batch.add_all_topics()
         batch.send()
         self._send_roles(partitions, context.on_zookeeper, is_full=True)
 
@@ -106,6 +108,7 @@ class MigrationPropagator:
         if new:
             batch.begin()
             batch.add_update_metadata(new, context.partitions())
+            batch.add_all_topics()
             batch.send()
             self._send_roles(list(context.partitions()), new, is_full=self.must_send_full_on_return())
         if partitions:

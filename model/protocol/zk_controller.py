@@ -82,7 +82,11 @@ class LeaderAndIsrResponse:
 
 @dataclass(slots=True)
 class UpdateMetadataRequest:
-    """UpdateMetadata (6): all live brokers and the changed partitions. Brokers serve Metadata requests from it."""
+    """UpdateMetadata (6): all live brokers and the changed partitions. Brokers serve Metadata requests from it.
+
+    all_topics: the id of every topic by its name, in a controller's first request to a registered broker. Kafka has no
+        such field: a KRaft controller marks a request as FULL instead, and a ZooKeeper-mode controller does neither.
+    """
 
     controller_id: int
     controller_epoch: int
@@ -90,6 +94,7 @@ class UpdateMetadataRequest:
     partitions: tuple[PartitionState, ...]
     live_brokers: tuple[int, ...]
     is_kraft_controller: bool = False
+    all_topics: dict[str, str] | None = None
 
 
 @dataclass(slots=True)

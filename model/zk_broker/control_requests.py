@@ -113,6 +113,13 @@ class ControlRequests:
         """
         return written
 
+    def must_forget_other_topics(self, request: UpdateMetadataRequest, reply: Reply) -> bool:
+        """Whether a request that names every topic removes the others, whose deletion this broker has missed.
+
+        Kafka 3.9 does that only for a KRaft controller (KAFKA-15799).
+        """
+        return True
+
     def is_stale_broker_epoch(self, broker_epoch: int) -> bool:
         """Whether the request was meant for an earlier incarnation of this broker (KIP-380). -1 means unknown."""
         return broker_epoch != -1 and broker_epoch < self._broker_epoch()
@@ -261,7 +268,10 @@ class ControlRequests:
 
     def _take_metadata(self, request: UpdateMetadataRequest, reply: Reply, error: str | None) -> None:
         if error is None:
-            for topic in self._cache.update(request):
+            deleted = []
+            if request.all_topics is not None and self.must_forget_other_topics(request, reply):
+                deleted = self._cache.keep_only(request.all_topics)
+            for topic in deleted + self._cache.update(request):
                 self._on_topic_deleted(topic)
             self._observe_accepted(request)
         reply.send(UpdateMetadataResponse(error))

@@ -93,6 +93,18 @@ class MetadataCache(MetadataImage):
                 self._update_partition(state)
         return list(gone)
 
+    def keep_only(self, topics: dict[str, str]) -> list[str]:
+        """Forget every topic but these, given as ids by name. Return the names that no topic has any more."""
+        gone = []
+        for topic, topic_id in list(self.topics.items()):
+            if topics.get(topic) != topic_id:
+                self._forget_topic(topic, topic_id)
+                # If the name is in use again, its configuration and committed offsets may be those of the new topic.
+                if topic not in topics:
+                    self.set_config("topic", topic, None)
+                    gone.append(topic)
+        return gone
+
     def _update_brokers(self, live: tuple[int, ...]) -> None:
         for broker_id in list(self.brokers):
             if broker_id not in live:

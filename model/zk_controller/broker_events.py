@@ -102,7 +102,7 @@ class BrokerEvents:
         others = [broker_id for broker_id in context.live_or_shutting_down() if broker_id not in broker_ids]
         parts.send_update_metadata(others, [])
         led = [partition for partition in context.partitions() if partition in context.leadership]
-        parts.send_update_metadata(broker_ids, led)
+        parts.send_update_metadata(broker_ids, led, is_first=True)
         replicas = context.replicas_on(broker_ids)
         parts.replicas.change(replicas, ONLINE_REPLICA)
         parts.events.do(parts.partitions.trigger_online)

@@ -283,8 +283,8 @@ class ZkController:
             self.parts.channels.add_broker(broker_id)
 
     def _update_brokers(self) -> None:
-        """The first UpdateMetadata carries brokers only."""
-        self.parts.send_update_metadata(self.parts.context.live_or_shutting_down(), [])
+        """The first UpdateMetadata carries no partitions."""
+        self.parts.send_update_metadata(self.parts.context.live_or_shutting_down(), [], is_first=True)
 
     def _observe_ready(self) -> None:
         context = self.parts.context

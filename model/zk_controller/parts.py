@@ -54,9 +54,13 @@ class ControllerParts:
         """Whether this process believes itself to be the active controller."""
         return self.active_controller_id == self.node.node_id
 
-    def send_update_metadata(self, broker_ids: list[int], partitions: list[TopicPartition]) -> None:
-        """Send the live brokers and these partitions to these brokers at once."""
+    def send_update_metadata(
+        self, broker_ids: list[int], partitions: list[TopicPartition], is_first: bool = False
+    ) -> None:
+        """Send the live brokers and these partitions to these brokers at once. The first request names every topic."""
         self.batch.begin()
+        if is_first:
+            self.batch.add_all_topics()
         self.batch.add_update_metadata(broker_ids, partitions)
         self.batch.send()
 

@@ -41,6 +41,7 @@ class ControllerBrokerRequestBatch:
         self._stop: dict[int, dict[TopicPartition, StopReplicaState]] = {}
         self._update_brokers: dict[int, None] = {}
         self._update: dict[TopicPartition, None] = {}
+        self._all_topics: dict[str, str] | None = None
 
     # --- gathering --------------------------------------------------------------------------------------------------
 
@@ -70,6 +71,17 @@ class ControllerBrokerRequestBatch:
         """Add an UpdateMetadata with all live brokers and these partitions."""
         self._update_brokers.update(dict.fromkeys(broker_ids))
         self._update.update(dict.fromkeys(partitions))
+
+    def add_all_topics(self) -> None:
+        """Name every topic in the UpdateMetadata, for brokers that may have missed a deletion.
+
+        A topic whose deletion has already removed a partition's state is left out: no later request would remove it.
+        """
+        context = self._context
+        self._all_topics = dict(context.topics)
+        for partition in context.partitions_of(context.topics_to_be_deleted):
+            if partition not in context.leadership:
+                self._all_topics.pop(partition[0], None)
 
     def _partition_state(
         self, partition: TopicPartition, state: LeaderAndIsr, leader: int, is_new: bool
@@ -113,7 +125,7 @@ class ControllerBrokerRequestBatch:
                 states.append(self._partition_state(partition, state, leader, False))
         live = tuple(context.live_or_shutting_down())
         for broker_id in self._registered(self._update_brokers):
-            self._send(broker_id, UpdateMetadataRequest, tuple(states), live)
+            self._send(broker_id, UpdateMetadataRequest, tuple(states), live, all_topics=self._all_topics)
 
     def _send_stop_replica(self) -> None:
         for broker_id in self._registered(self._stop):
@@ -122,9 +134,9 @@ class ControllerBrokerRequestBatch:
     def _registered(self, broker_ids: Iterable[int]) -> list[int]:
         return [broker_id for broker_id in sorted(broker_ids) if broker_id in self._context.live_brokers]
 
-    def _send(self, broker_id: int, request_type: Any, *content: Any) -> None:
+    def _send(self, broker_id: int, request_type: Any, *content: Any, **named: Any) -> None:
         context = self._context
-        request = request_type(self._node.node_id, context.epoch, self.broker_epoch(broker_id), *content)
+        request = request_type(self._node.node_id, context.epoch, self.broker_epoch(broker_id), *content, **named)
         self._channels.send(broker_id, request)
 
     def broker_epoch(self, broker_id: int) -> int:
