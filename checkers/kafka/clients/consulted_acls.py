@@ -49,6 +49,10 @@ class ConsultedAcls(BaseChecker):
         super().__init__(header, state)
         self._principals: tuple[str, ...] = tuple(header["principals"])
         self._super_users = [user.strip() for user in header["properties"].get("super.users", "").split(";")]
+        consumer = header.get("consumer_config") or {}
+        uses_zookeeper = consumer.get("offsets.storage") == "zookeeper" or consumer.get("dual.commit.enabled") == "true"
+        #: Consumers before Kafka 0.9 can do these operations without a broker.
+        self._unchecked = ("commit-offsets", "fetch-offsets") if uses_zookeeper else ()
         self._first_fault_us = FOREVER_US
         #: resource -> ACL -> its acknowledged creation, until a client asks to delete it
         self._acls: dict[str | None, dict[_Acl, Event]] = {}
