@@ -203,7 +203,8 @@ class LeaderRole(ElectionRole):
         self._note_idle_voters()
         period_us, fetched_us = self.config.controller_quorum_fetch_timeout_us // 2, self._leader.fetched_us
         for node_id in self.other_voters:
-            if node_id not in fetched_us or self.node.now_us - fetched_us[node_id] >= period_us:
+            is_fetching = node_id in fetched_us and self.node.now_us - fetched_us[node_id] < period_us
+            if not is_fetching or self.node.network.nodes[node_id].wall_offset_us:
                 voter = self._voter(node_id)
                 request = BeginQuorumEpochRequest(self.node_id, self.epoch, node_id, voter.directory_id)
                 self._ask_voter(voter, request, self._on_quorum_response)

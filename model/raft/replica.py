@@ -5,7 +5,8 @@ data. Under these faults, each epoch has at most one leader, and no record below
 
 The behaviour is that of Kafka 4.0. `fencepost.raft.prevote` switches off only PreVote. Differences from Kafka:
 
-- As in later releases, a voter that keeps fetching gets no BeginQuorumEpoch (KAFKA-16926). It would learn nothing.
+- As in later releases (KAFKA-16926), a voter that keeps fetching gets no BeginQuorumEpoch. It would learn nothing.
+  A voter with a wrong clock still gets it, because any message makes it notice that its timers have expired.
 - A replica syncs its files when it starts, so it never acts on unsynced data of an earlier process. Kafka does not. A
   voter that is killed between a write and its fsync can, after a restart and until its next append, acknowledge records
   that are only in the page cache. Losing them takes a kill and then a power loss of the same host.
@@ -71,7 +72,7 @@ class RaftReplica(VoterChanges, FollowerRole):
     @property
     def log_end_offset(self) -> int:
         """The log end offset, without batches that are still lingering (see `next_offset`)."""
-        return self.log.end_offset
+        return self.log.file.end_offset
 
     @property
     def latest_snapshot_id(self) -> SnapshotId | None:
