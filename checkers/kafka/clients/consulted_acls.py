@@ -64,6 +64,8 @@ class ConsultedAcls(BaseChecker):
     def handler_for(self, event: Event) -> Handler | None:
         if event.process is None:
             return self._on_fault if event.type == FAULT else self._on_decision
+        if event.f in self._unchecked:
+            return None
         if event.f == "delete-acl":
             return self._on_deletion if event.type == INVOKE else None
         return {INVOKE: self._on_invocation, OK: self._on_created if event.f == "create-acl" else self._check}.get(

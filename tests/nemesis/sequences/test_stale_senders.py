@@ -89,7 +89,7 @@ def test_a_coordinator_that_accepts_an_old_generation_is_detected(monkeypatch: p
     (lost_response, 1, "zk", "ZK-LOST-ALTER-PARTITION", "IsrEventuallyConverges"),
     (late_fencing, 1, "kraft", "KIP-841", "NoFencedBrokerInIsr"),
     (unanswered_change, 4, "zk", "ZK-LOST-NEW-PARTITION", "EventuallyMetadataConverges"),
-    (paused_controller, 3, "kraft", "KAFKA-14154", "IsrBoundedTime"),
+    (paused_controller, 2, "kraft", "KAFKA-14154", "IsrBoundedTime"),
     (deaf_follower, 10, "kraft", "KAFKA-7164", "LogMatching"),
     (repeated_deletion, 2, "zk", "LATE-CONTROL-REQUEST", "EventuallyMetadataConverges"),
     (uncommitted_change, 1, "kraft", "KAFKA-14457", "AcknowledgedMetadataWrite"),
