@@ -25,6 +25,7 @@ _HEADER = """\
   Without it, recovery during faults is not checked.
 - `api_timeout_us`: the clients' read timeout.
 - `scheduled_faults`, `scheduled_operations`: their numbers. A valid run begins at least one of each.
+- `has_final_reads`: a valid run begins at least one.
 - `requested_faults`: the positions of the faults that a valid run must inject.
 - `asked`, `beyond`: the kinds with that [flag](schedules.md#faults), if any.
 - `gaps`: on real clusters, what went wrong with the run itself; any entry prevents VALID. If `recovery_checked` is

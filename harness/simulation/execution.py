@@ -272,5 +272,6 @@ class Execution:
             "api_timeout_us": config.client.default_api_timeout_us,
             **({"zookeeper_properties": config.zookeeper_properties} if spec.mode in ON_ZOOKEEPER else {}),
             **({"scheduled_operations": len(spec.workload)} if spec.workload else {}),
+            **({"has_final_reads": True} if any(one["f"] == "final-read" for one in spec.workload or ()) else {}),
             **asked_in_header(spec.faults or ()),
         }

@@ -4,7 +4,8 @@ A run in which every request failed shows no violation, but it does not show tha
 verdict is UNKNOWN, and the reason names the most frequent error. Example: the cluster's configuration file makes no
 client a super user, and every request fails with TOPIC_AUTHORIZATION_FAILED.
 
-If only some kinds of operation never succeeded, they are listed in the notes.
+The verdict is also UNKNOWN if the clients were stuck until the end, and began none of the workload's final reads. If
+only some kinds of operation never succeeded, they are listed in the notes.
 """
 
 from typing import Any
@@ -60,6 +61,8 @@ class ServedClients(BaseChecker):
                 most = max(errors, key=lambda error: errors[error], default=_NO_RESPONSE)
                 self.notes.append(f"{f} never succeeded in {count(tried, 'attempt')}, so it was not tested; the most "
                                   f"common result was {most}")
+        if self.header.get("has_final_reads") and "final-read" not in self._tried:
+            self.gap("the clients never reached the final reads, so a loss of records might not show")
         if "txn" in self._tried and not has_transactions(self.header):
             self.gap('the history has transactions, but they were not checked: its header lacks "transactions": true')
         if not self._done:

@@ -49,3 +49,13 @@ def test_a_workload_that_never_began_is_no_evidence(workload: list | None, verdi
     history = WrittenHistory()
     history.header = Execution(RunSpec(1, faults=[], workload=workload)).header
     assert checked(history)["evidence"].verdict == verdict
+
+
+def test_clients_that_never_reach_the_final_reads_are_no_evidence() -> None:
+    history = WrittenHistory()
+    history.header = Execution(RunSpec(1, faults=[])).header
+    history.client("invoke", "describe-topics", None, {})
+    history.client("ok", "describe-topics", None, {})
+    assert checked(history)["evidence"].verdict == UNKNOWN
+    history.client("invoke", "final-read", "orders-0", {})
+    assert checked(history)["evidence"].verdict == VALID
