@@ -330,22 +330,6 @@ class RaftState(Reader):
     leader: int | None = None
 
 
-class RaftAppend(Reader):
-    """A voter appended batches to its metadata log. entries: (base offset, epoch, digest, number of records) each."""
-
-    reads = ("raft-append",)
-    entries: Sequence[tuple[int, int, str, int]]
-
-
-class RaftHighWatermark(Reader):
-    """The high watermark of a voter's metadata log moved."""
-
-    reads = ("raft-high-watermark",)
-    high_watermark: int
-    state: str
-    synced_end_offset: int | None = None
-
-
 class AlterPartition(Reader):
     """The controller responded to a leader's ISR proposal. unchanged: the partition already had this ISR."""
 
@@ -354,13 +338,3 @@ class AlterPartition(Reader):
     isr: Sequence[int]
     broker_epochs: Sequence[int | None] | None = None
     unchanged: bool = False
-
-
-class Authorised(Reader):
-    """A broker allowed or denied a request, using the ACLs up to `metadata_offset`."""
-
-    reads = ("authorised",)
-    principal: str
-    operation: str
-    allowed: bool
-    metadata_offset: int

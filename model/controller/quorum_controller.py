@@ -18,7 +18,7 @@ transactions (a result that exceeds the batch limit is split, even where Kafka w
 
 from collections import deque
 from collections.abc import Callable
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple
 
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.controller.acl_control import AclControl
@@ -28,6 +28,7 @@ from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.configuration_control import ELR_FEATURE, ConfigurationControl
 from fencepost.model.controller.event_queue import EventQueue
 from fencepost.model.controller.late_requests import LateRequests
+from fencepost.model.controller.metadata_quorum import MetadataQuorum
 from fencepost.model.controller.optimistic_state import OptimisticState
 from fencepost.model.controller.periodic_tasks import PeriodicTask, PeriodicTasks
 from fencepost.model.controller.replication_control import ReplicationControl
@@ -57,7 +58,6 @@ from fencepost.model.protocol.controller import (
 from fencepost.model.protocol.raft import LeaderChange, RaftBatch, SnapshotId, Voter
 from fencepost.model.raft.core import LEADER
 from fencepost.model.raft.leader import NotLeaderError
-from fencepost.model.raft.listener import RaftListener
 
 #: metadata.version 4.0-IV3.
 METADATA_VERSION_LEVEL = 25
@@ -65,39 +65,6 @@ METADATA_VERSION_LEVEL = 25
 _RAFT_OPERATIONS = ("describe-quorum", "add-controller", "remove-controller")
 #: The claimed epoch of a controller that is not active.
 NOT_ACTIVE = -1
-
-
-class MetadataQuorum(Protocol):
-    """The part of the Raft replica that the controller uses."""
-
-    state: str
-    epoch: int
-
-    @property
-    def high_watermark(self) -> int | None:
-        """The committed offset that this replica knows."""
-
-    @property
-    def next_offset(self) -> int:
-        """The offset that the next appended record gets."""
-
-    def register(self, listener: RaftListener) -> None:
-        """Notify `listener` of commits, snapshots and leader changes."""
-
-    def append(self, epoch: int, records: tuple[Any, ...]) -> int:
-        """Append one batch and return its first offset. Raises NotLeaderError."""
-
-    def resign(self, epoch: int) -> None:
-        """Give up the leadership of that epoch; does nothing if the epoch has ended."""
-
-    def freeze_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...], digest: str) -> bool:
-        """Write a snapshot of the committed state."""
-
-    def add_voter(self, voter: Voter, answer: Callable[..., None], *args: Any) -> None:
-        """Make a replica a voter; `answer(error or None, *args)` follows."""
-
-    def remove_voter(self, voter: Voter, answer: Callable[..., None], *args: Any) -> None:
-        """Make a voter an observer; `answer(error or None, *args)` follows."""
 
 
 class Deferred(NamedTuple):

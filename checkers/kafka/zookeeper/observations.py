@@ -13,22 +13,6 @@ class ZkState(Reader):
     leader: int
 
 
-class ZkAppend(Reader):
-    """A server logged transactions. entries: (zxid, digest, kind, session, request) each."""
-
-    reads = ("zk-append",)
-    base_offset: int
-    entries: Sequence[tuple[int, str, str, int, int]]
-
-
-class ZkApply(Reader):
-    """A server applied a transaction. digest: of its tree afterwards."""
-
-    reads = ("zk-apply",)
-    zxid: int
-    digest: str
-
-
 class ZkSession(Reader):
     """A session was `created` or `closed`. left: the ephemeral znodes that a closed session still owns."""
 
