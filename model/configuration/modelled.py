@@ -78,6 +78,7 @@ class KafkaConfig:
     raft_max_fetch_records: int = _number("fencepost.raft.max.fetch.records", 131_072, 1, low=1)
     raft_shutdown_timeout_us: int = _ms("fencepost.raft.shutdown.timeout.ms", 5000, 500)
     raft_prevote: bool = _flag("fencepost.raft.prevote", True)
+    skips_busy_no_ops: bool = _flag("fencepost.metadata.skip.busy.no.ops", False, True)
     quorum_dynamic: bool = _flag("fencepost.quorum.dynamic", False)
     # Nothing waits for an idle controller's NoOpRecords, so the campaign profile does not shorten their interval.
     metadata_max_idle_interval_us: int = _ms("metadata.max.idle.interval.ms", 500, 500)

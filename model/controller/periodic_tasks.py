@@ -1,7 +1,8 @@
 """The periodic tasks of the active controller (PeriodicTaskControlManager of 4.0).
 
-Simplification: a no-op record is left out if the log has grown since the last one was due. It only has to keep the high
-watermark moving, and the other records have done that.
+With `fencepost.metadata.skip.busy.no.ops`, a no-op record is left out if the log has grown since the last one was due.
+That saves a third of the batches in a campaign. It is not for measuring times: the last commit before a pause reaches
+the brokers up to two fetch waits later than in Kafka.
 """
 
 from collections.abc import Callable
@@ -44,6 +45,7 @@ class PeriodicTasks:
         self._run = run
         #: The image's next offset if nothing was appended since the last no-op was due.
         self._idle_offset = -1
+        self._skips_busy_no_ops = config.skips_busy_no_ops
         self._timers: dict[str, Timer] = {}
         self._tasks = [
             PeriodicTask("fence-stale-broker", self._fence_one_stale_broker,
@@ -77,6 +79,6 @@ class PeriodicTasks:
         return self._cluster.fence_one_stale_broker(self._node.now_us)
 
     def _write_no_op(self) -> Result:
-        records = [NoOpRecord()] if self._image.next_offset == self._idle_offset else []
+        records = [] if self._skips_busy_no_ops and self._image.next_offset != self._idle_offset else [NoOpRecord()]
         self._idle_offset = self._image.next_offset + len(records)
         return Result(records, response=False)
