@@ -83,10 +83,15 @@ class Network:
         return connection
 
     def wake(self, client: "Node", destination: int, channel: str) -> None:
-        """Wake the client's idle long poll, if any, because the client would now send a different request."""
+        """Wake the client's idle long poll, if any, because the client would now send a different request.
+
+        A request that is still on its way must not become idle either.
+        """
         connection = self._connections.get((client.node_id, destination, channel))
-        if connection is not None and connection.idle_poll is not None:
-            connection.idle_poll.wake()
+        if connection is not None:
+            connection.on_idle_end = None
+            if connection.idle_poll is not None:
+                connection.idle_poll.wake()
 
     def is_idle(self, client: "Node", destination: int, channel: str) -> bool:
         """Return whether the client has an idle long poll. If so, it got a response within the last round."""

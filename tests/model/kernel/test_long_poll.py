@@ -99,6 +99,13 @@ def test_a_client_that_would_not_repeat_its_request_is_answered_in_time() -> Non
     assert poller.answers == [("nothing", FIRST_US + WAIT_US + LATENCY_US)]
 
 
+def test_a_request_that_is_outdated_on_its_way_does_not_become_idle() -> None:
+    simulation, network, poller, _ = pair()
+    network.wake(poller, 2, "poll")
+    simulation.scheduler.run_until(60_000)
+    assert poller.answers == [("nothing", FIRST_US + WAIT_US + LATENCY_US)]
+
+
 FAULTS: dict[str, Callable[[Network, Poller, Polled], None]] = {
     "a cut": lambda network, poller, polled: network.links.cut(1, 2),
     "a slow link": lambda network, poller, polled: network.links.slow_down(2, 1, 5_000),
