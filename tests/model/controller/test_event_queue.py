@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+import pytest
 from controller_node import A_MOMENT_US, CONFIG, ControllerWorld
 
 from fencepost.model.controller.quorum_controller import QuorumController
@@ -153,6 +154,22 @@ def test_a_deposed_controller_that_does_not_know_answers_reads() -> None:
     world.pass_time()
     assert reply.response.error == errors.TOPIC_ALREADY_EXISTS
     assert world.controller.is_active
+
+
+@pytest.mark.parametrize(("skips", "while_busy"), [(False, 3), (True, 0)])
+def test_a_busy_log_gets_no_noops_if_the_setting_says_so(skips: bool, while_busy: int) -> None:
+    world = ControllerWorld(replace(CONFIG, metadata_max_idle_interval_us=500_000, skips_busy_no_ops=skips))
+
+    def written() -> int:
+        world.settle()
+        return sum(isinstance(batch.records[0], NoOpRecord) for batch in world.raft.batches)
+
+    for broker_id in (1, 2, 3):
+        world.register(broker_id)
+        world.pass_time(500_000)
+    assert written() == while_busy
+    world.pass_time(500_000)
+    assert written() == while_busy + 1
 
 
 def test_noops_are_written_while_active_only_and_are_not_observed() -> None:
