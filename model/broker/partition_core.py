@@ -164,8 +164,7 @@ class PartitionCore:
         self._node.observe("derived-state", self.name, value)
 
     def _observe(self, f: str, value: dict[str, Any], **epochs: int) -> None:
-        node = self._node
-        node.simulation.recorder.observe(node.scheduler.now_us, f, node.node_id, self.name, value, None, epochs)
+        self._node.observe(f, self.name, value, **epochs)
 
 
 def record_id(record: Record) -> str:

@@ -185,6 +185,9 @@ class Operator(Steps):
         self._step = KRAFT if self._is_rushed else step
         cluster.recorder.observe(
             cluster.now_us, "migration-step", None, None, {"step": self._step, "node": self._node}, None, None)
+        probes = cluster.simulation.scheduler.probes
+        if probes is not None and "migration-step" in probes.observations and self._node is not None:
+            probes.observed("migration-step", self._node)
 
     def _nodes(self, step: str) -> tuple[int, ...]:
         """Return the nodes of a phase. The first controller stands for the whole quorum."""
