@@ -16,6 +16,7 @@ from fencepost.harness.simulation.generated_cluster import (
     given_producer_properties,
     release_of,
 )
+from fencepost.harness.simulation.setting_ranges import CONSUMER_RANGES, PRODUCER_RANGES
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.text.words import shape_words
 from fencepost.histories.plurals import count
@@ -25,6 +26,8 @@ from fencepost.model.configuration.known import KAFKA_DEFAULT_ORIGIN
 from fencepost.model.configuration.modelled import NEVER
 
 _CONSUMER_SETTINGS = ("group.protocol", "partition.assignment.strategy", "enable.auto.commit", "isolation.level")
+#: They are generated and stored in Kafka's scale, as a user would give them.
+_CLIENT_TIMES = frozenset(name for name in (*CONSUMER_RANGES, *PRODUCER_RANGES) if name.endswith(".ms"))
 _MODE_WORDS = {"kraft": "KRaft", "zk": "ZooKeeper", "migration": "from ZooKeeper to KRaft"}
 
 
@@ -66,8 +69,10 @@ class ClusterUnderTest:
             values = {setting.name: setting.value for setting in self.settings}
             min_isr = values["min.insync.replicas"]
             replicas = REPLICAS_WORDS if self.varies else count(int(values["default.replication.factor"]), "replica")
+            has_client_times = any(one.partition("=")[0] in _CLIENT_TIMES for one in self.drawn)
+            scale = f" (the run divides clients' times by {SHORTENED_BY})" if has_client_times else ""
             return [f"{cluster}, {replicas}, min.insync.replicas={min_isr}",
-                    *([f"{GENERATED_WORDS}: {', '.join(self.drawn)}"] if self.drawn else []), *racks]
+                    *([f"{GENERATED_WORDS}: {', '.join(self.drawn)}{scale}"] if self.drawn else []), *racks]
         shortened = f"; all times divided by {self.times_divided_by}" if self.times_divided_by > 1 else ""
         return [f"{cluster}, {self.nodes}{shortened}", *racks, *_by_source(self.settings)]
 

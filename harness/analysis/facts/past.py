@@ -119,7 +119,12 @@ class Past:
                   if (claim.f == "controller-claimed" and claim.node in self.quorum) == (node in self.quorum)]
         start = self.last(before, "node-started", node=node)
         own = [claim for claim in claims if claim.node == node and (start is None or claim.index > start.index)]
-        return claims[0] if own and claims[0].node != node else None
+        if not own:
+            return None
+        # A claim with an older epoch is a late one of a predecessor.
+        epoch = (own[0].epochs or {}).get("controller_epoch", 0)
+        latest = next(claim for claim in claims if (claim.epochs or {}).get("controller_epoch", epoch) >= epoch)
+        return None if latest.node == node else latest
 
     def voters(self, node: int | None, before: int) -> list[int]:
         """Return the voters of the metadata quorum, as a node knew them."""
