@@ -39,3 +39,12 @@ def test_a_new_coordinator_that_leaves_a_decided_transaction(completion_us: int,
     recorder.observe(1_000, "txn-coordinator-loaded", 2, stored, {"loaded_to": 1, "log_end_offset": 1}, None, None)
     recorder.observe(completion_us, "txn-state-written", 2, "app", {**state, "state": "CompleteCommit"}, None, None)
     assert _remarks(recorder, 1) == words
+
+
+def test_a_late_claim_of_an_older_epoch_is_no_takeover() -> None:
+    recorder = Recorder()
+    for node, epoch in ((103, 4), (101, 3), (102, 5)):
+        recorder.observe(0, "controller-claimed", node, None, {}, None, {"controller_epoch": epoch})
+    past = Past({**HEADER, "controllers": [101, 102, 103]}, recorder.events)
+    assert past.successor(103, 2) is None
+    assert past.successor(103, 3) == recorder.events[2]
