@@ -14,6 +14,8 @@ Exemptions:
 - A fetch without requireStable, until the high watermark covers what the coordinator loaded.
 - The offsets of a topic whose deletion a client requested, in a history from before `offset-deleted`.
 - A commit whose record was lost in an expected loss.
+- A commit that compaction had removed from the log that the coordinator loaded, if a later commit, which replaced it,
+  was lost in an expected loss. A replica that truncates the later record does not get the earlier one back.
 - The offsets of a transaction count as indeterminate commits. `StableOffsetFetch` says when they must be visible.
 
 For offsets in ZooKeeper (before Kafka 0.9), the commit's zxid replaces the record's offset, and the server's last zxid
@@ -109,6 +111,8 @@ class CommittedOffsets(Generations):
         self._partition_of: dict[str, str] = {}
         #: (__consumer_offsets-k, coordinator epoch) -> the end offset of what the coordinator loaded
         self._loaded: dict[tuple[str, int], int] = {}
+        #: (__consumer_offsets-k, coordinator epoch) -> the entries that compaction had removed from the loaded log
+        self._compacted: dict[tuple[str, int | None], set[LogEntry]] = {}
         #: (__consumer_offsets-k, coordinator epoch) -> the event at which the high watermark reached that offset
         self._stable: dict[tuple[str, int], int] = {}
         self._handlers = {
@@ -227,7 +231,8 @@ class CommittedOffsets(Generations):
             if commit.offset == offset:
                 return
             possible.append(commit)
-            if commit.ok is not None and commit.ok < invocation.index and self._is_required(commit, event):
+            if (commit.ok is not None and commit.ok < invocation.index and self._is_required(commit, event)
+                    and not self._was_replaced_by_lost(commit, possible[:-1], epoch, event)):
                 required = commit
                 break
         if offset == NONE_COMMITTED and (required is None or self._was_deleted(place[2])):
@@ -271,6 +276,12 @@ class CommittedOffsets(Generations):
             return not loss.excused
         return not self.state.ledger.is_excused(commit.log, commit.entry, event)
 
+    def _was_replaced_by_lost(self, commit: _Commit, later: list[_Commit], epoch: int | None, event: Event) -> bool:
+        """Whether the coordinator's log had the commit compacted away, and an expected loss took a later one."""
+        if commit.log is None or commit.entry not in self._compacted.get((commit.log.key, epoch), ()):
+            return False
+        return any(one.was_replicated and not self._is_required(one, event) for one in later)
+
     def _was_deleted(self, partition: str) -> bool:
         if "offset-deleted" in (self.header.get("observations") or ()):
             return False
@@ -284,6 +295,10 @@ class CommittedOffsets(Generations):
         self._loaded[(event.key or "", epoch)] = loaded_to
         log = self.state.ledger.named.get(event.key or "")
         leader = None if log is None else log.leaders.get(event.node or -1)
+        replica = None if log is None else log.replicas.get(event.node or -1)
+        if replica is not None and replica.absent:
+            compacted = self._compacted.setdefault((event.key or "", epoch), set())
+            compacted.update(replica.entries[offset] for offset in replica.absent)
         # In ZooKeeper mode, a coordinator that restarts unnoticed loads the offsets again in its old epoch.
         self._stable.pop((event.key or "", epoch), None)
         if leader is not None and leader.epoch == epoch and leader.high_watermark >= loaded_to:

@@ -221,6 +221,41 @@ def test_a_commit_is_not_required_after_an_expected_loss_of_its_record(asked: bo
     assert ("CommittedOffsetReadable" in history.rules()) is not asked
 
 
+@pytest.mark.parametrize(("compacts", "kept", "asked", "broken"), [
+    (2, 1, True, False), (1, 1, True, True), (2, 2, True, True), (2, 1, False, True)],
+    ids=["replaced and lost", "compacted on another replica", "nothing lost", "unexpected loss"])
+def test_a_compacted_commit_is_not_required_after_an_expected_loss_of_the_next(
+    compacts: int, kept: int, asked: bool, broken: bool
+) -> None:
+    """Broker 3 is elected with `kept` of the two commits. Broker 2 truncates to that, and then is the coordinator."""
+    history = Offsets(isr=(1, 2))
+    history.leads(1, 0, (1, 2))
+    for record, offset in enumerate((5, 7)):
+        history.writes(1, 0, f"c={offset}", role="leader")
+        history.everyone_writes(0, f"c={offset}", nodes=(2, 3) if record < kept else (2,))
+        history.observe("offset-commit-accepted", 1, GROUP, {
+            "member": "m1", "instance": None, "offsets": {KEY: offset}, "current_member_of_instance": None,
+            "record_offsets": {KEY: record}, "partition": KEY}, generation=3, current_generation=3, coordinator_epoch=0)
+        history.reaches(1, 0, record + 1, (1, 2))
+        history.asks("commit-offsets", GROUP, {"offsets": {KEY: offset}}, OK,
+                     {"record_offset": record, "partition": KEY}, 1, coordinator_epoch=0)
+    history.about("log-compacted", compacts, {"end_offset": 2, "removed": [0]})
+    history.dies(1)
+    history.dies(2)
+    if asked:
+        history.asks("elect-leader", KEY, {"election_type": "unclean"}, INFO)
+    history.commit(history.change((3,), 3))
+    history.leads(3, 1, (3,))
+    history.opened(2, 2)
+    history.truncates(2, kept, 1)
+    history.commit(history.change((3, 2)))
+    history.commit(history.change((3, 2), 2))
+    history.leads(2, 2, (3, 2), partition_epoch=3)
+    history.observe("coordinator-loaded", 2, KEY, {"loaded_to": kept, "log_end_offset": kept}, coordinator_epoch=2)
+    history.fetches(-1, epoch=2)
+    assert ("CommittedOffsetReadable" in history.rules()) is broken
+
+
 # --- CommittedOffsetNeverOverwrittenByStaleGeneration -----------------------------------------------------------------
 
 
