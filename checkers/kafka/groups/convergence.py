@@ -147,11 +147,17 @@ class Convergence(ConsumerChecker):
         group.changed, group.coordinator_epoch = event, max(epoch, group.coordinator_epoch)
 
     def _blocks(self, invocation: Event, group: str, now_us: int) -> bool:
-        """Return whether the operation has long kept a consumer of the group from polling."""
-        if now_us - invocation.time_us < _SLOW_US or "auto" in invocation.value or (
-                invocation.f in _POLLS and _group_of(invocation) == group):
+        """Return whether the operation has long kept a consumer of the group from polling.
+
+        A poll or a subscription runs only one consumer. A second one of the application cannot rejoin meanwhile, so a
+        classic rebalance waits for it until the operation or the rebalance times out.
+        """
+        if now_us - invocation.time_us < _SLOW_US or "auto" in invocation.value:
             return False
-        return any(consumer.node == self._node_of(invocation) for consumer in self.consumers_of(group))
+        consumers = [one for one in self.consumers_of(group) if one.node == self._node_of(invocation)]
+        if invocation.f in _POLLS and _group_of(invocation) == group:
+            return sum(one.status in ("joining", "joined") for one in consumers) > 1
+        return bool(consumers)
 
     def _node_of(self, operation: Event) -> int:
         return self._clients[(operation.process or 0) % len(self._clients)]

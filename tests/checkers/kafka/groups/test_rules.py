@@ -110,3 +110,16 @@ def test_the_rules_of_clients_need_only_their_history(run):
     assert broken_rules(header, events, Delivery) == []
     events.remove(last(events, REBALANCED, consumer="1.1", how="assigned"))
     assert broken_rules(header, events, Delivery) == ["NoRecordAfterRevocation"]
+
+
+def test_convergence_waits_while_a_second_consumer_keeps_the_first_from_rejoining():
+    """The join of consumer 0.2 waits for consumer 0.1, whose application waits for that join."""
+    run = group_run(
+        {"enable.auto.commit": "true", "max.poll.interval.ms": "300000", "default.api.timeout.ms": "120000"},
+        member(1, 0, "subscribe"), member(2, 1, "subscribe"), member(7.9, 0, "subscribe", second_consumer=True))
+    events = run.recorder.events
+    assert broken_rules(run.header, events, Convergence) == []
+    # In an application of its own, consumer 0.1 would have no reason to wait.
+    apart = [one._replace(node=run.header["clients"][2])
+             if one.f in Convergence.CONSUMES and one.value.get("consumer") == "0.1" else one for one in events]
+    assert broken_rules(run.header, apart, Convergence) == ["GroupEventuallyConverges"]
