@@ -59,6 +59,7 @@ class Learner:
         #: The last zxid of the history that the leader has sent, and whether a proposal was acknowledged.
         self._history_zxid = 0
         self._has_acknowledged = False
+        #: The leader's snapshot, while it is only in memory.
         self._snapshot: Snapshot | None = None
         #: Transactions not yet logged; transactions logged but not committed; commits that wait for UPTODATE.
         self._unlogged: list[Transaction] = []
@@ -74,10 +75,12 @@ class Learner:
         self.peer.node.schedule(self.peer.config.tick_time_us, self._check_leader)
 
     def stop(self) -> None:
-        """Stop following and close the connection."""
+        """Stop following and close the connection. Forget a snapshot that was not stored (Learner.shutdown)."""
         self._active = False
         if self._connection is not None:
             self._connection.close()
+        if self._snapshot is not None:
+            self.peer.recover_tree()
 
     def _connect(self) -> None:
         if not self._active:
@@ -208,8 +211,9 @@ class Learner:
 
     def _on_new_leader(self, zxid: int) -> None:
         """Handle NEWLEADER: sync the received history, write the current epoch, and acknowledge."""
-        if self._snapshot is not None:
-            self.peer.storage.install(self._snapshot, self._persist_history, zxid)
+        snapshot, self._snapshot = self._snapshot, None
+        if snapshot is not None:
+            self.peer.storage.install(snapshot, self._persist_history, zxid)
         else:
             self._persist_history(zxid)
 

@@ -116,7 +116,7 @@ class QuorumPeer:
         self.node.schedule(0, self.node.kill)
 
     def recover_tree(self) -> None:
-        """Rebuild the tree from disk after a truncation."""
+        """Rebuild the tree from disk, after a truncation or an unfinished SNAP."""
         self.tree = self.storage.recover()
 
     # --- messages -----------------------------------------------------------------------------------------------------

@@ -12,6 +12,7 @@ from fencepost.model.protocol.zookeeper import CheckOp, CreateOp, SetDataOp
 from fencepost.model.zookeeper.preload import synthesise
 from fencepost.model.zookeeper.service import ClientService
 from fencepost.model.zookeeper.sessions import SessionTracker
+from fencepost.model.zookeeper.zab import SNAP, SyncBegin
 
 
 class IgnoresLastSeenZxid(ClientService):
@@ -164,6 +165,20 @@ def test_a_learner_that_lags_beyond_the_log_is_sent_a_snapshot():
     ensemble.settle()
     assert {node.peer.tree.get("/a").version for node in ensemble.servers.values()} == {50}
     assert ensemble.violations() == []
+
+
+def test_a_learner_forgets_a_snapshot_if_it_loses_the_leader_before_storing_it():
+    ensemble = Ensemble(3)
+    leader = ensemble.settle()
+    follower = ensemble.followers()[0]
+    ensemble.isolate(follower.node_id)
+    assert ensemble.ask(ensemble.client((leader.node_id,)), "create", "/a", "x").error is None
+    snapshot = leader.peer.tree.snapshot()
+    follower.peer.learner._on_message(SyncBegin(SNAP, snapshot.zxid, snapshot, ()))
+    assert follower.peer.tree.get("/a") is not None
+    ensemble.run_until(lambda: follower.peer.learner is None)
+    assert follower.peer.tree.get("/a") is None
+    assert follower.peer.tree.last_zxid == follower.peer.storage.last_zxid
 
 
 def test_everything_acknowledged_survives_a_power_cut_of_all():
