@@ -46,8 +46,18 @@ class ControllerElection:
             self._resign()
 
     def _take_controller(self, outcome: ZkOutcome) -> None:
-        znode = outcome.result.value
-        self._parts.active_controller_id = NO_CONTROLLER if znode is None else znode.broker_id
+        parts, znode = self._parts, outcome.result.value
+        is_vacant = znode is None or self.is_left_over(znode)
+        parts.active_controller_id = NO_CONTROLLER if is_vacant else znode.broker_id
+
+    def is_left_over(self, znode: znodes.ControllerZnode) -> bool:
+        """Return whether /controller names this broker only because an earlier session has won.
+
+        A ZooKeeper leader can report a session as expired, and fail before it commits the close. The znode then
+        outlives the broker's resignation. Kafka 3.9 lacks this check: the broker is active again, with an empty
+        context, and answers that partitions do not exist.
+        """
+        return znode.broker_id == self._parts.node.node_id and not self._parts.is_active
 
     # --- the election -----------------------------------------------------------------------------------------------
 
@@ -57,7 +67,7 @@ class ControllerElection:
 
     def _on_checked(self, outcomes: list[ZkOutcome]) -> None:
         self._take_controller(outcomes[0])
-        if self._parts.active_controller_id == NO_CONTROLLER:
+        if outcomes[0].result.value is None:
             self._parts.zk.ask([zk.GetDataOp(znodes.CONTROLLER_EPOCH)], self._on_epoch_read)
 
     def _on_epoch_read(self, outcomes: list[ZkOutcome]) -> None:

@@ -37,6 +37,22 @@ def test_the_next_controller_has_the_next_epoch_and_reads_what_the_last_one_wrot
     assert world.state().controller_epoch == 2
 
 
+def test_a_znode_of_an_earlier_session_does_not_make_a_broker_active():
+    world = ZkWorld(1, start=False)
+    world.tree.operate(zk.CreateOp(znodes.CONTROLLER, znodes.ControllerZnode(1)))
+    world[1].start()
+    world.settle()
+    assert world.active == []
+    answers = []
+    world[1].controller.reassign({"topic": "orders", "partition": 0, "replicas": [1]}, answers.append)
+    world.settle()
+    assert [answer.error for answer in answers] == ["NOT_CONTROLLER"]
+    world.tree.operate(zk.DeleteOp(znodes.CONTROLLER))
+    world.settle()
+    assert world.active == [1]
+    assert len(world.observed("controller-claimed")) == 1
+
+
 def test_an_election_whose_response_was_lost_is_recognised():
     world = ZkWorld(2)
     world[2].pause()
