@@ -7,6 +7,7 @@ from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.broker_events import BrokerEvents
 from fencepost.model.zk_controller.context import ReplicaAssignment
 from fencepost.model.zk_controller.controller import ZkController
+from fencepost.model.zk_controller.controller_election import ControllerElection
 from fencepost.model.zk_controller.controller_zk import ControllerZk
 from fencepost.model.zk_controller.kafka_zk_client import ZkOutcome
 from fencepost.model.zk_controller.reassignment import PartitionReassignment
@@ -97,6 +98,13 @@ class LeavesPartitionLeaderless(PartitionReassignment):
         return False
 
 
+class TrustsLeftOverZnode(ControllerElection):
+    """A broker is active whenever /controller has its id, whichever session has won, as in 3.9."""
+
+    def is_left_over(self, znode: znodes.ControllerZnode) -> bool:
+        return False
+
+
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
         "KAFKA-1096", "zk",
@@ -168,5 +176,13 @@ BUGS: tuple[KnownBug, ...] = (
         "leader. If the stopped replica was the only ISR member, it is deleted with its acknowledged records.",
         "KafkaController.updateCurrentReassignment and onPartitionReassignment of 3.9, from reading the source",
         ("LeaderBoundedTime", "IsrEventuallyConverges"), (LeavesPartitionLeaderless,),
+    ),
+    KnownBug(
+        "ZK-EMPTY-CONTROLLER", "zk",
+        "A controller that has resigned is active again, with an empty context. ZooKeeper's leader reported its "
+        "session as expired, and failed before it committed the close, so /controller still names the broker. Until "
+        "the old session ends, it answers that existing partitions are unknown.",
+        "KafkaController.maybeResign, elect and isActive of 3.9",
+        ("NoFalseRefusal",), (TrustsLeftOverZnode,),
     ),
 )
