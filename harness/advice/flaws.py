@@ -125,7 +125,7 @@ _FLAWS = (
     _Flaw("ZK-MISSED-DELETION", "zk", "a broker that lost its session can list a deleted topic until it restarts",
           seen=((3, 9),)),
     _Flaw("ZK-EMPTY-CONTROLLER", "zk", "after a ZooKeeper failover, a controller can briefly refuse valid requests",
-          seen=()),
+          seen=((3, 9),)),
     _Flaw("ZK-REASSIGNMENT-END", "zk", "a controller failover during a reassignment loses acknowledged records",
           first=(2, 4), seen=()),
     _Flaw("ZK-STARTED-BROKER", "zk", "a broker that obeys a deposed controller after a power loss loses records",

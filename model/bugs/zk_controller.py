@@ -181,7 +181,7 @@ BUGS: tuple[KnownBug, ...] = (
         "ZK-EMPTY-CONTROLLER", "zk",
         "A controller that has resigned is active again, with an empty context. ZooKeeper's leader reported its "
         "session as expired, and failed before it committed the close, so /controller still names the broker. Until "
-        "the old session ends, it answers that existing partitions are unknown.",
+        "the old session ends, it refuses valid reassignments.",
         "KafkaController.maybeResign, elect and isActive of 3.9",
         ("NoFalseRefusal",), (TrustsLeftOverZnode,),
     ),

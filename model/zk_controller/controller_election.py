@@ -55,7 +55,7 @@ class ControllerElection:
 
         A ZooKeeper leader can report a session as expired, and fail before it commits the close. The znode then
         outlives the broker's resignation. Kafka 3.9 lacks this check: the broker is active again, with an empty
-        context, and answers that partitions do not exist.
+        context, and refuses valid reassignments.
         """
         return znode.broker_id == self._parts.node.node_id and not self._parts.is_active
 
