@@ -88,6 +88,10 @@ def generate_schedule(
     if mix not in MIXES:
         mix, named = "", mix
     faults = _generate_mix(streams("schedule"), timing, mix, seed) if mix else []
+    if mix == ALL and all(fault.at_point for fault in faults):
+        # The workload may never reach these points, and a run without a fault is wasted. These come last.
+        swarm = _swarm_of(streams("timed faults"), timing, CORE)
+        faults += replace(swarm, entries=[(registry.TIMED, 1)]).episode(timing.end_us * 19 // 20)[0]
     if is_beyond:
         faults += generate_beyond(streams("beyond"), timing.normalized())
     if named:

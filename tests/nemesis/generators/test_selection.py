@@ -36,6 +36,11 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
+def test_no_default_schedule_depends_only_on_points(mode: str) -> None:
+    assert all(any(fault.at_us is not None for fault in faults) for faults in generated(mode, "all"))
+
+
+@pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_three_default_seeds_in_five_are_general(mode: str) -> None:
     alike = [one == other for one, other in zip(generated(mode, "all"), generated(mode, "general"), strict=True)]
     assert alike == [True, False, True, False, True] * (len(SEEDS) // 5)
