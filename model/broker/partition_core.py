@@ -164,7 +164,7 @@ class PartitionCore:
         self._node.observe("derived-state", self.name, value)
 
     def _observe(self, f: str, value: dict[str, Any], **epochs: int) -> None:
-        self._node.observe(f, self.name, value, **epochs)
+        self._node.observe(f, self.name, value, None, **epochs)
 
 
 def record_id(record: Record) -> str:
