@@ -180,7 +180,17 @@ def _led_by_a_new_replica(on):
     return world
 
 
+@pytest.mark.parametrize("on", [False, True])
+def test_a_znode_of_an_earlier_session_makes_a_broker_active_without_an_election(on):
+    world = ZkWorld(1, patches=PATCHES["ZK-EMPTY-CONTROLLER"] if on else (), start=False)
+    world.tree.operate(zk.CreateOp(znodes.CONTROLLER, znodes.ControllerZnode(1)))
+    world[1].start()
+    world.settle()
+    assert world[1].controller.is_active == on
+    assert not world.observed("controller-claimed")
+
+
 def test_every_bug_of_the_file_has_a_test_here():
     assert sorted(PATCHES) == [
         "KAFKA-1096", "KAFKA-2729", "KAFKA-6082", "KAFKA-7165", "KAFKA-928", "KIP-380-A", "KIP-380-B",
-        "ZK-LOST-ALTER-PARTITION", "ZK-LOST-NEW-PARTITION", "ZK-REASSIGNMENT-CHANGED"]
+        "ZK-EMPTY-CONTROLLER", "ZK-LOST-ALTER-PARTITION", "ZK-LOST-NEW-PARTITION", "ZK-REASSIGNMENT-CHANGED"]
