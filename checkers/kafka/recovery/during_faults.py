@@ -430,7 +430,11 @@ class DuringFaults(BaseChecker):
             return []
         if rule == COMMIT:
             others = [member for member in online if member != leader]
-            return [(leader, *each) for each in combinations(others, max(0, self._ends[name][2] - 1))]
+            # The minimum may have risen since the leader last reported it.
+            topic = name.partition("/")[0].rpartition("-")[0]
+            wanted = int(self.state.metadata.setting(topic, "min.insync.replicas", "1"))
+            min_isr = max(self._ends[name][2], min(wanted, len(state.replicas)))
+            return [(leader, *each) for each in combinations(others, max(0, min_isr - 1))]
         return [(leader,)] if rule == COORDINATOR else [(leader, node)]
 
     def _is_up(self, node: int) -> bool:

@@ -322,6 +322,16 @@ def test_a_lagging_follower_delays_a_commit_only_for_a_limited_time(
     assert found(history, until_us) == (["CommitBoundedTime"] if broken else [])
 
 
+@pytest.mark.parametrize(("minimum", "broken"), [("2", ["CommitBoundedTime"]), ("3", [])])
+def test_a_commit_needs_the_minimum_that_was_set_after_the_leader_started(minimum: str, broken: list[str]) -> None:
+    history = led_by_11()
+    setting = {"resource_type": "topic", "resource_name": "__consumer_offsets", "name": "min.insync.replicas"}
+    history.applied(1, 100, "changed", (99, "ConfigRecord", {**setting, "value": minimum}))
+    fault(history, "link", 9 * SECOND, 90 * SECOND, links=[[11, 13], [13, 11]])
+    appends(history, 10 * SECOND)
+    assert found(history, 12_100_000) == broken
+
+
 @pytest.mark.parametrize(("high_watermark", "broken"), [(8, []), (7, ["CommitBoundedTime"])])
 def test_a_commit_ends_the_time_limit(high_watermark: int, broken: list[str]) -> None:
     history = led_by_11()
