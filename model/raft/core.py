@@ -288,6 +288,10 @@ class ReplicaCore:
 
     # --- the leader and epoch in messages -------------------------------------------------------------------------
 
+    def is_stale_epoch(self, epoch: int) -> bool:
+        """Return whether a message is from an older epoch."""
+        return epoch < self.epoch
+
     def is_consistent_leader(self, epoch: int, leader_id: int | None) -> bool:
         """Return whether the leader in a message agrees with this replica's state.
 
@@ -312,7 +316,7 @@ class ReplicaCore:
         self, error: str | None, leader_id: int | None, epoch: int, then: Then, *args: Any
     ) -> None:
         """Handle the leader and epoch in a response. Call `then` only if the rest of the response is usable."""
-        if epoch < self.epoch or error == errors.UNKNOWN_LEADER_EPOCH:
+        if self.is_stale_epoch(epoch) or error == errors.UNKNOWN_LEADER_EPOCH:
             return
         if epoch > self.epoch or error in (errors.FENCED_LEADER_EPOCH, errors.NOT_LEADER_OR_FOLLOWER):
             self._maybe_transition(leader_id, epoch, self._nothing)

@@ -208,7 +208,7 @@ class ElectionRole(ReplicaCore):
             return errors.INVALID_REQUEST
         if request.last_epoch == request.candidate_epoch and not request.pre_vote:
             return errors.INVALID_REQUEST
-        return errors.FENCED_LEADER_EPOCH if request.candidate_epoch < self.epoch else None
+        return errors.FENCED_LEADER_EPOCH if self.is_stale_epoch(request.candidate_epoch) else None
 
     def _decide_vote(self, request: VoteRequest, reply: Reply) -> None:
         if not self.is_addressed(request.voter_id, request.voter_directory_id):
@@ -309,7 +309,7 @@ class ElectionRole(ReplicaCore):
 
     def _take_quorum_request(self, leader_id: int, epoch: int, reply: Reply, then: Then, *args: Any) -> None:
         """Check the epoch and adopt the leader of a BeginQuorumEpoch or EndQuorumEpoch request."""
-        if epoch < self.epoch:
+        if self.is_stale_epoch(epoch):
             reply.send(QuorumEpochResponse(errors.FENCED_LEADER_EPOCH, self.leader_id, self.epoch))
         else:
             self._maybe_transition(leader_id, epoch, then, *args)

@@ -205,7 +205,7 @@ class FollowerRole(ReplicaCore):
     def _finish_fetch(self, leader_high_watermark: int | None) -> None:
         """Complete a successful fetch: restart the fetch timeout and adopt the leader's high watermark."""
         self._has_fetched = True
-        if self.has_moved and self.node.now_us >= self._update_due_us:
+        if self.must_update_address():
             self._send_update_voter()
         if self.may_be_candidate():
             self._timer.reset(self.config.controller_quorum_fetch_timeout_us)
@@ -220,8 +220,11 @@ class FollowerRole(ReplicaCore):
 
     # --- address updates ------------------------------------------------------------------------------------------
 
+    def must_update_address(self) -> bool:
+        """Return whether to report a new address to the leader now. A voter first fetches for a while (KAFKA-16534)."""
+        return self.has_moved and self.node.now_us >= self._update_due_us
+
     def _next_update_us(self) -> int:
-        """Return when to report a new address to the leader. A voter first fetches for a while (KAFKA-16534)."""
         return self.node.now_us + 3 * self.config.controller_quorum_fetch_timeout_us
 
     def _send_update_voter(self) -> None:

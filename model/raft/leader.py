@@ -402,7 +402,7 @@ class LeaderRole(ElectionRole):
                 self._note_fetching_voter(fetch.request.replica_id, fetch.request.directory_id, arrived_us)
 
     def _fetch_error(self, current_leader_epoch: int) -> str | None:
-        if current_leader_epoch < self.epoch:
+        if self.is_stale_epoch(current_leader_epoch):
             return errors.FENCED_LEADER_EPOCH
         if current_leader_epoch > self.epoch:
             return errors.UNKNOWN_LEADER_EPOCH
