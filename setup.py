@@ -28,11 +28,26 @@ setup(
         Extension(
             "fencepost.checkers.linearizability._search",
             sources=sorted(path.as_posix() for path in native.glob("*.c")),
-            depends=sorted(path.as_posix() for path in native.glob("*.h")), optional=True),
+            depends=sorted(path.as_posix() for path in native.glob("*.h")),
+            optional=True,
+        ),
         Extension(
-            "fencepost.model.kernel._fast_paths", sources=[(kernel / "module.c").as_posix()],
-            depends=sorted(path.as_posix() for path in kernel.glob("*.h")), optional=True),
-        *([Extension("fencepost.harness.real.hosts._preload", sources=[preload.as_posix()], libraries=["dl"],
-                     optional=True)] if sys.platform == "linux" else []),
+            "fencepost.model.kernel._fast_paths",
+            sources=[(kernel / "module.c").as_posix()],
+            depends=sorted(path.as_posix() for path in kernel.glob("*.h")),
+            optional=True,
+        ),
+        *(
+            [
+                Extension(
+                    "fencepost.harness.real.hosts._preload",
+                    sources=[preload.as_posix()],
+                    libraries=["dl"],
+                    optional=True,
+                )
+            ]
+            if sys.platform == "linux"
+            else []
+        ),
     ],
 )

@@ -5,8 +5,10 @@ import platform
 
 from benchmarks import advise, explanations, kernel, linearizability, simulation, verdict, wire
 
-print(f"{platform.python_implementation()} {platform.python_version()} on {platform.system()} {platform.machine()}, "
-      f"{os.cpu_count()} cores")
+print(
+    f"{platform.python_implementation()} {platform.python_version()} on {platform.system()} {platform.machine()}, "
+    f"{os.cpu_count()} cores"
+)
 kernel.main()
 simulation.main([])
 advise.main([])

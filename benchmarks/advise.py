@@ -16,8 +16,10 @@ from fencepost.harness.simulation.spec import RunSpec
 
 TARGET_CPU_S = 30
 _SAFE = "default.replication.factor=3\nmin.insync.replicas=2\n"
-_BROKER = ("process.roles=broker\nnode.id={id}\ncontroller.quorum.voters=201@a:9093,202@b:9093,203@c:9093\n"
-           "controller.listener.names=CONTROLLER\nlisteners=PLAINTEXT://:9092\n")
+_BROKER = (
+    "process.roles=broker\nnode.id={id}\ncontroller.quorum.voters=201@a:9093,202@b:9093,203@c:9093\n"
+    "controller.listener.names=CONTROLLER\nlisteners=PLAINTEXT://:9092\n"
+)
 _ON_ZOOKEEPER = "broker.id={id}\nzookeeper.connect=a:2181,b:2181,c:2181\n"
 #: The defaults of Amazon MSK with three zones, as far as they affect data loss.
 _MSK = _SAFE + "unclean.leader.election.enable=true\nbroker.rack=zone-{rack}\n"
@@ -40,8 +42,22 @@ def cpu_s_of(brokers: int, properties: str) -> float:
             Path(directory, f"{broker}.properties").write_text(properties.format(id=broker, rack=broker % 3))
         before = resource.getrusage(resource.RUSAGE_CHILDREN)
         done = subprocess.run(
-            [sys.executable, "-m", "fencepost", "advise", "--jobs", "1", "--server-properties", directory, "--store",
-             str(Path(directory, "store"))], capture_output=True, text=True, check=False)
+            [
+                sys.executable,
+                "-m",
+                "fencepost",
+                "advise",
+                "--jobs",
+                "1",
+                "--server-properties",
+                directory,
+                "--store",
+                str(Path(directory, "store")),
+            ],
+            capture_output=True,
+            text=True,
+            check=False,
+        )
         after = resource.getrusage(resource.RUSAGE_CHILDREN)
     assert "power-everywhere" in done.stdout, done.stderr
     assert "UNKNOWN" not in done.stdout, done.stdout
@@ -54,8 +70,11 @@ def main(names: list[str]) -> bool:
     costs_s = []
     for name in names or CASES:
         costs_s.append(cpu_s_of(*CASES[name]))
-        print(f"advise, {name:<20} {costs_s[-1]:6.1f} CPU-seconds (target {TARGET_CPU_S})   "
-              f"{costs_s[-1] / seed_s:4.0f} default seeds", flush=True)
+        print(
+            f"advise, {name:<20} {costs_s[-1]:6.1f} CPU-seconds (target {TARGET_CPU_S})   "
+            f"{costs_s[-1] / seed_s:4.0f} default seeds",
+            flush=True,
+        )
     return max(costs_s) <= TARGET_CPU_S
 
 

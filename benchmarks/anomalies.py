@@ -130,8 +130,9 @@ def main() -> None:
             started = time.perf_counter()
             report = ANOMALY_MODELS[model].analyse(calls, **options)
             elapsed_s = time.perf_counter() - started
-            print(f"{number:>9,}  {name:<38} {elapsed_s:8.2f} s  {report.verdict:<8} "
-                  f"{len(report.anomalies):>6} anomalies")
+            print(
+                f"{number:>9,}  {name:<38} {elapsed_s:8.2f} s  {report.verdict:<8} {len(report.anomalies):>6} anomalies"
+            )
 
 
 if __name__ == "__main__":

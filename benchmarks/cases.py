@@ -44,25 +44,51 @@ def _highly_concurrent(values: int, bad: bool) -> Callable[[], list[Operation]]:
 
 CASES = [
     Case("10 clients, 10,000 operations", lambda: generate(ReferenceRegister, 10, 10_000, 1), _REGISTER, "register"),
-    Case("10 clients, 10,000 operations, bad", lambda: generate(ReferenceRegister, 10, 10_000, 1, bad=True), _REGISTER,
-         "register"),
-    Case("50 clients, 50,000 operations, 100 keys", lambda: generate(ReferenceRegister, 50, 50_000, 2, keys=100),
-         _REGISTER,
-         "register"),
-    *(Case(f"1,000 operations, {share} % crashed{', bad' * bad}", _crashing(share / 100, bad), _REGISTER, "register")
-      for share in (2, 5, 10) for bad in (False, True)),
-    *(Case(f"100 clients, 10,000 operations{', bad' * bad}", _highly_concurrent(5, bad), _REGISTER, "register")
-      for bad in (False, True)),
-    *(Case(f"100 clients, 10,000, ten values{', bad' * bad}", _highly_concurrent(10, bad), _REGISTER, "register")
-      for bad in (False, True)),
-    Case("10 clients, 1,000,000 operations", lambda: generate(ReferenceRegister, 10, 1_000_000, 4), _REGISTER,
-         "register",
-         ("compiled",)),
-    Case("queue, 10 clients, 2,000 operations", lambda: generate(ReferenceQueue, 10, 2_000, 5), models.FifoQueue(),
-         "queue"),
+    Case(
+        "10 clients, 10,000 operations, bad",
+        lambda: generate(ReferenceRegister, 10, 10_000, 1, bad=True),
+        _REGISTER,
+        "register",
+    ),
+    Case(
+        "50 clients, 50,000 operations, 100 keys",
+        lambda: generate(ReferenceRegister, 50, 50_000, 2, keys=100),
+        _REGISTER,
+        "register",
+    ),
+    *(
+        Case(f"1,000 operations, {share} % crashed{', bad' * bad}", _crashing(share / 100, bad), _REGISTER, "register")
+        for share in (2, 5, 10)
+        for bad in (False, True)
+    ),
+    *(
+        Case(f"100 clients, 10,000 operations{', bad' * bad}", _highly_concurrent(5, bad), _REGISTER, "register")
+        for bad in (False, True)
+    ),
+    *(
+        Case(f"100 clients, 10,000, ten values{', bad' * bad}", _highly_concurrent(10, bad), _REGISTER, "register")
+        for bad in (False, True)
+    ),
+    Case(
+        "10 clients, 1,000,000 operations",
+        lambda: generate(ReferenceRegister, 10, 1_000_000, 4),
+        _REGISTER,
+        "register",
+        ("compiled",),
+    ),
+    Case(
+        "queue, 10 clients, 2,000 operations",
+        lambda: generate(ReferenceQueue, 10, 2_000, 5),
+        models.FifoQueue(),
+        "queue",
+    ),
     Case("log, 10 clients, 2,000 operations", lambda: generate(ReferenceLog, 10, 2_000, 5), models.Log(), "log"),
-    Case("counter, 10 clients, 10,000 operations", lambda: generate(ReferenceCounter, 10, 10_000, 5), models.Counter(),
-         "counter"),
+    Case(
+        "counter, 10 clients, 10,000 operations",
+        lambda: generate(ReferenceCounter, 10, 10_000, 5),
+        models.Counter(),
+        "counter",
+    ),
     Case("mutex, 10 clients, 10,000 operations", lambda: mutex_history(10, 10_000, 5), models.Mutex(), "mutex"),
 ]
 
@@ -77,10 +103,22 @@ def porcupine_data(checkout: Path) -> list[Case]:
     The empty file etcd_095.log is skipped, as in Porcupine's tests.
     """
     jepsen, kv = checkout / "test_data" / "jepsen", checkout / "test_data" / "kv"
-    found = [Case(path.stem, partial(_read, path, "etcd"), models.make_model("etcd"), "etcd", is_file=True)
-             for path in sorted(jepsen.glob("*.log")) if path.stat().st_size]
-    found += [Case(f"kv {path.stem}", partial(_read, path, "kv"), models.make_model("kv"), "kv", is_file=True)
-              for path in sorted(kv.glob("*.txt"))]
+    found = [
+        Case(path.stem, partial(_read, path, "etcd"), models.make_model("etcd"), "etcd", is_file=True)
+        for path in sorted(jepsen.glob("*.log"))
+        if path.stat().st_size
+    ]
+    found += [
+        Case(f"kv {path.stem}", partial(_read, path, "kv"), models.make_model("kv"), "kv", is_file=True)
+        for path in sorted(kv.glob("*.txt"))
+    ]
     return found + [
-        Case(f"kv {path.stem}, as one object", partial(_read, path, "kv"), models.make_model("kv", whole=True),
-             "kv whole", is_file=True) for path in sorted(kv.glob("c[01][01]-*.txt"))]
+        Case(
+            f"kv {path.stem}, as one object",
+            partial(_read, path, "kv"),
+            models.make_model("kv", whole=True),
+            "kv whole",
+            is_file=True,
+        )
+        for path in sorted(kv.glob("c[01][01]-*.txt"))
+    ]

@@ -62,10 +62,24 @@ def _separate_cluster(directory: Path) -> Iterator[str]:
     announced = directory / "scheduler.json"
     with ExitStack() as stack:
         for role, options in (("worker", ["--nthreads", "1", "--no-nanny"]), ("scheduler", ["--port", "0"])):
-            process = stack.enter_context(subprocess.Popen(
-                [sys.executable, "-m", f"distributed.cli.dask_{role}", "--host", "127.0.0.1", "--no-dashboard",
-                 "--dashboard-address", "127.0.0.1:0", "--scheduler-file", str(announced), *options],
-                stderr=subprocess.DEVNULL))
+            process = stack.enter_context(
+                subprocess.Popen(
+                    [
+                        sys.executable,
+                        "-m",
+                        f"distributed.cli.dask_{role}",
+                        "--host",
+                        "127.0.0.1",
+                        "--no-dashboard",
+                        "--dashboard-address",
+                        "127.0.0.1:0",
+                        "--scheduler-file",
+                        str(announced),
+                        *options,
+                    ],
+                    stderr=subprocess.DEVNULL,
+                )
+            )
             stack.callback(process.kill)
         address = None
         while address is None:
@@ -87,22 +101,32 @@ def main(seeds: int = 120, results: int = 10_000) -> bool:
             remote, dask_rate = measure(config, cluster.pool)
         assert remote.digest == local.digest
         run_s = local.cpu_seconds / seeds
-        print(f"{seeds} seeds on {config.jobs} cores: local pool {local_rate:.2f}/s, Dask {dask_rate:.2f}/s, ratio "
-              f"{dask_rate / local_rate:.2f} (target {TARGET_RATIO}); a run takes {run_s:.2f} CPU-seconds", flush=True)
+        print(
+            f"{seeds} seeds on {config.jobs} cores: local pool {local_rate:.2f}/s, Dask {dask_rate:.2f}/s, ratio "
+            f"{dask_rate / local_rate:.2f} (target {TARGET_RATIO}); a run takes {run_s:.2f} CPU-seconds",
+            flush=True,
+        )
         cores = []
-        with _separate_cluster(Path(store)) as address, DaskCluster.connect(
-                address, 1, code_version, lambda _: None) as cluster:
+        with (
+            _separate_cluster(Path(store)) as address,
+            DaskCluster.connect(address, 1, code_version, lambda _: None) as cluster,
+        ):
             cluster.count_workers = lambda: None  # type: ignore[method-assign]
             cluster.threads = TARGET_CORES  # as many outstanding tasks as on such a cluster
             for name, is_guided in (("plain", False), ("guided", True)):
                 for number in (50, results):  # the first makes the real outcome, and Dask's pool measures its tasks
                     started_s = time.process_time()
-                    measure(replace(config, seeds=number, guided=is_guided),
-                            lambda jobs, _: cluster.pool(jobs, trivial_seed))
+                    measure(
+                        replace(config, seeds=number, guided=is_guided),
+                        lambda jobs, _: cluster.pool(jobs, trivial_seed),
+                    )
                 client_rate = results / (time.process_time() - started_s)
                 cores.append(client_rate * run_s)
-                print(f"{results} trivial tasks, {name}: the client takes {client_rate:,.0f} results a CPU-second, "
-                      f"enough for {cores[-1]:,.0f} cores", flush=True)
+                print(
+                    f"{results} trivial tasks, {name}: the client takes {client_rate:,.0f} results a CPU-second, "
+                    f"enough for {cores[-1]:,.0f} cores",
+                    flush=True,
+                )
     return dask_rate / local_rate >= TARGET_RATIO and cores[0] >= TARGET_CORES
 
 

@@ -29,8 +29,10 @@ def main(arguments: list[str] | None = None) -> None:
         ran = time.process_time()
         explain(result)
         measured.append((time.process_time() - ran, ran - started, bug_id))
-    print(f"Explaining {len(measured)} minimal failures: median {median(one[0] for one in measured):.2f} CPU-seconds, "
-          f"{median(one[0] / one[1] for one in measured):.1f} times the run itself")
+    print(
+        f"Explaining {len(measured)} minimal failures: median {median(one[0] for one in measured):.2f} CPU-seconds, "
+        f"{median(one[0] / one[1] for one in measured):.1f} times the run itself"
+    )
     for seconds, run_seconds, bug_id in sorted(measured, reverse=True)[:3]:
         print(f"  {bug_id}: {seconds:.2f} s (the run: {run_seconds:.2f} s)")
     if max(measured)[0] > _LIMIT_SECONDS:

@@ -64,8 +64,8 @@ class ReferenceRegister(ReferenceObject):
         clients = len({operation.process for operation in before[-1_000:]})
         possible = {operation.argument for operation in before if operation.f == "write" and operation.crashed}
         possible |= {operation.argument[1] for operation in before if operation.f == "cas" and operation.crashed}
-        possible |= {operation.argument for operation in before[-6 * clients:] if operation.f == "write"}
-        possible |= {operation.argument[1] for operation in before[-6 * clients:] if operation.f == "cas"}
+        possible |= {operation.argument for operation in before[-6 * clients :] if operation.f == "write"}
+        possible |= {operation.argument[1] for operation in before[-6 * clients :] if operation.f == "cas"}
         return next((value for value in range(self.values) if value != result and value not in possible), self.values)
 
 
@@ -134,7 +134,12 @@ class ReferenceCounter(ReferenceObject):
 
 
 def generate(
-    make_object: Callable[[], ReferenceObject], clients: int, operations: int, seed: int, *, keys: int = 1,
+    make_object: Callable[[], ReferenceObject],
+    clients: int,
+    operations: int,
+    seed: int,
+    *,
+    keys: int = 1,
     crashed: float = 0.0,
     bad: bool = False,
 ) -> list[Operation]:
@@ -173,8 +178,11 @@ def generate(
             objects[key].apply(f, argument)
     made = [operation for operation in history if operation is not None]
     if bad:
-        places = [place for place, operation in enumerate(made)
-                  if operation.result is not None and operation.f in ("read", "dequeue") and operation.ret is not None]
+        places = [
+            place
+            for place, operation in enumerate(made)
+            if operation.result is not None and operation.f in ("read", "dequeue") and operation.ret is not None
+        ]
         place = places[len(places) * 3 // 4]
         made[place] = made[place]._replace(result=objects[0].wrong_result(made[place].result, made[:place]))
     return made

@@ -26,8 +26,11 @@ from fencepost.histories.pairing import Call
 
 #: Level -> AWDIT's name. Its levels include session order, and its read committed is monotonic atomic view.
 _WEAK = {
-    "read-committed": "read-committed", "strong-session-monotonic-atomic-view": "read-committed",
-    "strong-session-read-atomic": "read-atomic", "strong-session-causal": "causal"}
+    "read-committed": "read-committed",
+    "strong-session-monotonic-atomic-view": "read-committed",
+    "strong-session-read-atomic": "read-atomic",
+    "strong-session-causal": "causal",
+}
 _RUNS = 3
 _VERDICT = re.compile(r"^(VALID|INVALID|UNKNOWN|Consistent|Inconsistent)", re.MULTILINE)
 
@@ -74,15 +77,19 @@ def build_awdit(checkout: Path, folder: Path) -> Path:
 def _plume(calls: list[Call]) -> str:
     return "".join(
         f"{f}({key},{value or 0},{call.process},{number})\n"
-        for number, call in enumerate(calls) for f, key, value in call.result)
+        for number, call in enumerate(calls)
+        for f, key, value in call.result
+    )
 
 
 def _json_lines(calls: list[Call]) -> str:
     events = [(call.call, call.process, "invoke", call.argument) for call in calls] + [
-        (call.ret, call.process, "ok", call.result) for call in calls]
+        (call.ret, call.process, "ok", call.result) for call in calls
+    ]
     return "".join(
         json.dumps({"time": time, "process": process, "type": type_, "f": "txn", "value": value}) + "\n"
-        for time, process, type_, value in sorted(events))
+        for time, process, type_, value in sorted(events)
+    )
 
 
 def _write(workload: Workload, folder: Path) -> dict[str, Path]:
@@ -100,8 +107,17 @@ def _files(workload: Workload, folder: Path) -> dict[str, Path]:
 
 
 def _check(path: Path, level: str) -> list[str]:
-    return [sys.executable, "-m", "fencepost", "check", str(path), "--model", "rw-register",
-            "--option", f"consistency_models={level}"]
+    return [
+        sys.executable,
+        "-m",
+        "fencepost",
+        "check",
+        str(path),
+        "--model",
+        "rw-register",
+        "--option",
+        f"consistency_models={level}",
+    ]
 
 
 def _weak_levels(transactions: int, awdit: Path | None, folder: Path) -> None:

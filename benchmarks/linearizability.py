@@ -90,7 +90,8 @@ def build_porcupine(checkout: Path, folder: Path) -> Path:
     shutil.copy(_PORCUPINE, folder)
     (folder / "go.mod").write_text(
         "module bench\n\ngo 1.16\n\nrequire github.com/anishathalye/porcupine v0.0.0\n\n"
-        f"replace github.com/anishathalye/porcupine => {checkout.resolve()}\n")
+        f"replace github.com/anishathalye/porcupine => {checkout.resolve()}\n"
+    )
     subprocess.run([go, "build", "-o", "porcupine", "."], cwd=folder, check=True)
     return folder / "porcupine"
 
@@ -99,9 +100,13 @@ def measure_porcupine(binary: Path, case: Case, timeout_s: float) -> Measured:
     """Run Porcupine on one case."""
     text = "\n".join(_line(operation) for operation in case.make()) + "\n"
     process = subprocess.Popen(
-        [str(binary), case.porcupine, str(int(timeout_s)), str(_repeat_s(case))], text=True,
-        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
-        preexec_fn=_limit_memory)
+        [str(binary), case.porcupine, str(int(timeout_s)), str(_repeat_s(case))],
+        text=True,
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.DEVNULL,
+        preexec_fn=_limit_memory,
+    )
     assert process.stdin is not None
     assert process.stdout is not None
     with contextlib.suppress(BrokenPipeError):
@@ -126,8 +131,15 @@ def _line(operation: Operation) -> str:
     if operation.f in ("get", "put", "append") and key is not None:
         key, arguments = arguments[0], (arguments[1], None)
     words = ["" if value is None else str(value).lower() for value in (key, *arguments, operation.result)]
-    return "\t".join([str(operation.process), str(operation.call),
-                      str(-1 if operation.ret is None else operation.ret), operation.f, *words])
+    return "\t".join(
+        [
+            str(operation.process),
+            str(operation.call),
+            str(-1 if operation.ret is None else operation.ret),
+            operation.f,
+            *words,
+        ]
+    )
 
 
 def _ratio(ours: Measured, theirs: Measured) -> str:
@@ -144,7 +156,8 @@ def main(arguments: list[str] | None = None) -> None:
     parser.add_argument("--porcupine", type=Path, metavar="CHECKOUT", help="compare with this checkout of Porcupine")
     parser.add_argument("--no-pure", action="store_true", help="skip the pure Python engine")
     parser.add_argument(
-        "--timeout", type=float, default=60.0, metavar="SECONDS", help="time limit for each check (default: 60)")
+        "--timeout", type=float, default=60.0, metavar="SECONDS", help="time limit for each check (default: 60)"
+    )
     options = parser.parse_args(arguments)
     engines = [name for name, is_in in (("compiled", compiled.is_available()), ("pure", not options.no_pure)) if is_in]
     with tempfile.TemporaryDirectory() as folder, _process() as for_files:
@@ -157,8 +170,11 @@ def main(arguments: list[str] | None = None) -> None:
             found = []
             for engine in engines:
                 with contextlib.nullcontext(for_files) if case.is_file else _process() as process:
-                    found.append(process.submit(_measure, options.porcupine, place, engine, options.timeout).result()
-                                 if engine in case.engines else Measured(None, 0, "-"))
+                    found.append(
+                        process.submit(_measure, options.porcupine, place, engine, options.timeout).result()
+                        if engine in case.engines
+                        else Measured(None, 0, "-")
+                    )
             ratio = ""
             if binary is not None:
                 found.append(measure_porcupine(binary, case, options.timeout))

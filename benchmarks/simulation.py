@@ -67,13 +67,19 @@ def main(arguments: Sequence[str] | None = None) -> None:
     for name, specs in (
         ("default seed, kraft", [RunSpec(seed=seed) for seed in seeds]),
         ("default seed, zk", [RunSpec(seed=seed, mode="zk") for seed in seeds]),
-        ("kafka-defaults, 120 s", [
-            RunSpec(seed=seed, profile="kafka-defaults", duration_us=120_000_000, properties=copies)
-            for seed in seeds[:2]]),
+        (
+            "kafka-defaults, 120 s",
+            [
+                RunSpec(seed=seed, profile="kafka-defaults", duration_us=120_000_000, properties=copies)
+                for seed in seeds[:2]
+            ],
+        ),
     ):
         cpu_s, events = zip(*map(cost_of, specs), strict=True)
-        print(f"{name:<22} {statistics.median(events) / 1e6:5.2f} million bare events "
-              f"(median of {len(specs)}, mean {statistics.mean(events) / 1e6:.2f}), {statistics.mean(cpu_s):.2f} CPU-s")
+        print(
+            f"{name:<22} {statistics.median(events) / 1e6:5.2f} million bare events "
+            f"(median of {len(specs)}, mean {statistics.mean(events) / 1e6:.2f}), {statistics.mean(cpu_s):.2f} CPU-s"
+        )
     peak_mib = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
     print(f"peak memory            {peak_mib:5.0f} MiB")
 

@@ -42,10 +42,14 @@ def main(arguments: Sequence[str] | None = None) -> None:
     checked_s = time.process_time()
     with tempfile.TemporaryDirectory() as store:
         result.store(Path(store), "bench", with_records=True)
-    print(f"{result.data['application']['acknowledged']:,} records, {result.verdict.upper()}: "
-          f"serving {served_s - began_s:.1f} CPU-s, verdict {checked_s - served_s:.1f} CPU-s "
-          f"(ratio {(checked_s - served_s) / (served_s - began_s):.1f}), "
-          f"storing {time.process_time() - checked_s:.1f} CPU-s", *result.data["evidence"]["gaps"], sep="\n")
+    print(
+        f"{result.data['application']['acknowledged']:,} records, {result.verdict.upper()}: "
+        f"serving {served_s - began_s:.1f} CPU-s, verdict {checked_s - served_s:.1f} CPU-s "
+        f"(ratio {(checked_s - served_s) / (served_s - began_s):.1f}), "
+        f"storing {time.process_time() - checked_s:.1f} CPU-s",
+        *result.data["evidence"]["gaps"],
+        sep="\n",
+    )
 
 
 if __name__ == "__main__":

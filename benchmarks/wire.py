@@ -66,13 +66,27 @@ def _real_broker() -> Iterator[Started]:
         settings.write_text(
             f"process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@{controller}\n"
             f"listeners=PLAINTEXT://{broker},CONTROLLER://{controller}\ncontroller.listener.names=CONTROLLER\n"
-            f"log.dirs={folder}/data\noffsets.topic.replication.factor=1\noffsets.topic.num.partitions=1\n")
-        subprocess.run(java_command(
-            class_path, "kafka.tools.StorageTool", "format", "-t", "A" * 21 + "w", "-c", str(settings),
-        ), check=True, capture_output=True)
+            f"log.dirs={folder}/data\noffsets.topic.replication.factor=1\noffsets.topic.num.partitions=1\n"
+        )
+        subprocess.run(
+            java_command(
+                class_path,
+                "kafka.tools.StorageTool",
+                "format",
+                "-t",
+                "A" * 21 + "w",
+                "-c",
+                str(settings),
+            ),
+            check=True,
+            capture_output=True,
+        )
         began = time.monotonic()
-        with subprocess.Popen(java_command(class_path, "kafka.Kafka", str(settings), heap_mb=512),
-                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+        with subprocess.Popen(
+            java_command(class_path, "kafka.Kafka", str(settings), heap_mb=512),
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+        ) as process:
             try:
                 yield process.pid, broker, began
             finally:
@@ -133,8 +147,11 @@ def main(arguments: Sequence[str] | None = None) -> None:
     options = parser.parse_args(arguments)
     if options.records < _ROUND_RECORDS or options.idle <= 0:
         parser.error(f"--records must be at least {_ROUND_RECORDS}, and --idle more than 0")
-    servers = {"Fencepost": lambda: _python(_FENCEPOST), "librdkafka mock": lambda: _python(_MOCK),
-               **({} if options.no_real else {f"Kafka {_KAFKA}": _real_broker})}
+    servers = {
+        "Fencepost": lambda: _python(_FENCEPOST),
+        "librdkafka mock": lambda: _python(_MOCK),
+        **({} if options.no_real else {f"Kafka {_KAFKA}": _real_broker}),
+    }
     print(f"{'':<16}{'ready s':>8}{'CPU-s':>7}{'idle':>7}{'written/CPU-s':>15}{'read/CPU-s':>12}{'ratio':>7}")
     own = 0.0
     for name, start in servers.items():

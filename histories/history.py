@@ -24,7 +24,14 @@ _TYPES = (INVOKE, *COMPLETIONS, FAULT, OBSERVE)
 _FIELDS = frozenset(Event._fields)
 #: The JSON type of each field. `value` can have any type.
 _FIELD_TYPES: dict[str, type] = {
-    "index": int, "time_us": int, "type": str, "f": str, "process": int, "node": int, "key": str, "error": str,
+    "index": int,
+    "time_us": int,
+    "type": str,
+    "f": str,
+    "process": int,
+    "node": int,
+    "key": str,
+    "error": str,
     "epochs": dict,
 }
 
@@ -100,12 +107,13 @@ def read_header(name: str, numbered: Iterator[tuple[int, str]]) -> dict[str, Any
         data = read_object(name, number, line)
         header = data.get("header")
         if not isinstance(header, dict):
-            raise HistoryError(f"{name} line 1: a history begins with a line {{\"header\": {{...}}}}")
+            raise HistoryError(f'{name} line 1: a history begins with a line {{"header": {{...}}}}')
         if header.get("format") != FORMAT:
             raise HistoryError(
-                f"{name} line 1: format {header.get('format')!r} cannot be read; this Fencepost reads format {FORMAT}")
+                f"{name} line 1: format {header.get('format')!r} cannot be read; this Fencepost reads format {FORMAT}"
+            )
         return header
-    raise HistoryError(f"{name}: empty; a history begins with a line {{\"header\": {{...}}}}")
+    raise HistoryError(f'{name}: empty; a history begins with a line {{"header": {{...}}}}')
 
 
 def read_object(name: str, number: int, line: str) -> dict[str, Any]:
@@ -115,8 +123,10 @@ def read_object(name: str, number: int, line: str) -> dict[str, Any]:
     except ValueError:
         if line.endswith("\n"):
             raise HistoryError(f"{name} line {number}: not JSON: {line.strip()[:60]!r}") from None
-        raise HistoryError(f"{name} line {number}: torn (its writer was killed or the disk was full): "
-                           f"{line.strip()[:60]!r}; delete this line to read what is before it") from None
+        raise HistoryError(
+            f"{name} line {number}: torn (its writer was killed or the disk was full): "
+            f"{line.strip()[:60]!r}; delete this line to read what is before it"
+        ) from None
     except RecursionError:
         raise HistoryError(f"{name} line {number}: nested too deep") from None
     if not isinstance(data, dict):
@@ -133,7 +143,8 @@ def event_of(name: str, number: int, data: dict[str, Any]) -> Event:
     for field_name, value in data.items():
         if field_name not in _FIELDS:
             raise HistoryError(
-                f"{name} line {number}: unknown field {field_name!r}; an event has {', '.join(Event._fields)}")
+                f"{name} line {number}: unknown field {field_name!r}; an event has {', '.join(Event._fields)}"
+            )
         wanted = _FIELD_TYPES.get(field_name)
         if wanted is not None and (not isinstance(value, wanted) or isinstance(value, bool)):
             raise HistoryError(f"{name} line {number}: {field_name} is {value!r:.40}, not {_TYPE_NAMES[wanted]}")

@@ -77,8 +77,11 @@ def pair(ops: Iterable[HistoryOp], name: str = "history", notes: list[str] | Non
         return _calls_of_sessions(lines, completions)
     whole = IntervalOp in map(type, lines)
     moments, clock = moments_of(lines, whole, notes_out)
-    calls = [_call(lines, moments or positions, place, completions.get(place), clock)
-             for place, line in enumerate(lines) if line.type == INVOKE]
+    calls = [
+        _call(lines, moments or positions, place, completions.get(place), clock)
+        for place, line in enumerate(lines)
+        if line.type == INVOKE
+    ]
     calls.sort(key=attrgetter("call"))
     return calls if moments is None else _without_overlaps(name, calls, whole, notes_out)
 
@@ -93,8 +96,11 @@ def _calls_of_sessions(lines: Sequence[HistoryOp], completions: dict[int, int]) 
     if has_only_session_order(lines):
         for end in completions.values():
             moments[end] += len(lines)
-    return [_call(lines, moments, place, completions.get(place), PLAIN_CLOCK)
-            for place, line in enumerate(lines) if line.type == INVOKE]
+    return [
+        _call(lines, moments, place, completions.get(place), PLAIN_CLOCK)
+        for place, line in enumerate(lines)
+        if line.type == INVOKE
+    ]
 
 
 def _matched(
@@ -121,19 +127,23 @@ def _matched(
                 before = lines[open_by_process[process]]
                 raise HistoryError(
                     f"{name} line {op.line}: process {process} invokes {op.f} while its {before.f} of line "
-                    f"{before.line} is open; a process does one thing at a time")
+                    f"{before.line} is open; a process does one thing at a time"
+                )
             else:
                 open_by_process[process] = place
         elif type_ in COMPLETIONS:
             opened = _open_unnamed(name, lines, unnamed, op) if process is None else open_by_process.pop(process, None)
             if opened is None:
-                raise HistoryError(f"{name} line {op.line}: {type_} of {op.f} by process {process}, which has nothing "
-                                   "open; each completion needs an invoke before it")
+                raise HistoryError(
+                    f"{name} line {op.line}: {type_} of {op.f} by process {process}, which has nothing "
+                    "open; each completion needs an invoke before it"
+                )
             _check_completion(name, lines[opened], op)
             completions[opened] = place
         else:
             raise HistoryError(
-                f"{name} line {op.line}: type {type_!r} must be one of {', '.join((INVOKE, *COMPLETIONS))}")
+                f"{name} line {op.line}: type {type_!r} must be one of {', '.join((INVOKE, *COMPLETIONS))}"
+            )
         lines.append(op)
         positions.append(position)
     if nemesis_lines:
@@ -164,8 +174,10 @@ def _open_unnamed(name: str, lines: Sequence[HistoryOp], unnamed: list[int], op:
     alike = [place for place in unnamed if lines[place].f == op.f]
     exact = [place for place in alike if lines[place].value == op.value]
     if len(alike) > 1 and not exact:
-        raise HistoryError(f"{name} line {op.line}: {op.type} of {op.f}, of which {len(alike)} are open: give each "
-                           "line a process, so that the completion can be matched")
+        raise HistoryError(
+            f"{name} line {op.line}: {op.type} of {op.f}, of which {len(alike)} are open: give each "
+            "line a process, so that the completion can be matched"
+        )
     found = next(iter(exact or alike or unnamed), None)
     if found is not None:
         unnamed.remove(found)
@@ -176,16 +188,19 @@ def _check_completion(name: str, invocation: HistoryOp, completion: HistoryOp) -
     if completion.f != invocation.f:
         raise HistoryError(
             f"{name} line {completion.line}: {completion.type} of {completion.f} by process {completion.process}, "
-            f"whose open operation is the {invocation.f} of line {invocation.line}")
+            f"whose open operation is the {invocation.f} of line {invocation.line}"
+        )
     if completion.key != invocation.key and completion.key is not None and invocation.key is not None:
         raise HistoryError(
             f"{name} line {completion.line}: {completion.f} completes on the key {completion.key!r:.40}, but was "
             f"invoked on {invocation.key!r:.40} (line {invocation.line}); a completion must have the key of its "
-            "invocation")
+            "invocation"
+        )
     if invocation.time is not None and completion.time is not None and completion.time < invocation.time:
         raise HistoryError(
             f"{name} line {completion.line}: process {completion.process} completed {completion.f} at time "
-            f"{completion.time}, before its invocation at {invocation.time} (line {invocation.line})")
+            f"{completion.time}, before its invocation at {invocation.time} (line {invocation.line})"
+        )
 
 
 def _without_overlaps(name: str, calls: list[Call], whole: bool, notes: list[str]) -> list[Call]:
@@ -195,14 +210,16 @@ def _without_overlaps(name: str, calls: list[Call], whole: bool, notes: list[str
         before = last.get(call.process)
         if before is not None and before.ret is not None and before.ret > call.call:
             if whole:
-                notes.append(f"client {call.process} has overlapping operations: each operation is treated as a "
-                             "separate client")
+                notes.append(
+                    f"client {call.process} has overlapping operations: each operation is treated as a separate client"
+                )
                 return [one._replace(process=f"operation {number}") for number, one in enumerate(calls)]
             time = call.clock.time
             raise HistoryError(
                 f"{name} line {call.line}: process {call.process} invokes {call.f} at time {time(call.call)} while its "
                 f"{before.f} of line {before.line} is open until {time(before.ret)}; a process does one thing at a "
-                "time")
+                "time"
+            )
         last[call.process] = call
     return calls
 
@@ -210,9 +227,27 @@ def _without_overlaps(name: str, calls: list[Call], whole: bool, notes: list[str
 def _call(lines: Sequence[HistoryOp], moments: Sequence[int], begin: int, end: int | None, clock: Clock) -> Call:
     index, _, _, process, f, key, argument, _, extra, line = lines[begin]
     if end is None:
-        return Call(moments[begin], None, INFO, process, f, key, argument, None, None, extra, {}, index, line, None,
-                    clock)
+        return Call(
+            moments[begin], None, INFO, process, f, key, argument, None, None, extra, {}, index, line, None, clock
+        )
     completion_index, _, type_, _, _, other_key, result, error, extra_ok, _ = lines[end]
-    return tuple.__new__(Call, (  # twice as fast as the constructor
-        moments[begin], None if type_ == INFO else moments[end], type_, process, f, other_key if key is None else key,
-        argument, result, error, extra, extra_ok, index, line, completion_index, clock))
+    return tuple.__new__(
+        Call,
+        (  # twice as fast as the constructor
+            moments[begin],
+            None if type_ == INFO else moments[end],
+            type_,
+            process,
+            f,
+            other_key if key is None else key,
+            argument,
+            result,
+            error,
+            extra,
+            extra_ok,
+            index,
+            line,
+            completion_index,
+            clock,
+        ),
+    )

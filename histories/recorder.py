@@ -49,7 +49,14 @@ class Recorder:
         self._subscribers.append(subscriber)
 
     def client(
-        self, time_us: int, type_: str, f: str, process: int, key: str | None, value: Any, error: str | None = None,
+        self,
+        time_us: int,
+        type_: str,
+        f: str,
+        process: int,
+        key: str | None,
+        value: Any,
+        error: str | None = None,
         epochs: dict[str, int] | None = None,
     ) -> None:
         """Record a client operation's invocation or completion."""
@@ -60,7 +67,13 @@ class Recorder:
         self._add(Event(len(self.events), time_us, FAULT, f, None, node, None, value, error, None))
 
     def observe(
-        self, time_us: int, f: str, node: int | None, key: str | None, value: Any, error: str | None,
+        self,
+        time_us: int,
+        f: str,
+        node: int | None,
+        key: str | None,
+        value: Any,
+        error: str | None,
         epochs: dict[str, int] | None,
     ) -> None:
         """Record a fact about the cluster; see `vocabulary` for the names and their fields."""

@@ -44,12 +44,19 @@ UNFINISHED = ".unfinished-"
 #: How much of a file is read to recognise it.
 HEAD_BYTES = 65_536
 #: Matches the start of every report that any version wrote.
-REPORT_SIGNATURE = (rb"<!DOCTYPE html>\s*<html lang=\"en\">\s*<head>[^\0]{0,200}default-src 'none'; style-src 'sha256-"
-                    rb"[^\0]{0,4000}<title>[^<]* - Fencepost</title>")
+REPORT_SIGNATURE = (
+    rb"<!DOCTYPE html>\s*<html lang=\"en\">\s*<head>[^\0]{0,200}default-src 'none'; style-src 'sha256-"
+    rb"[^\0]{0,4000}<title>[^<]* - Fencepost</title>"
+)
 #: The files of a run -> a regular expression for the start of their content, after decompression.
 _SIGNATURES = {
-    SPEC: rb"\{", HISTORY: rb'\{"header":', RESULTS: rb'\{.*"verdict":', REPLAY: rb"fencepost [^\n]*\n?\Z",
-    RECORDING: rb"fencepost-recording ", REPORT: REPORT_SIGNATURE}
+    SPEC: rb"\{",
+    HISTORY: rb'\{"header":',
+    RESULTS: rb'\{.*"verdict":',
+    REPLAY: rb"fencepost [^\n]*\n?\Z",
+    RECORDING: rb"fencepost-recording ",
+    REPORT: REPORT_SIGNATURE,
+}
 
 
 class RunWriter:
@@ -229,8 +236,10 @@ def _locked(store: Path) -> Iterator[None]:
 def run_file(run_directory: Path, name: str) -> Path:
     """Return the path of a file of a stored run. Raises InputError if the directory is not a complete run."""
     if run_directory.is_file():
-        raise InputError(f"{run_directory}: a file, not a run directory; `fencepost check --model NAME` checks a "
-                         "history, and --report shows it")
+        raise InputError(
+            f"{run_directory}: a file, not a run directory; `fencepost check --model NAME` checks a "
+            "history, and --report shows it"
+        )
     if not run_directory.is_dir():
         raise InputError(f"{run_directory}: no such run directory; `fencepost run` prints where it stores a run")
     if run_directory.name.startswith(UNFINISHED):
@@ -267,7 +276,7 @@ def read_json(path: Path) -> Any:
 
 def _json_mistake(error: json.JSONDecodeError) -> str:
     """Return the parser's message, or our own for a trailing comma, where Python's depends on its version."""
-    rest, before = error.doc[error.pos:].lstrip(), error.doc[:error.pos].rstrip()
+    rest, before = error.doc[error.pos :].lstrip(), error.doc[: error.pos].rstrip()
     if rest[:1] == ",":
         rest, before = rest[1:].lstrip(), before + ","
     if rest[:1] in ("}", "]") and before.endswith(","):

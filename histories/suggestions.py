@@ -1,11 +1,11 @@
 """Suggests a correction for an unknown name. All messages about unknown names use this.
 
-    >>> did_you_mean("KAFKA-7359", ["KAFKA-7395", "KAFKA-1211"], listed_by="fencepost bugs")
-    'did you mean KAFKA-7395? (`fencepost bugs` lists them all)'
-    >>> did_you_mean("crash", ["kill", "pause"], other_words={"crash": ("kill",)})
-    'did you mean kill?'
-    >>> did_you_mean("paxos", ["kraft", "zk"])
-    'must be one of kraft, zk'
+>>> did_you_mean("KAFKA-7359", ["KAFKA-7395", "KAFKA-1211"], listed_by="fencepost bugs")
+'did you mean KAFKA-7395? (`fencepost bugs` lists them all)'
+>>> did_you_mean("crash", ["kill", "pause"], other_words={"crash": ("kill",)})
+'did you mean kill?'
+>>> did_you_mean("paxos", ["kraft", "zk"])
+'must be one of kraft, zk'
 """
 
 import difflib
@@ -31,8 +31,9 @@ def nearest(name: object, known: Iterable[str], other_words: Mapping[str, tuple[
     if meant:
         return meant
     parts = [one for one in names if len(typed) >= _MIN_SUBSTRING and typed in one]
-    near = parts if 0 < len(parts) <= _MOST_SHOWN else difflib.get_close_matches(
-        typed, names, n=1, cutoff=_MIN_SIMILARITY)
+    near = (
+        parts if 0 < len(parts) <= _MOST_SHOWN else difflib.get_close_matches(typed, names, n=1, cutoff=_MIN_SIMILARITY)
+    )
     return [names[one] for one in near]
 
 
@@ -62,8 +63,10 @@ def function_advice(f: str, known: Iterable[str]) -> str:
     """Return the end of a message about a function that a model lacks. Skipping it blindly could hide a violation."""
     meant = next(iter(nearest(f, known)), None)
     mapped = f"if it means {meant}" if meant else "if it is one of these"
-    return (f"choose another --model; or, {mapped}, add --function {f:.60}={meant or 'NAME'}; use ignore as that name "
-            "only if it neither reads nor changes the object")
+    return (
+        f"choose another --model; or, {mapped}, add --function {f:.60}={meant or 'NAME'}; use ignore as that name "
+        "only if it neither reads nor changes the object"
+    )
 
 
 def _either(names: list[str]) -> str:

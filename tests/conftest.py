@@ -15,7 +15,8 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 settings.register_profile(
-    "repeatable", derandomize=True, database=None, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+    "repeatable", derandomize=True, database=None, deadline=None, suppress_health_check=[HealthCheck.too_slow]
+)
 settings.load_profile("repeatable")
 
 os.environ.pop("COLUMNS", None)
@@ -24,7 +25,8 @@ gc.set_threshold(50_000, 20, 200)
 
 _LEFT_OUT = {
     "conformance": "needs a JVM; `make conformance` runs it",
-    "soak": "takes several seconds; `make soak` runs it"}
+    "soak": "takes several seconds; `make soak` runs it",
+}
 
 
 @pytest.fixture(autouse=True)

@@ -48,27 +48,46 @@ def main(arguments: Sequence[str] | None = None) -> None:
     code = LoadedCode(_model_modules(tuple(options.only or [""])))
     population = code.mutants()
     mutants = _chosen(population, options, parser)
-    specs = [RunSpec(seed, mode, draws_cluster=True)
-             for mode, seeds in (("kraft", options.seeds), ("zk", options.seeds),
-                                 ("migration", options.seeds // _SEEDS_PER_MIGRATION))
-             for seed in range(options.seed, options.seed + seeds)]
+    specs = [
+        RunSpec(seed, mode, draws_cluster=True)
+        for mode, seeds in (
+            ("kraft", options.seeds),
+            ("zk", options.seeds),
+            ("migration", options.seeds // _SEEDS_PER_MIGRATION),
+        )
+        for seed in range(options.seed, options.seed + seeds)
+    ]
     recorded, results = [], []
     with suppress(KeyboardInterrupt):
-        recorded = list(baselines(code, mutants, specs, options.jobs, lambda index: _progress(
-            f"{index + 1}/{len(specs)} {specs[index].name} without a mutant")))
+        recorded = list(
+            baselines(
+                code,
+                mutants,
+                specs,
+                options.jobs,
+                lambda index: _progress(f"{index + 1}/{len(specs)} {specs[index].name} without a mutant"),
+            )
+        )
         with closing(try_mutants(code, mutants, recorded, options.runs, options.jobs)) as tried:
             for result in tried:
                 results.append(result)
-                _progress(f"{len(results)}/{len(mutants)} {result.mutant.name}: {result.outcome}, runs: {result.runs} "
-                          f"({cpu_used_s():.0f} of {60 * options.minutes} CPU-seconds used)")
+                _progress(
+                    f"{len(results)}/{len(mutants)} {result.mutant.name}: {result.outcome}, runs: {result.runs} "
+                    f"({cpu_used_s():.0f} of {60 * options.minutes} CPU-seconds used)"
+                )
                 if cpu_used_s() >= 60 * options.minutes:
                     break
     counts = Counter(result.outcome for result in results)
     report = {
-        "seed": options.seed, "seeds": options.seeds, "max_runs": options.runs, "population": len(population),
-        "cpu_seconds": round(cpu_used_s()), "counts": {outcome: counts[outcome] for outcome in Outcome},
+        "seed": options.seed,
+        "seeds": options.seeds,
+        "max_runs": options.runs,
+        "population": len(population),
+        "cpu_seconds": round(cpu_used_s()),
+        "counts": {outcome: counts[outcome] for outcome in Outcome},
         "unusable_runs": {one.spec.name: one.problem for one in recorded if one.problem is not None},
-        "mutants": list(map(_result_data, results))}
+        "mutants": list(map(_result_data, results)),
+    }
     print(json.dumps(report, indent=1) if options.json else _text(report, lists_all=bool(options.mutant)))
 
 
@@ -82,10 +101,12 @@ def _parser() -> argparse.ArgumentParser:
         ("--runs", 8, 1, "the maximum number of runs for one mutant"),
         ("--jobs", 1, 1, "number of processes"),
     ):
+
         def whole_number(given: str, low: int = low) -> int:
             if not given.isdecimal() or int(given) < low:
                 raise argparse.ArgumentTypeError(f"{given} is not a whole number from {low}")
             return int(given)
+
         parser.add_argument(name, type=whole_number, default=default, metavar="N", help=f"{text} (default: {default})")
     parser.add_argument("--only", action="append", metavar="PATH", help="mutate only these files, such as model/raft")
     parser.add_argument("--mutant", action="append", metavar="NAME", help="repeat this mutant of an earlier output")
@@ -96,16 +117,21 @@ def _parser() -> argparse.ArgumentParser:
 def _model_modules(prefixes: tuple[str, ...]) -> dict[str, ModuleType]:
     names = {
         f"{found.name.removeprefix('fencepost.').replace('.', '/')}.py": found.name
-        for found in pkgutil.walk_packages(fencepost.model.__path__, "fencepost.model.") if not found.ispkg}
-    return {file: import_module(name) for file, name in names.items()
-            if file.startswith(prefixes) and not file.startswith(_LEFT_OUT)}
+        for found in pkgutil.walk_packages(fencepost.model.__path__, "fencepost.model.")
+        if not found.ispkg
+    }
+    return {
+        file: import_module(name)
+        for file, name in names.items()
+        if file.startswith(prefixes) and not file.startswith(_LEFT_OUT)
+    }
 
 
 def _chosen(population: list[Mutant], options: argparse.Namespace, parser: argparse.ArgumentParser) -> list[Mutant]:
     if not population:
         parser.error("--only: these paths have no mutants; give a path such as model/raft")
     if not options.mutant:
-        return random.Random(options.seed).sample(population, len(population))[:options.count]
+        return random.Random(options.seed).sample(population, len(population))[: options.count]
     by_name = {mutant.name: mutant for mutant in population}
     for name in options.mutant:
         if name not in by_name:
@@ -119,23 +145,34 @@ def _progress(line: str) -> None:
 
 def _result_data(result: MutantResult) -> dict[str, Any]:
     mutant = result.mutant
-    return {**asdict(result), "mutant": mutant.name, "file": mutant.file, "line": mutant.line,
-            "function": mutant.function, "operator": mutant.operator, "diff": mutant.diff}
+    return {
+        **asdict(result),
+        "mutant": mutant.name,
+        "file": mutant.file,
+        "line": mutant.line,
+        "function": mutant.function,
+        "operator": mutant.operator,
+        "diff": mutant.diff,
+    }
 
 
 def _text(report: dict[str, Any], lists_all: bool) -> str:
     lines = []
     for one in sorted(report["mutants"], key=lambda one: (one["file"], one["line"])):
         if lists_all or one["outcome"] is Outcome.SURVIVED:
-            lines.append(f"{one['mutant']} in {one['function']}: {one['outcome']}, {one['runs']} of "
-                         f"{one['reaching']} reaching seeds run")
+            lines.append(
+                f"{one['mutant']} in {one['function']}: {one['outcome']}, {one['runs']} of "
+                f"{one['reaching']} reaching seeds run"
+            )
             lines.append(textwrap.indent(one["diff"], "    "))
             lines.append(f"    {one['run']}: {one['detail'][:_MAX_DETAIL_CHARACTERS]}\n" if one["run"] else "")
     lines += [f"left out: {name} is not valid without a mutant: {why}" for name, why in report["unusable_runs"].items()]
     lines.append(f"{len(report['mutants'])} of {report['population']} mutants in {report['cpu_seconds']} CPU-seconds")
     lines += [f"{count:5}  {outcome:<10} {_MEANINGS[outcome]}" for outcome, count in report["counts"].items()]
-    lines.append(f"repeat one: python -m benchmarks.mutants --seed {report['seed']} --seeds {report['seeds']} "
-                 f"--runs {report['max_runs']} --mutant NAME")
+    lines.append(
+        f"repeat one: python -m benchmarks.mutants --seed {report['seed']} --seeds {report['seeds']} "
+        f"--runs {report['max_runs']} --mutant NAME"
+    )
     return "\n".join(lines)
 
 

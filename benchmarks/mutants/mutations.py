@@ -21,8 +21,14 @@ from itertools import pairwise
 REACHED, COMPARE = "_mutant_reached", "_mutant_compare"
 
 _BOUNDARIES = {ast.Lt: ast.LtE, ast.LtE: ast.Lt, ast.Gt: ast.GtE, ast.GtE: ast.Gt}
-_NEGATIONS = {ast.Eq: ast.NotEq, ast.NotEq: ast.Eq, ast.Is: ast.IsNot, ast.IsNot: ast.Is, ast.In: ast.NotIn,
-              ast.NotIn: ast.In}
+_NEGATIONS = {
+    ast.Eq: ast.NotEq,
+    ast.NotEq: ast.Eq,
+    ast.Is: ast.IsNot,
+    ast.IsNot: ast.Is,
+    ast.In: ast.NotIn,
+    ast.NotIn: ast.In,
+}
 _CONSTRUCTORS = ("__init__", "__post_init__")
 
 
@@ -87,8 +93,9 @@ def with_probes(source: str, mutants: Mapping[int, Mutant]) -> ast.Module:
     for key, mutant in mutants.items():
         if mutant.operator in ("boundary", "negate"):
             comparisons[_comparison_of(tree, mutant)] = key
-    statements = [(key, *_statement_of(tree, mutant)) for key, mutant in mutants.items()
-                  if mutant.operator in ("drop", "swap")]
+    statements = [
+        (key, *_statement_of(tree, mutant)) for key, mutant in mutants.items() if mutant.operator in ("drop", "swap")
+    ]
     for key, block, index in sorted(statements, key=lambda statement: -statement[2]):
         block.insert(index, ast.copy_location(ast.Expr(_call(REACHED, ast.Constant(key))), block[index]))
     return ast.fix_missing_locations(_ComparisonProbes(comparisons).visit(tree))
@@ -162,7 +169,8 @@ def _changes_state(statement: ast.stmt, function: ast.FunctionDef) -> bool:
     if not isinstance(statement, ast.Assign | ast.AugAssign | ast.Delete):
         return False
     defined = {node.arg for node in ast.walk(function.args) if isinstance(node, ast.arg)} | {
-        node.id for node in _stores(function) if isinstance(node, ast.Name) and node.lineno < statement.lineno}
+        node.id for node in _stores(function) if isinstance(node, ast.Name) and node.lineno < statement.lineno
+    }
     return all(node.id in defined for node in _stores(statement) if isinstance(node, ast.Name))
 
 
@@ -175,7 +183,8 @@ def _order_may_matter(first: ast.stmt, second: ast.stmt, function: ast.FunctionD
         return False
     return any(
         _is_call(one) or any(ast.unparse(target) in ast.unparse(other) for target in _stores(one))
-        for one, other in ((first, second), (second, first)))
+        for one, other in ((first, second), (second, first))
+    )
 
 
 def _comparison_of(tree: ast.Module, mutant: Mutant) -> ast.Compare:
@@ -183,8 +192,12 @@ def _comparison_of(tree: ast.Module, mutant: Mutant) -> ast.Compare:
 
 
 def _statement_of(tree: ast.Module, mutant: Mutant) -> tuple[list[ast.stmt], int]:
-    return next((block, index) for block in _blocks(tree) for index, statement in enumerate(block)
-                if _starts_at(statement, mutant))
+    return next(
+        (block, index)
+        for block in _blocks(tree)
+        for index, statement in enumerate(block)
+        if _starts_at(statement, mutant)
+    )
 
 
 def _starts_at(node: ast.expr | ast.stmt, mutant: Mutant) -> bool:

@@ -24,8 +24,10 @@ class LoadedCode:
         self._modules = modules
         self._sources = {file: inspect.getsource(module) for file, module in modules.items()}
         self._functions = {
-            _identity(one.__code__): one for one in gc.get_objects()
-            if isinstance(one, FunctionType) and "<" not in one.__code__.co_qualname}
+            _identity(one.__code__): one
+            for one in gc.get_objects()
+            if isinstance(one, FunctionType) and "<" not in one.__code__.co_qualname
+        }
 
     def mutants(self) -> list[Mutant]:
         """Return all mutants, sorted by file and line."""

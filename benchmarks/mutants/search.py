@@ -70,6 +70,7 @@ def baselines(
 
     starting: called in a forked process with the index of each spec.
     """
+
     def share(first: int) -> Iterator[Baseline]:
         reached = code.add_probes(mutants)
         for index, spec in list(enumerate(specs))[first::jobs]:
@@ -78,8 +79,14 @@ def baselines(
             started_s = time.process_time()
             result = run_seeking(spec, ())
             problem = None if result.verdict == "valid" else _rule(result) or result.evidence.reasons[0]
-            yield Baseline(spec, array("L", map(_checksum, result.events)), frozenset(reached), result.kernel_events,
-                           time.process_time() - started_s, problem)
+            yield Baseline(
+                spec,
+                array("L", map(_checksum, result.events)),
+                frozenset(reached),
+                result.kernel_events,
+                time.process_time() - started_s,
+                problem,
+            )
 
     for finished in run_forked((partial(share, first) for first in range(jobs)), jobs):
         if finished.exit_code:
@@ -91,8 +98,9 @@ def try_mutants(
     code: LoadedCode, mutants: Sequence[Mutant], recorded: Iterable[Baseline], max_runs: int, jobs: int
 ) -> Iterator[MutantResult]:
     """Yield the result of each mutant in order. It gets the cheapest runs that reach it, until one is not valid."""
-    usable = sorted((one for one in recorded if one.problem is None),
-                    key=lambda one: (one.kernel_events, one.spec.name))
+    usable = sorted(
+        (one for one in recorded if one.problem is None), key=lambda one: (one.kernel_events, one.spec.name)
+    )
     reaching = [[one for one in usable if index in one.reached] for index in range(len(mutants))]
     tasks = (partial(_runs, code, mutant, runs[:max_runs]) for mutant, runs in zip(mutants, reaching, strict=True))
     for mutant, runs, finished in zip(mutants, reaching, run_forked(tasks, jobs), strict=True):
@@ -125,7 +133,7 @@ def _result(mutant: Mutant, reaching: Sequence[Baseline], finished: Finished) ->
     steps = finished.values
     if finished.exit_code:
         why = "the run hung" if finished.timed_out else f"the process died with exit code {finished.exit_code}"
-        steps = [*steps, (Outcome.UNKNOWN, why)][:len(reaching)]
+        steps = [*steps, (Outcome.UNKNOWN, why)][: len(reaching)]
     if not steps:
         return MutantResult(mutant, Outcome.UNREACHED, 0, 0)
     outcome, detail = steps[-1]

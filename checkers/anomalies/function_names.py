@@ -33,7 +33,10 @@ class Functions:
     """
 
     def __init__(
-        self, subject: str, spellings: Mapping[str, Sequence[str]], harmless: Sequence[str] = (),
+        self,
+        subject: str,
+        spellings: Mapping[str, Sequence[str]],
+        harmless: Sequence[str] = (),
         parts: "Functions | None" = None,
     ) -> None:
         self._subject = subject
@@ -67,21 +70,28 @@ class Functions:
 
     def refusal(self, spelling: str, noun: str = "operation") -> str:
         """Return the error message for an unknown name, with the options that map it."""
-        return (f"{self._subject} has no {noun} {spelling!r:.60} (it has {', '.join(self._own)}): "
-                f"{function_advice(spelling, self._own)}")
+        return (
+            f"{self._subject} has no {noun} {spelling!r:.60} (it has {', '.join(self._own)}): "
+            f"{function_advice(spelling, self._own)}"
+        )
 
     def markdown(self) -> str:
         """Return the names and their aliases for the reference, without the aliases that all models share."""
         names = ", ".join(
             f"`{name}`" + (f" ({quoted(others)})" if others and others not in (READS, TRANSACTIONS) else "")
-            for name, others in self._spellings.items())
+            for name, others in self._spellings.items()
+        )
         skipped = [name for name in self._harmless if name not in HARMLESS]
         return f"Functions: {names}." + (f" Skipped: {quoted(skipped)}." if skipped else "")
 
     def _is_transaction(self, value: Any) -> bool:
         parts = self._parts
-        return parts is not None and isinstance(value, list | tuple) and bool(value) and all(
-            isinstance(part, list | tuple) and part and parts.name(part[0]) for part in value)
+        return (
+            parts is not None
+            and isinstance(value, list | tuple)
+            and bool(value)
+            and all(isinstance(part, list | tuple) and part and parts.name(part[0]) for part in value)
+        )
 
 
 def quoted(names: Iterable[str]) -> str:

@@ -36,8 +36,12 @@ MODEL_ALIASES = (
     ModelAlias("Jepsen", "linearizable-register", "cas-register", "reads keys from the values"),
     ModelAlias("Jepsen", "append", "list-append", "jepsen.tests.cycle.append"),
     ModelAlias("Jepsen", "wr", "rw-register", "jepsen.tests.cycle.wr"),
-    ModelAlias("Jepsen", "kafka", "kafka",
-               "also reports torn transactions; unknown if a value was sent twice or no final poll returned"),
+    ModelAlias(
+        "Jepsen",
+        "kafka",
+        "kafka",
+        "also reports torn transactions; unknown if a value was sent twice or no final poll returned",
+    ),
     ModelAlias("Jepsen, elle-cli", "bank", "bank", "without `total_amount`, the first read sets the total"),
     ModelAlias("Jepsen, elle-cli", "long-fork", "long-fork", "needs no group size; also reports unwritten values"),
     ModelAlias("Jepsen, elle-cli", "set-full", "set-full", _STRICTER_SET),
@@ -70,6 +74,7 @@ _NOT_TAKEN = ("set", "sequential", "append", "wr", "queue", "causal", "operation
 
 #: Alias -> the name of the model in Fencepost.
 OTHER_NAMES = {
-    theirs.name: theirs.ours for theirs in MODEL_ALIASES
-    if theirs.ours and theirs.name != theirs.ours
-    and theirs.name not in _NOT_TAKEN}
+    theirs.name: theirs.ours
+    for theirs in MODEL_ALIASES
+    if theirs.ours and theirs.name != theirs.ours and theirs.name not in _NOT_TAKEN
+}

@@ -49,8 +49,12 @@ class Anomaly:
     def to_json(self) -> dict[str, Any]:
         """Return the anomaly as plain data."""
         return {
-            "kind": self.kind, "message": self.message, "operations": list(self.operations), "allowed": self.allowed,
-            "data": self.data}
+            "kind": self.kind,
+            "message": self.message,
+            "operations": list(self.operations),
+            "allowed": self.allowed,
+            "data": self.data,
+        }
 
 
 @dataclass(slots=True)
@@ -100,10 +104,14 @@ class AnomalyReport:
     def to_json(self) -> dict[str, Any]:
         """Return the report as plain data."""
         return {
-            "verdict": self.verdict, "anomalies": [anomaly.to_json() for anomaly in self.anomalies],
-            "counts": dict(self.counts), "notes": list(self.notes),
-            "impossible_models": list(self.impossible_models), "weakest_impossible": list(self.weakest_impossible),
-            "evidence": self.evidence.to_json()}
+            "verdict": self.verdict,
+            "anomalies": [anomaly.to_json() for anomaly in self.anomalies],
+            "counts": dict(self.counts),
+            "notes": list(self.notes),
+            "impossible_models": list(self.impossible_models),
+            "weakest_impossible": list(self.weakest_impossible),
+            "evidence": self.evidence.to_json(),
+        }
 
 
 class AnomalyModel(NamedTuple):
@@ -137,8 +145,10 @@ class AnomalyModel(NamedTuple):
             name = name.strip().replace("-", "_")
             known = [option for option in self.options if option != "initial"]
             if name not in known:
-                raise InputError(f"--option {text}: there is no such option; "
-                                 f"{did_you_mean(name, known) if known else 'this model has none'}")
+                raise InputError(
+                    f"--option {text}: there is no such option; "
+                    f"{did_you_mean(name, known) if known else 'this model has none'}"
+                )
             parameter = signature(self.analyse).parameters[name]
             if parameter.annotation == int | None:
                 options[name] = _whole_number(text, value)

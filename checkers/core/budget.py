@@ -23,8 +23,7 @@ class Unlimited:
 
     memory_bytes: int | None = None
 
-    def spend(self, configurations: int) -> None:
-        ...
+    def spend(self, configurations: int) -> None: ...
 
 
 class WorkBudget:

@@ -44,8 +44,17 @@ class BaseChecker:
 
     # Python's fast access to other attributes ends at 30 for each object.
     __slots__ = (
-        "__dict__", "_expected_counts", "_gap_kinds", "counts", "excused", "gaps", "header", "notes", "state",
-        "violations")
+        "__dict__",
+        "_expected_counts",
+        "_gap_kinds",
+        "counts",
+        "excused",
+        "gaps",
+        "header",
+        "notes",
+        "state",
+        "violations",
+    )
 
     #: The name of its result.
     name: ClassVar[str] = ""
@@ -101,8 +110,16 @@ class BaseChecker:
         return self._result(self.is_applicable)
 
     def report(
-        self, rule: Rule, message: str, event: Event, others: Iterable[int] = (), node: int | None = None,
-        key: str | None = None, *, cause: Cause = NO_CAUSE, records: Iterable[str] = (),
+        self,
+        rule: Rule,
+        message: str,
+        event: Event,
+        others: Iterable[int] = (),
+        node: int | None = None,
+        key: str | None = None,
+        *,
+        cause: Cause = NO_CAUSE,
+        records: Iterable[str] = (),
     ) -> None:
         """Report that `event` shows a breach of `rule`. The policy makes it a violation or an expected loss.
 
@@ -142,8 +159,16 @@ class BaseChecker:
         return self._result(is_applicable=False)
 
     def _result(self, is_applicable: bool) -> Result:
-        return Result(self.name, self.violations, self.excused, self.notes, self.counts, self.gaps, is_applicable,
-                      gap_kinds=self._gap_kinds)
+        return Result(
+            self.name,
+            self.violations,
+            self.excused,
+            self.notes,
+            self.counts,
+            self.gaps,
+            is_applicable,
+            gap_kinds=self._gap_kinds,
+        )
 
 
 def _sentences(*parts: str) -> str:

@@ -30,6 +30,23 @@ Death = Counterexample
 Findings = AnalysisDetails
 
 __all__ = [
-    "Analysis", "AnalysisDetails", "Budget", "Columns", "Counterexample", "Death", "Exhausted", "Findings", "Frontier",
-    "Inconsistent", "Model", "Operation", "PartOutcome", "Undecided", "Unlimited", "WorkBudget", "evidence_of",
-    "linearizable", "models"]
+    "Analysis",
+    "AnalysisDetails",
+    "Budget",
+    "Columns",
+    "Counterexample",
+    "Death",
+    "Exhausted",
+    "Findings",
+    "Frontier",
+    "Inconsistent",
+    "Model",
+    "Operation",
+    "PartOutcome",
+    "Undecided",
+    "Unlimited",
+    "WorkBudget",
+    "evidence_of",
+    "linearizable",
+    "models",
+]

@@ -95,16 +95,20 @@ class Analysis:
         for undecided in self.undecided:
             lines.append(
                 f"{part_prefix(undecided.part)}undecided within {undecided.reason}: {undecided.placed} of "
-                f"{undecided.operations} operations were linearized, {undecided.explored:,} configurations explored")
-        return "\n".join(map(printable, lines)) or self._findings.untested or (
-            f"{count_operations(self.operations)} {'is' if self.operations == 1 else 'are'} linearizable")
+                f"{undecided.operations} operations were linearized, {undecided.explored:,} configurations explored"
+            )
+        return (
+            "\n".join(map(printable, lines))
+            or self._findings.untested
+            or (f"{count_operations(self.operations)} {'is' if self.operations == 1 else 'are'} linearizable")
+        )
 
     def explain(self) -> str:
         """Return the text of `words`, with the full counterexample of each invalid part."""
         lines = []
         for part, counterexample in self.counterexamples:
             lines += [counterexample.words(part), *counterexample.explanation()]
-        return "\n".join([*map(printable, lines), *self.words().splitlines()[len(self.counterexamples):]])
+        return "\n".join([*map(printable, lines), *self.words().splitlines()[len(self.counterexamples) :]])
 
     def to_json(self) -> dict[str, Any]:
         return {
@@ -114,9 +118,16 @@ class Analysis:
             "explored": self.explored,
             "violations": [
                 {"part": plain_value(part), "words": counterexample.words(part), **counterexample.to_json()}
-                for part, counterexample in self.counterexamples],
+                for part, counterexample in self.counterexamples
+            ],
             "undecided": [
-                {"part": plain_value(undecided.part), "operations": undecided.operations, "placed": undecided.placed,
-                 "explored": undecided.explored, "reason": undecided.reason}
-                for undecided in self.undecided],
+                {
+                    "part": plain_value(undecided.part),
+                    "operations": undecided.operations,
+                    "placed": undecided.placed,
+                    "explored": undecided.explored,
+                    "reason": undecided.reason,
+                }
+                for undecided in self.undecided
+            ],
         }

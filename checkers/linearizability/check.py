@@ -29,8 +29,15 @@ Engine = Literal["auto", "pure", "compiled"]
 
 
 def linearizable(
-    operations: Iterable[Operation], model: Model, *, per_key: bool = True, budget: Budget | None = None,
-    engine: Engine = "auto", specialised: bool = True, prunings: object = None, require_evidence: bool | None = None,
+    operations: Iterable[Operation],
+    model: Model,
+    *,
+    per_key: bool = True,
+    budget: Budget | None = None,
+    engine: Engine = "auto",
+    specialised: bool = True,
+    prunings: object = None,
+    require_evidence: bool | None = None,
 ) -> Analysis:
     """Check whether the operations are linearizable with respect to the model.
 
@@ -63,7 +70,8 @@ def linearizable(
             if probe is Progress.REJECTED:
                 left += parts[place:]
                 return Analysis(
-                    INVALID, len(given), partial(_check_parts, parts, left, chosen, model, budget, specialised))
+                    INVALID, len(given), partial(_check_parts, parts, left, chosen, model, budget, specialised)
+                )
             if probe is not Progress.ACCEPTED:
                 left.append(part)
     except Exhausted as exhausted:
@@ -80,7 +88,11 @@ def linearizable(
 
 
 def _check_parts(
-    parts: Sequence[SearchablePart], left: Sequence[SearchablePart], engine: SearchEngine, model: Model, budget: Budget,
+    parts: Sequence[SearchablePart],
+    left: Sequence[SearchablePart],
+    engine: SearchEngine,
+    model: Model,
+    budget: Budget,
     specialised: bool,
 ) -> AnalysisDetails:
     """Decide the parts that the probe left open: first with near-linear checkers, then with rounds of searches.

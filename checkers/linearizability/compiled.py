@@ -54,4 +54,5 @@ def _probe(part: Any, work: int) -> Progress:
 
 #: The kinds of search are numbered as in native/search.h.
 ENGINE = SearchEngine(
-    "compiled", _parts, _probe, 2000, strategies(*(methodcaller("search", kind) for kind in range(3))))
+    "compiled", _parts, _probe, 2000, strategies(*(methodcaller("search", kind) for kind in range(3)))
+)

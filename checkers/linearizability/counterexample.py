@@ -60,7 +60,7 @@ class Counterexample:
 
     def partial_linearizations(self) -> list[tuple[Operation, ...]]:
         """Return the linearization that leads to each frontier. None of them can be extended."""
-        return [(*self.linearization[:frontier.shared], *frontier.then) for frontier in self.frontiers]
+        return [(*self.linearization[: frontier.shared], *frontier.then) for frontier in self.frontiers]
 
     def to_json(self) -> dict[str, Any]:
         return {
@@ -77,16 +77,20 @@ class Counterexample:
         """Return one line that says which operation cannot be linearized, and why."""
         operation = self.operation
         reasons = "; ".join(self.reasons) or "no order of the pending operations allows it"
-        return (f"{part_prefix(part)}{_describe(operation)} cannot be linearized after the "
-                f"{count_operations(self.returned)} that returned before it: {reasons}")
+        return (
+            f"{part_prefix(part)}{_describe(operation)} cannot be linearized after the "
+            f"{count_operations(self.returned)} that returned before it: {reasons}"
+        )
 
     def explanation(self) -> list[str]:
         """Return the detailed lines that follow the line of `words`."""
         if not self.frontiers and not self.related:
             return []
         if not self.frontiers:
-            return ["  these operations contradict each other:",
-                    *(f"    {_describe(operation)}" for operation in self.related)]
+            return [
+                "  these operations contradict each other:",
+                *(f"    {_describe(operation)}" for operation in self.related),
+            ]
         lines = ["  the earlier operations are linearizable, for example in this order:"]
         left_out = len(self.linearization) - _MAX_PRINTED
         if left_out > 0:
@@ -117,8 +121,10 @@ def _describe(operation: Operation) -> str:
 
 def _frontier_lines(frontier: Frontier) -> list[str]:
     lines = [f"  in state {frontier.state!r}: {frontier.reason}"]
-    for words, operations in (("pending, and already took effect", frontier.taken),
-                              ("crashed and took effect", frontier.crashed_used)):
+    for words, operations in (
+        ("pending, and already took effect", frontier.taken),
+        ("crashed and took effect", frontier.crashed_used),
+    ):
         if operations:
             more = f" and {len(operations) - _MAX_PRINTED} more" if len(operations) > _MAX_PRINTED else ""
             lines.append(f"    {words}: {', '.join(one.words() for one in operations[:_MAX_PRINTED])}{more}")
@@ -132,9 +138,11 @@ def _plain_operations(operations: tuple[Operation, ...]) -> list[dict[str, Any]]
 
 def _plain_frontier(frontier: Frontier) -> dict[str, Any]:
     return {
-        "state": plain_value(frontier.state), "taken": _plain_operations(frontier.taken),
+        "state": plain_value(frontier.state),
+        "taken": _plain_operations(frontier.taken),
         "pending": _plain_operations(frontier.pending),
-        "crashed_used": _plain_operations(frontier.crashed_used), "reason": frontier.reason,
+        "crashed_used": _plain_operations(frontier.crashed_used),
+        "reason": frontier.reason,
         "attempts": [{"operation": plain(operation), "reason": reason} for operation, reason in frontier.attempts],
         "linearization": {"shared": frontier.shared, "then": _plain_operations(frontier.then)},
     }

@@ -38,8 +38,12 @@ def evidence_of(operations: Sequence[Operation], model: Model, failed: Iterable[
 def _evidence_predicate(operations: Sequence[Operation], model: Model, any_failed: bool) -> Callable[[Operation], bool]:
     """Return a predicate: could this operation's result have contradicted the model?"""
     # If the register starts as nil and the history has no write, nil is the only correct result and counts as one.
-    if getattr(model, "nil_reads", None) == "any" and model.init() is None and not any_failed and all(
-            operation.f == "read" for operation in operations):
+    if (
+        getattr(model, "nil_reads", None) == "any"
+        and model.init() is None
+        and not any_failed
+        and all(operation.f == "read" for operation in operations)
+    ):
         return _returned
     return getattr(model, "tells", _returned)
 

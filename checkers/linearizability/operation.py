@@ -77,8 +77,14 @@ class Columns(Sequence[Operation]):
     """
 
     def __init__(
-        self, call: Sequence[int], ret: Sequence[int | None], f: Sequence[str], argument: Sequence[Any] | None = None,
-        result: Sequence[Any] | None = None, process: Sequence[Any] | None = None, key: Sequence[Any] | None = None,
+        self,
+        call: Sequence[int],
+        ret: Sequence[int | None],
+        f: Sequence[str],
+        argument: Sequence[Any] | None = None,
+        result: Sequence[Any] | None = None,
+        process: Sequence[Any] | None = None,
+        key: Sequence[Any] | None = None,
     ) -> None:
         self.call, self.ret, self.f = call, ret, f
         self.argument, self.result, self.process, self.key = argument, result, process, key
@@ -99,8 +105,9 @@ class Columns(Sequence[Operation]):
         if isinstance(place, slice):
             return [self[number] for number in range(*place.indices(len(self)))]
         ret = self.ret[place]
-        optional = [None if column is None else column[place]
-                    for column in (self.argument, self.result, self.process, self.key)]
+        optional = [
+            None if column is None else column[place] for column in (self.argument, self.result, self.process, self.key)
+        ]
         return Operation(self.call[place], None if ret == NEVER else ret, self.f[place], *optional)
 
 

@@ -18,16 +18,20 @@ class Reason:
 
 
 LAST_REPLICA = Reason(
-    "last-replica-standing", "The only member of the ISR lost unsynced records and was elected again (KIP-966).", True)
+    "last-replica-standing", "The only member of the ISR lost unsynced records and was elected again (KIP-966).", True
+)
 LAST_KNOWN_LEADER = Reason(
     "last-known-leader",
-    "The ISR and the eligible leader replicas were empty, and the last known leader had lost records.", True)
+    "The ISR and the eligible leader replicas were empty, and the last known leader had lost records.",
+    True,
+)
 UNSEEN_BOUNCE = Reason(
-    "unseen-bounce", "ZooKeeper mode: a broker lost records and restarted, and no controller could notice.", True)
+    "unseen-bounce", "ZooKeeper mode: a broker lost records and restarted, and no controller could notice.", True
+)
 REPLACED_LEADER = Reason(
-    "replaced-leader", "ZooKeeper mode: a restarted broker obeyed a deposed controller and led a past epoch.", True)
-RETRY_DUPLICATE = Reason(
-    "duplicate-without-idempotence", "A producer without idempotence sent a batch again.", True)
+    "replaced-leader", "ZooKeeper mode: a restarted broker obeyed a deposed controller and led a past epoch.", True
+)
+RETRY_DUPLICATE = Reason("duplicate-without-idempotence", "A producer without idempotence sent a batch again.", True)
 WEAK_ACKS = Reason("weak-acks", "A hand-written produce with `acks=0` or `acks=1` did not wait for replication.", True)
 READ_UNCOMMITTED = Reason("read-uncommitted", "A pipeline at `read_uncommitted` processed an aborted record.", True)
 LOST_WITH_LOG = Reason("lost-with-log", "An expected loss took a transaction's records, markers, state or input.")
@@ -40,9 +44,22 @@ UNREGISTERED = Reason("unregistered-on-request", "An administrator unregistered 
 CATASTROPHE = Reason("beyond-what-is-promised", "A catastrophic fault had destroyed what the rule rests on.")
 
 REASONS = (
-    LAST_REPLICA, LAST_KNOWN_LEADER, UNSEEN_BOUNCE, REPLACED_LEADER, RETRY_DUPLICATE, UNCLEAN_ELECTION, QUORUM_WIPED,
-    WIPED_DISK, MAJORITY_LOST, NODE_MISSING, UNREGISTERED, CATASTROPHE, READ_UNCOMMITTED, LOST_WITH_LOG,
-    WEAK_ACKS)
+    LAST_REPLICA,
+    LAST_KNOWN_LEADER,
+    UNSEEN_BOUNCE,
+    REPLACED_LEADER,
+    RETRY_DUPLICATE,
+    UNCLEAN_ELECTION,
+    QUORUM_WIPED,
+    WIPED_DISK,
+    MAJORITY_LOST,
+    NODE_MISSING,
+    UNREGISTERED,
+    CATASTROPHE,
+    READ_UNCOMMITTED,
+    LOST_WITH_LOG,
+    WEAK_ACKS,
+)
 
 
 class Cause(NamedTuple):

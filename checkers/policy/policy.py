@@ -92,4 +92,9 @@ def _catastrophic_fault(policy: Policy, finding: Finding, decision: Decision) ->
 
 #: A step returns None to keep the decision. The reference shows these docstrings.
 STEPS: tuple[Callable[[Policy, Finding, Decision], Decision | None], ...] = (
-    _known_reason, _no_excuses, _permitting_setting, _forced_fault, _catastrophic_fault)
+    _known_reason,
+    _no_excuses,
+    _permitting_setting,
+    _forced_fault,
+    _catastrophic_fault,
+)

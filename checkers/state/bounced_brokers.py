@@ -69,7 +69,8 @@ class BouncedBrokers:
             else:
                 if before is None:
                     fault.unseen = (
-                        "the first controller that saw the broker's new registration had never seen the old one")
+                        "the first controller that saw the broker's new registration had never seen the old one"
+                    )
                 self._settle(fault)
 
     def hand_over(self) -> None:

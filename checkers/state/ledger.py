@@ -59,22 +59,48 @@ class Ledger(ReplicaState):
         self._produces: dict[int, Event] = {}
         self._was_migrated = False
         self._handlers: dict[str, Callable[[Event], None]] = {
-            "node-stopped": self._node_stopped, "disk-lost": self._disk_lost, "broker-state": self._broker_state,
-            "log-opened": self._log_opened, "log-append": self._log_append, "log-truncate": self._log_truncate,
-            "replica-stopped": self._replica_stopped, "leader-start": self._leader_start,
-            "follower-start": self._follower_start, "high-watermark": self._high_watermark,
-            "isr-proposed": self._isr_proposed, "isr-changed": self._isr_changed,
-            "produce-answered": self._produce_answered, "metadata-applied": self._metadata_applied,
+            "node-stopped": self._node_stopped,
+            "disk-lost": self._disk_lost,
+            "broker-state": self._broker_state,
+            "log-opened": self._log_opened,
+            "log-append": self._log_append,
+            "log-truncate": self._log_truncate,
+            "replica-stopped": self._replica_stopped,
+            "leader-start": self._leader_start,
+            "follower-start": self._follower_start,
+            "high-watermark": self._high_watermark,
+            "isr-proposed": self._isr_proposed,
+            "isr-changed": self._isr_changed,
+            "produce-answered": self._produce_answered,
+            "metadata-applied": self._metadata_applied,
             "log-compacted": self._log_compacted,
         }
         if self.bounced_brokers is not None:
             self._handlers["broker-list"] = self.bounced_brokers.take_list
 
-    CONSUMES = frozenset({
-        "node-stopped", "disk-lost", "broker-state", "log-opened", "log-append", "log-truncate", "replica-stopped",
-        "leader-start", "follower-start", "high-watermark", "isr-proposed", "isr-changed", "produce-answered",
-        "metadata-applied", "broker-list", "produce", "elect-leader", "delete-topic", "log-compacted",
-    })
+    CONSUMES = frozenset(
+        {
+            "node-stopped",
+            "disk-lost",
+            "broker-state",
+            "log-opened",
+            "log-append",
+            "log-truncate",
+            "replica-stopped",
+            "leader-start",
+            "follower-start",
+            "high-watermark",
+            "isr-proposed",
+            "isr-changed",
+            "produce-answered",
+            "metadata-applied",
+            "broker-list",
+            "produce",
+            "elect-leader",
+            "delete-topic",
+            "log-compacted",
+        }
+    )
 
     def take(self, event: Event) -> None:
         """Update the state. Raises ContradictoryHistoryError."""
@@ -113,9 +139,11 @@ class Ledger(ReplicaState):
         if self.causes.unclean_election(partition, begun, state.leader_epoch) is not None:
             return True
         return any(
-            leader.running and leader.epoch >= state.leader_epoch
+            leader.running
+            and leader.epoch >= state.leader_epoch
             and (leader.partition_epoch is None or leader.partition_epoch > state.partition_epoch)
-            for leader in partition.leaders.values())
+            for leader in partition.leaders.values()
+        )
 
     def is_required(self, partition: PartitionLedger, entry: LogEntry, event: Event) -> bool:
         """Whether replicas must still have an entry that was below a high watermark.
@@ -150,7 +178,8 @@ class Ledger(ReplicaState):
     def is_excused(self, partition: PartitionLedger, entry: LogEntry, event: Event) -> bool:
         """Whether the entry is lost and the loss is expected. The loss may be recorded by this call."""
         return not self.is_required(partition, entry, event) and bool(
-            (loss := partition.loss_of(entry)) is None or loss.excused)
+            (loss := partition.loss_of(entry)) is None or loss.excused
+        )
 
     def required_isr_size(self, partition: PartitionLedger, leader: LeaderView) -> int:
         """Return the ISR size that the leader needs to commit records.
@@ -217,11 +246,12 @@ class Ledger(ReplicaState):
         end = leader.high_watermark if leader.high_watermark < len(log.entries) else len(log.entries)
         if end <= len(committed) or (committed and not log.holds(committed[-1])):
             return
-        committed.extend(log.entries[len(committed):end])
+        committed.extend(log.entries[len(committed) : end])
         partition.marks.append(CommitMark(end, event.index, leader.epoch))
         if partition.acknowledged_only:
             partition.acknowledged_only = [
-                entry for entry in partition.acknowledged_only if not partition.is_committed(entry)]
+                entry for entry in partition.acknowledged_only if not partition.is_committed(entry)
+            ]
 
     # --- acknowledgements -----------------------------------------------------------------------------------------
 
@@ -232,10 +262,13 @@ class Ledger(ReplicaState):
         base, records = event.value["base_offset"], records_of(event)
         leader = partition.leaders.get(log.node)
         if leader is not None and leader.epoch == epoch and len(leader.isr) < self.required_isr_size(partition, leader):
-            partition.below_minimum.update((entry, leader.isr) for entry in log.entries[base:base + len(records)])
+            partition.below_minimum.update((entry, leader.isr) for entry in log.entries[base : base + len(records)])
         # A real client's batch may be large. If it is committed, its acknowledgement adds nothing to the ledger.
-        last = self._find(partition, base + len(records) - 1, records[-1], event.node, epoch) if (
-            "count" in event.value) else None
+        last = (
+            self._find(partition, base + len(records) - 1, records[-1], event.node, epoch)
+            if ("count" in event.value)
+            else None
+        )
         if last is None or not partition.is_committed(last):
             self._acknowledge(partition, base, records, epoch, event)
 
@@ -301,8 +334,11 @@ class Ledger(ReplicaState):
             return entries[offset]
         if node is not None:
             return None
-        places = [entry for found, entry in self.written(partition.key, record)
-                  if found is partition and entry.offset == offset]
+        places = [
+            entry
+            for found, entry in self.written(partition.key, record)
+            if found is partition and entry.offset == offset
+        ]
         return places[-1] if places else None
 
     # --- metadata -------------------------------------------------------------------------------------------------
@@ -393,10 +429,17 @@ class Ledger(ReplicaState):
         for entry in missing:
             groups.setdefault(self.causes.find(partition, start, entry), []).append(entry)
         for cause, entries in groups.items():
-            self.losses.append(RecordLoss(
-                partition, start, tuple(entries),
-                tuple(entry for entry in entries if not partition.holders(entry)), cause,
-                tuple(index for index in map(partition.committed_by, entries[:1]) if index is not None), event))
+            self.losses.append(
+                RecordLoss(
+                    partition,
+                    start,
+                    tuple(entries),
+                    tuple(entry for entry in entries if not partition.holders(entry)),
+                    cause,
+                    tuple(index for index in map(partition.committed_by, entries[:1]) if index is not None),
+                    event,
+                )
+            )
         _remember_losses(partition, start, groups, self._policy)
         if start.epoch >= _newest_epoch(partition):
             partition.remove_lost(missing)
@@ -422,8 +465,12 @@ def _remember_losses(
         if decision.reason == LAST_REPLICA:
             faults = partition.replica(start.node).faults
             only = frozenset(
-                entry for fault in faults if fault.was_last_replica for entry in fault.still_lost
-                if entry not in unexpected)
+                entry
+                for fault in faults
+                if fault.was_last_replica
+                for entry in fault.still_lost
+                if entry not in unexpected
+            )
         elif len(groups) > 1:
             only = frozenset(entries)
         explanation = f"{decision.before} {cause.explanation}. {decision.after}".strip()

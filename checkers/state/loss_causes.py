@@ -32,7 +32,6 @@ With min.insync.replicas=1, the violation names that setting.
 Topic deletions are checked at the end of the history, in `committed_records`.
 """
 
-
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause, majority_can_forget
 from fencepost.checkers.state.metadata_view import NO_LEADER, Election, MetadataView, Removal
@@ -115,7 +114,8 @@ class AdminRequests:
         return any(
             request.topic_id in (None, topic_id)
             and not (request.outcome == OK and request.completed is not None and request.completed < created)
-            for request in self.deletions(topic))
+            for request in self.deletions(topic)
+        )
 
     def deletions(self, topic: str) -> list[AdminRequest]:
         """Return the deletion requests for that topic name that did not fail."""
@@ -156,14 +156,23 @@ class LossCauses:
         """Return why the leader of `start` began without the committed entry."""
         isr = partition.below_minimum.get(entry)
         if isr is not None:
-            return Cause(None, f"The record was acknowledged while the leader's ISR was {list(isr)}, which is below "
-                         "min.insync.replicas")
+            return Cause(
+                None,
+                f"The record was acknowledged while the leader's ISR was {list(isr)}, which is below "
+                "min.insync.replicas",
+            )
         if self.has_quorum_forgotten(start.event.index):
-            return Cause(causes.QUORUM_WIPED, "Too few voters still had the metadata on their disks",
-                         tuple(self._wiped[node] for node in sorted(self._wiped)))
+            return Cause(
+                causes.QUORUM_WIPED,
+                "Too few voters still had the metadata on their disks",
+                tuple(self._wiped[node] for node in sorted(self._wiped)),
+            )
         if partition.forked and partition.min_isr >= 2:
-            return Cause(causes.UNSEEN_BOUNCE, "A leader lost records in a disk fault and resumed its epoch, which no "
-                         "controller could notice. The logs of the replicas have differed since")
+            return Cause(
+                causes.UNSEEN_BOUNCE,
+                "A leader lost records in a disk fault and resumed its epoch, which no "
+                "controller could notice. The logs of the replicas have differed since",
+            )
         held = (known.epoch for known in partition.starts if known.epoch < start.epoch and known.holds(entry))
         election = self.unclean_election(partition, max(entry.epoch, max(held, default=-1)), start.epoch)
         if election is not None:
@@ -181,19 +190,38 @@ class LossCauses:
         if held is not None and held.epoch >= entry.epoch:
             return Cause(None, f"The election was unclean, but the leader has {held} in its place", events)
         if certain is not None:
-            return Cause(causes.UNCLEAN_ELECTION, "An administrator requested an unclean election at "
-                         f"{seconds(certain.invoked_us)}", (certain.invoked, *events))
+            return Cause(
+                causes.UNCLEAN_ELECTION,
+                f"An administrator requested an unclean election at {seconds(certain.invoked_us)}",
+                (certain.invoked, *events),
+            )
         if self._is_last_known_leader(partition, start, entry, election):
-            return Cause(causes.LAST_KNOWN_LEADER, "The ISR and the eligible leader replicas were empty, and the last "
-                         "known leader had lost the record in a disk fault", events)
+            return Cause(
+                causes.LAST_KNOWN_LEADER,
+                "The ISR and the eligible leader replicas were empty, and the last "
+                "known leader had lost the record in a disk fault",
+                events,
+            )
         if self._view.is_on(partition.topic, "unclean.leader.election.enable"):
-            return Cause(None, f"A replica outside the ISR {list(before.isr)} won the election", events,
-                         "unclean.leader.election.enable=true")
+            return Cause(
+                None,
+                f"A replica outside the ISR {list(before.isr)} won the election",
+                events,
+                "unclean.leader.election.enable=true",
+            )
         if indeterminate is not None:
-            return Cause(causes.UNCLEAN_ELECTION, "An administrator requested an unclean election at "
-                         f"{seconds(indeterminate.invoked_us)} and got no response", (indeterminate.invoked, *events))
-        return Cause(None, f"The leader was elected from outside the ISR {list(before.isr)}, although no request and "
-                     "no setting allowed an unclean election", events)
+            return Cause(
+                causes.UNCLEAN_ELECTION,
+                "An administrator requested an unclean election at "
+                f"{seconds(indeterminate.invoked_us)} and got no response",
+                (indeterminate.invoked, *events),
+            )
+        return Cause(
+            None,
+            f"The leader was elected from outside the ISR {list(before.isr)}, although no request and "
+            "no setting allowed an unclean election",
+            events,
+        )
 
     def _is_last_known_leader(
         self, partition: PartitionLedger, start: LeaderStart, entry: LogEntry, election: Election
@@ -202,16 +230,23 @@ class LossCauses:
         if before is None or before.isr or start.node not in before.last_known_elr:
             return False
         returning = self._view.registered.get(election.event, ())
-        return (all(node in returning for node in before.eligible_leader_replicas) and self._elr(partition)
-                and _fault(partition, start.node, entry) is not None)
+        return (
+            all(node in returning for node in before.eligible_leader_replicas)
+            and self._elr(partition)
+            and _fault(partition, start.node, entry) is not None
+        )
 
     def _lost_by_disk(self, partition: PartitionLedger, start: LeaderStart, fault: DiskFault) -> Cause:
         lost = f"Broker {fault.node} lost the record in the disk fault at {seconds(fault.time_us)}"
         events = (fault.event,)
         state = self._view.partitions.get(partition.name)
         if state is not None and state.leader_epoch > start.epoch and not state.may_elect(start.node):
-            return Cause(causes.REPLACED_LEADER, f"{lost}. A late request made it the leader of the past epoch "
-                         f"{start.epoch}, in which it can commit nothing", events)
+            return Cause(
+                causes.REPLACED_LEADER,
+                f"{lost}. A late request made it the leader of the past epoch "
+                f"{start.epoch}, in which it can commit nothing",
+                events,
+            )
         if fault.unseen is not None and partition.min_isr < 2:
             return self._weak_minimum(partition, lost, events)
         if fault.unseen is not None:
@@ -220,15 +255,22 @@ class LossCauses:
             return Cause(None, f"{lost}, while it was outside the ISR. It rejoined the ISR without the record", events)
         if not fault.was_last_replica:
             isr = "unknown" if fault.isr_at_registration is None else str(list(fault.isr_at_registration))
-            return Cause(None, f"{lost}. When it registered again the ISR was {isr}, so another replica should have "
-                         "become the leader", events)
+            return Cause(
+                None,
+                f"{lost}. When it registered again the ISR was {isr}, so another replica should have become the leader",
+                events,
+            )
         if self._elr(partition):
-            return Cause(None, f"{lost}. With eligible leader replicas, a broker is no candidate after an unclean "
-                         "shutdown", events)
+            return Cause(
+                None,
+                f"{lost}. With eligible leader replicas, a broker is no candidate after an unclean shutdown",
+                events,
+            )
         if partition.min_isr < 2:
             return self._weak_minimum(partition, lost, events)
-        return Cause(causes.LAST_REPLICA, f"{lost}, as the last member of the ISR (eligible leader replicas are off)",
-                     events)
+        return Cause(
+            causes.LAST_REPLICA, f"{lost}, as the last member of the ISR (eligible leader replicas are off)", events
+        )
 
     def _weak_minimum(self, partition: PartitionLedger, lost: str, events: tuple[int, ...]) -> Cause:
         """Name the setting that let one replica suffice. With only one replica, min.insync.replicas cannot help."""

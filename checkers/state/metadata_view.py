@@ -237,10 +237,16 @@ class MetadataView:
         self._topic_partitions[fields["topic_id"]][partition] = fields["partition"]
         before = self.partitions.get(partition)
         after = PartitionMetadata(
-            tuple(fields["replicas"]), tuple(fields["isr"]), fields["leader"], fields["leader_epoch"],
-            fields["partition_epoch"], tuple(fields.get("eligible_leader_replicas") or ()),
-            tuple(fields.get("last_known_elr") or ()), tuple(fields.get("adding_replicas") or ()),
-            tuple(fields.get("removing_replicas") or ()))
+            tuple(fields["replicas"]),
+            tuple(fields["isr"]),
+            fields["leader"],
+            fields["leader_epoch"],
+            fields["partition_epoch"],
+            tuple(fields.get("eligible_leader_replicas") or ()),
+            tuple(fields.get("last_known_elr") or ()),
+            tuple(fields.get("adding_replicas") or ()),
+            tuple(fields.get("removing_replicas") or ()),
+        )
         if before is None or before.leader_epoch != after.leader_epoch:
             self._note_election(partition, before, after, offset, event)
         self._set(partition, after)
@@ -254,13 +260,16 @@ class MetadataView:
         leader = fields.get("leader", _NO_LEADER_CHANGE)
         elects = leader != _NO_LEADER_CHANGE
         after = PartitionMetadata(
-            _merged(fields.get("replicas"), before.replicas), _merged(fields.get("isr"), before.isr),
-            leader if elects else before.leader, before.leader_epoch + 1 if elects else before.leader_epoch,
+            _merged(fields.get("replicas"), before.replicas),
+            _merged(fields.get("isr"), before.isr),
+            leader if elects else before.leader,
+            before.leader_epoch + 1 if elects else before.leader_epoch,
             before.partition_epoch + 1,
             _merged(fields.get("eligible_leader_replicas"), before.eligible_leader_replicas),
             _merged(fields.get("last_known_elr"), before.last_known_elr),
             _merged(fields.get("adding_replicas"), before.adding),
-            _merged(fields.get("removing_replicas"), before.removing))
+            _merged(fields.get("removing_replicas"), before.removing),
+        )
         if elects:
             self._note_election(partition, before, after, offset, event)
         self._set(partition, after)
@@ -268,18 +277,33 @@ class MetadataView:
 
     def _register(self, fields: dict[str, Any], offset: int, event: Event, changes: Changes) -> None:
         self.registered.setdefault(event.index, []).append(fields["broker_id"])
-        self._set_broker(fields["broker_id"], offset, changes, Registration(
-            fields["broker_epoch"], fields["incarnation_id"], fields.get("fenced", True),
-            fields.get("in_controlled_shutdown", False), offset))
+        self._set_broker(
+            fields["broker_id"],
+            offset,
+            changes,
+            Registration(
+                fields["broker_epoch"],
+                fields["incarnation_id"],
+                fields.get("fenced", True),
+                fields.get("in_controlled_shutdown", False),
+                offset,
+            ),
+        )
 
     def _change_broker(self, fields: dict[str, Any], offset: int, event: Event, changes: Changes) -> None:
         before = self.brokers.get(fields["broker_id"])
         if before is None:
             return
         fenced, shutdown = fields.get("fenced"), fields.get("in_controlled_shutdown")
-        self._set_broker(fields["broker_id"], offset, changes, before._replace(
-            fenced=before.fenced if fenced is None else fenced,
-            in_controlled_shutdown=before.in_controlled_shutdown if shutdown is None else shutdown))
+        self._set_broker(
+            fields["broker_id"],
+            offset,
+            changes,
+            before._replace(
+                fenced=before.fenced if fenced is None else fenced,
+                in_controlled_shutdown=before.in_controlled_shutdown if shutdown is None else shutdown,
+            ),
+        )
 
     def _unregister(self, fields: dict[str, Any], offset: int, event: Event, changes: Changes) -> None:
         self._set_broker(fields["broker_id"], offset, changes, None)
@@ -303,7 +327,8 @@ class MetadataView:
         self, partition: str, before: PartitionMetadata | None, after: PartitionMetadata, offset: int, event: Event
     ) -> None:
         self.elections[(partition, after.leader_epoch)] = Election(
-            after.leader, after.leader_epoch, offset, event.index, event.time_us, before)
+            after.leader, after.leader_epoch, offset, event.index, event.time_us, before
+        )
 
     def _set_broker(self, broker: int, offset: int, changes: Changes, after: Registration | None) -> None:
         before = self.brokers.get(broker)

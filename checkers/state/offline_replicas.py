@@ -31,8 +31,11 @@ class OfflineReplicas:
         elif event.type == FAULT and event.f == "heal":
             self._offline.clear()
         elif event.f == "node-started" and self._offline:
-            self._offline = {replica for replica in self._offline
-                             if replica[1] != event.node or self._repairs.until_us[replica] > event.time_us}
+            self._offline = {
+                replica
+                for replica in self._offline
+                if replica[1] != event.node or self._repairs.until_us[replica] > event.time_us
+            }
 
     def has(self, name: str, broker: int) -> bool:
         """Whether the broker's replica of a partition (`orders-0/<topic id>`) is offline."""

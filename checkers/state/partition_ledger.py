@@ -95,8 +95,7 @@ class KnownLoss(NamedTuple):
 
     def covers(self, entry: LogEntry) -> bool:
         """Whether the entry is part of this loss."""
-        return (self.start.follows(entry) and not self.start.holds(entry)
-                and (self.only is None or entry in self.only))
+        return self.start.follows(entry) and not self.start.holds(entry) and (self.only is None or entry in self.only)
 
 
 @dataclass(slots=True)
@@ -190,9 +189,11 @@ class PartitionLedger:
 
         It need not have an old record that only a later leader committed: it may have been elected and replaced before.
         """
-        return self.committed[:self._end_committed_before(epoch)] + [
-            entry for entry in self.acknowledged_only
-            if self._acknowledged_in(entry) < epoch and not self.is_committed(entry)]
+        return self.committed[: self._end_committed_before(epoch)] + [
+            entry
+            for entry in self.acknowledged_only
+            if self._acknowledged_in(entry) < epoch and not self.is_committed(entry)
+        ]
 
     def _end_committed_before(self, epoch: int) -> int:
         """Return the end offset that leaders before `epoch` committed. The epochs of the marks never decrease."""
@@ -212,7 +213,8 @@ class PartitionLedger:
         if not self.acknowledged_only:
             return lost
         return lost + [
-            entry for entry in self.acknowledged_only if not self.is_committed(entry) and not log.holds(entry)]
+            entry for entry in self.acknowledged_only if not self.is_committed(entry) and not log.holds(entry)
+        ]
 
     def without(self, entry: LogEntry, nodes: Sequence[int]) -> list[int]:
         """Return those of the nodes that do not have the entry."""

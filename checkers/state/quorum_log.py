@@ -103,7 +103,7 @@ class VoterLog:
 
     def after(self, offset: int) -> list[Batch]:
         """The batches that end above `offset`."""
-        return self.batches[bisect_right(self._ends, offset):]
+        return self.batches[bisect_right(self._ends, offset) :]
 
     def holds(self, batch: Batch) -> bool:
         """Whether the log, or the snapshot below it, holds this batch."""
@@ -177,9 +177,13 @@ class QuorumLedger:
         voters = self.voters.in_force
         holders = self.holders(batch, voters)
         concerned = [
-            loss for loss in self.losses
-            if loss.from_offset < batch.end and batch.base < loss.end and loss.node not in holders
-            and not (forgotten and loss.replaced and self.voters.can_change)]
+            loss
+            for loss in self.losses
+            if loss.from_offset < batch.end
+            and batch.base < loss.end
+            and loss.node not in holders
+            and not (forgotten and loss.replaced and self.voters.can_change)
+        ]
         wiped = [loss for loss in concerned if loss.wiped]
         wiped_nodes = {loss.node for loss in wiped}
         lost_unsynced = {loss.node for loss in concerned} - wiped_nodes

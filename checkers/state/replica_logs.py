@@ -59,8 +59,14 @@ class DiskFault:
     )
 
     def __init__(
-        self, node: int, from_offset: int, entries: Sequence[LogEntry], incarnation: str | None, was_in_isr: bool,
-        event: int, time_us: int,
+        self,
+        node: int,
+        from_offset: int,
+        entries: Sequence[LogEntry],
+        incarnation: str | None,
+        was_in_isr: bool,
+        event: int,
+        time_us: int,
     ) -> None:
         self.node = node
         self.from_offset = from_offset
@@ -85,7 +91,7 @@ class DiskFault:
     @property
     def still_lost(self) -> tuple["LogEntry", ...]:
         """The lost entries that the replica has never fetched again."""
-        return self.entries[self._refetched:]
+        return self.entries[self._refetched :]
 
     @property
     def end(self) -> int:
@@ -114,7 +120,16 @@ class ReplicaLog:
     """
 
     __slots__ = (
-        "absent", "compacted", "deleted", "entries", "faults", "high_watermark", "hosted", "node", "outstanding")
+        "absent",
+        "compacted",
+        "deleted",
+        "entries",
+        "faults",
+        "high_watermark",
+        "hosted",
+        "node",
+        "outstanding",
+    )
 
     def __init__(self, node: int) -> None:
         self.node = node

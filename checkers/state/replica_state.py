@@ -98,8 +98,15 @@ class ReplicaState:
         log = partition.replica(node)
         listing = [leader for leader in partition.leaders.values() if leader.lists(node)]
         lost = log.cut(disk.from_offset)
-        fault = DiskFault(node, log.end, lost, self._incarnations.get(node), self._is_member(partition, node),
-                          event.index, event.time_us)
+        fault = DiskFault(
+            node,
+            log.end,
+            lost,
+            self._incarnations.get(node),
+            self._is_member(partition, node),
+            event.index,
+            event.time_us,
+        )
         log.faults.append(fault)
         log.outstanding.append(fault)
         if self.bounced_brokers is not None:
@@ -132,7 +139,8 @@ class ReplicaState:
         end = LogPosition(event).end_offset
         if end > log.end:
             raise ContradictoryHistoryError(
-                f"replica {event.node} of {event.key} opened a log that ends at {end}, but it wrote only to {log.end}")
+                f"replica {event.node} of {event.key} opened a log that ends at {end}, but it wrote only to {log.end}"
+            )
         log.cut(end)
         log.high_watermark = event.value.get("high_watermark")
 
@@ -143,7 +151,8 @@ class ReplicaState:
             _skip_compacted(partition, log, base, partition.replica(value["compacted_by"]))
         if base > len(entries):
             raise ContradictoryHistoryError(
-                f"replica {event.node} of {event.key} wrote at {base}, but its log ends at {log.end}")
+                f"replica {event.node} of {event.key} wrote at {base}, but its log ends at {log.end}"
+            )
         if base != len(entries):
             log.cut(base)
         last = entries[-1] if entries else partition.root
@@ -196,8 +205,10 @@ class ReplicaState:
         state = self.view.partitions.get(partition.name)
         is_behind = state is None or leader.partition_epoch is None or leader.partition_epoch < state.partition_epoch
         for node in leader.isr:
-            if any(is_behind or fault.was_in_isr or fault.exempt_in_committed_isr
-                   for fault in partition.replica(node).outstanding):
+            if any(
+                is_behind or fault.was_in_isr or fault.exempt_in_committed_isr
+                for fault in partition.replica(node).outstanding
+            ):
                 leader.exempt[node] = None
 
     def _follower_start(self, event: Event) -> None:

@@ -42,8 +42,11 @@ class SharedState:
         """The parts that learn from events of this kind, in order, each with the method to call."""
         return [
             (part, each.handler_for(event) if part == "ledger" else each.take)
-            for part in (_TAKE_FAULTS if event.type == FAULT else _PARTS) if part not in self._failures
-            for each in (getattr(self, part),) if event.type == FAULT or event.f in each.CONSUMES]
+            for part in (_TAKE_FAULTS if event.type == FAULT else _PARTS)
+            if part not in self._failures
+            for each in (getattr(self, part),)
+            if event.type == FAULT or event.f in each.CONSUMES
+        ]
 
     def remove(self, part: str, failure: str) -> None:
         """Remove a part that has failed, and the parts that are built on it."""

@@ -95,7 +95,9 @@ class TransactionLogs:
     def __init__(self, header: dict[str, Any], ledger: Ledger) -> None:
         self.CONSUMES = frozenset(
             ("log-append", "high-watermark", "leader-start", "txn-state-written", "txn-offsets-accepted")
-            if has_transactions(header) else ())
+            if has_transactions(header)
+            else ()
+        )
         self._ledger = ledger
         self.appended: dict[LogEntry, Appended] = {}
         self.states: dict[str, list[State]] = {}
@@ -119,15 +121,18 @@ class TransactionLogs:
     def of(self, event: Event) -> list[Appended]:
         """Return the records or the marker of the transactional `log-append` that was just taken."""
         entries = self._ledger.of(event).replica(event.node or 0).entries
-        return [self.appended[entry] for entry in entries[LogAppend(event).base_offset:]]
+        return [self.appended[entry] for entry in entries[LogAppend(event).base_offset :]]
 
     def _take_append(self, event: Event) -> None:
         partition = self._ledger.of(event)
         log = partition.replica(event.node or 0)
         known = self._by_producer.setdefault((partition.name, event.value["producer"][0]), [])
         base_offset = LogAppend(event).base_offset
-        previous = max((each for each in known if each.entry.offset < base_offset and log.holds(each.entry)),
-                       key=_offset, default=None)
+        previous = max(
+            (each for each in known if each.entry.offset < base_offset and log.holds(each.entry)),
+            key=_offset,
+            default=None,
+        )
         for entry in log.entries[base_offset:]:
             previous = self.appended[entry] = Appended(partition, entry, event, previous)
             known.append(previous)
@@ -166,8 +171,14 @@ class TransactionLogs:
         return [each for each in last.values() if each.verdict is None]
 
     def last_committed_state(self, transactional_id: str) -> State | None:
-        return next((state for state in reversed(self.states.get(transactional_id, ()))
-                     if state.partition.is_committed(state.entry)), None)
+        return next(
+            (
+                state
+                for state in reversed(self.states.get(transactional_id, ()))
+                if state.partition.is_committed(state.entry)
+            ),
+            None,
+        )
 
 
 def is_transactional_append(event: Event) -> bool:

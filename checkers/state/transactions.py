@@ -81,7 +81,9 @@ class Transactions:
     def __init__(self, header: dict[str, Any]) -> None:
         self.CONSUMES = frozenset(
             ("txn", "init-transactions", "produce", "poll", "final-read", "final-offsets", "elect-leader")
-            if has_transactions(header) else ())
+            if has_transactions(header)
+            else ()
+        )
         self.all: list[Transaction] = []
         self.writers: dict[str, Transaction] = {}
         self.plain: dict[str, Event] = {}
@@ -124,8 +126,12 @@ class Transactions:
 
     def _take_reads(self, call: Call, until_us: int) -> None:
         is_committed = is_read_committed(call.invocation)
-        self.reads += [Read(partition, records, is_committed, until_us, call.completion)
-                       for poll in polls_of(call.completion) for partition, records in poll.items() if records]
+        self.reads += [
+            Read(partition, records, is_committed, until_us, call.completion)
+            for poll in polls_of(call.completion)
+            for partition, records in poll.items()
+            if records
+        ]
 
     def committed_reads(self) -> Iterator[Read]:
         """Yield the reads at read_committed."""

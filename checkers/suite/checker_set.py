@@ -54,7 +54,10 @@ class CheckerSet:
             for view, seen_header, event_view, suffix in (
                 (View.QUORUM, header_for_mode(header, KRAFT, "zk-"), quorum_view(header), ""),
                 (View.ZOOKEEPER, header_for_mode(header, ZK, "raft-"), zookeeper_view(header), ZOOKEEPER_SIDE),
-                (View.MERGED, header, MergedMetadataLog(header), ""), (View.WHOLE, header, None, ""))]
+                (View.MERGED, header, MergedMetadataLog(header), ""),
+                (View.WHOLE, header, None, ""),
+            )
+        ]
 
     @property
     def checkers(self) -> list[BaseChecker]:
@@ -86,7 +89,10 @@ class CheckerSet:
         """Whether a checker has reported a violation so far; of one of these rules, if any are named."""
         return any(
             not rules or violation.rule in rules
-            for group in self._groups for checker in group.active for violation in checker.violations)
+            for group in self._groups
+            for checker in group.active
+            for violation in checker.violations
+        )
 
     def finish(self) -> list[Result]:
         """Return the result of each checker. Call it once, after the last event."""
@@ -103,8 +109,13 @@ class _Group:
     """The checkers that see the same view of a history, and their shared state."""
 
     def __init__(
-        self, header: dict[str, Any], mode: str | None, kinds: Iterable[type[BaseChecker]], policy: Policy,
-        event_view: EventView | None = None, suffix: str = "",
+        self,
+        header: dict[str, Any],
+        mode: str | None,
+        kinds: Iterable[type[BaseChecker]],
+        policy: Policy,
+        event_view: EventView | None = None,
+        suffix: str = "",
     ) -> None:
         self.view = event_view
         self._suffix = suffix
@@ -150,10 +161,14 @@ class _Group:
         checkers = self._consumers[name]
         if is_fault or self._has_unselective or self._failures:
             checkers = [
-                checker for checker in self.active if checker not in self._failures
-                and (checker.consumes is None or name in checker.consumes or (is_fault and checker.consumes_faults))]
+                checker
+                for checker in self.active
+                if checker not in self._failures
+                and (checker.consumes is None or name in checker.consumes or (is_fault and checker.consumes_faults))
+            ]
         calls: list[tuple[BaseChecker | str, Handler]] = [
-            (checker, checker.before) for checker in checkers if checker in self._with_before]
+            (checker, checker.before) for checker in checkers if checker in self._with_before
+        ]
         calls += self._state.updates(event)
         for checker in checkers:
             try:
@@ -239,5 +254,10 @@ def _failure_at(event: Event, error: Exception) -> str:
 
 
 def _crashed(checker: str, failure: str) -> Result:
-    return Result(checker, notes=[f"checker {checker}: {failure}"], gaps=[failure], crashed=True,
-                  gap_kinds={failure: GapKind.CRASH})
+    return Result(
+        checker,
+        notes=[f"checker {checker}: {failure}"],
+        gaps=[failure],
+        crashed=True,
+        gap_kinds={failure: GapKind.CRASH},
+    )

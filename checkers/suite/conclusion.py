@@ -53,6 +53,11 @@ def conclude(
 def injected_faults(events: Iterable[Event]) -> set[int]:
     """The places, in the schedule, of the faults that were injected."""
     return {
-        event.value["fault"] for event in events
-        if event.type == FAULT and event.error is None and event.f not in MARKS and isinstance(event.value, dict)
-        and event.value.get("fault") is not None}
+        event.value["fault"]
+        for event in events
+        if event.type == FAULT
+        and event.error is None
+        and event.f not in MARKS
+        and isinstance(event.value, dict)
+        and event.value.get("fault") is not None
+    }

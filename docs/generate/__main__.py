@@ -21,8 +21,10 @@ PAGES: dict[str, Callable[[], str]] = {
 def stale_pages(directory: Path) -> list[Path]:
     """The pages that differ from what the code generates."""
     return [
-        directory / name for name, render in PAGES.items()
-        if not (directory / name).is_file() or (directory / name).read_text(encoding="utf-8") != render()]
+        directory / name
+        for name, render in PAGES.items()
+        if not (directory / name).is_file() or (directory / name).read_text(encoding="utf-8") != render()
+    ]
 
 
 def main(arguments: Sequence[str]) -> int:

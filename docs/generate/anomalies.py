@@ -71,7 +71,8 @@ def _section(name: str, model: AnomalyModel, first_model: dict[tuple[str, str], 
     """Return the paragraphs of one model. `first_model` records under which model each entry was first shown."""
     entries = [
         ("`--initial`" if option == "initial" else f"`--option {option}`", f"{text}.")
-        for option, text in model.options.items()]
+        for option, text in model.options.items()
+    ]
     entries += [(f"**{kind}**", text) for kind, text in model.kinds.items() if not kind.endswith(VARIANTS)]
     if model.functions:
         entries.insert(0, ("functions", model.functions.markdown()))

@@ -15,8 +15,11 @@ from fencepost.model.configuration.modelled import (
 )
 
 _CONFIGS = (
-    ("Brokers and controllers", KafkaConfig), ("Clients", ClientConfig),
-    ("Consumers before Kafka 0.9", OldConsumerConfig), ("ZooKeeper", ZooKeeperConfig))
+    ("Brokers and controllers", KafkaConfig),
+    ("Clients", ClientConfig),
+    ("Consumers before Kafka 0.9", OldConsumerConfig),
+    ("ZooKeeper", ZooKeeperConfig),
+)
 
 
 def _value(item: "Field[Any]", value: Any) -> str:
@@ -38,7 +41,7 @@ def render() -> str:
         "Modelled properties",
         "Each entry has Kafka's name and default, in Kafka's unit. `--profile kafka-defaults` uses these defaults. The "
         "value in parentheses is that of `--profile campaign`, Fencepost's own cluster, which lowers its replication "
-        f"if there are fewer brokers. \"never\" is {NEVER}.",
+        f'if there are fewer brokers. "never" is {NEVER}.',
         "Names that start with `fencepost.` are constants in Kafka's code, or behaviour that differs between versions. "
         "`fencepost.log.directories` is the number of `log.dirs`, and `fencepost.metadata.log.directory` the index of "
         "the one with the metadata log (-1: a separate `metadata.log.dir`). "

@@ -45,8 +45,10 @@ def render() -> str:
         '`{"end":{"events":n,"digest":"...","header_digest":"..."}}`; without it the history is unfinished. The '
         "digest is the SHA-256 of the event lines, including newlines. `header_digest` is optional, and shows edits of "
         "the header.",
-        "## Header", _HEADER,
-        "## Events", "The first four fields are required. Numbers are integers.",
+        "## Header",
+        _HEADER,
+        "## Events",
+        "The first four fields are required. Numbers are integers.",
         _bullets(re.findall(r"^ *(\w+): (.*)", Event.__doc__ or "", re.MULTILINE)),
         "`info` means an indeterminate result; that process id is never used again. Below, brackets after a name say "
         "what its `key` is. Braces list the fields of `value`, and parentheses those of `epochs`. `a→b` is an object "
@@ -66,8 +68,10 @@ def render() -> str:
         "End offsets are exclusive; after a truncation `end_offset` is the new end. A partition is named "
         "`topic-index`, and `topic_id` distinguishes topics of the same name. A zxid is `epoch << 32 | counter`. "
         "`error` is set if a request was refused.",
-        *(f"### {title}\n\n{_bullets((name, _describe(one)) for name, one in section.items())}"
-          for title, section in SECTIONS.items()),
+        *(
+            f"### {title}\n\n{_bullets((name, _describe(one)) for name, one in section.items())}"
+            for title, section in SECTIONS.items()
+        ),
     )
 
 
@@ -86,6 +90,11 @@ def _bullet(name: str, text: str) -> str:
 
 def _describe(observation: Observation) -> str:
     key, value, epochs = observation.key, observation.value, observation.epochs
-    parts = (observation.meaning, key and f"Key: {key}.", value and f"{{{value}}}", epochs and f"({epochs})",
-             observation.details)
+    parts = (
+        observation.meaning,
+        key and f"Key: {key}.",
+        value and f"{{{value}}}",
+        epochs and f"({epochs})",
+        observation.details,
+    )
     return " ".join(filter(None, parts))

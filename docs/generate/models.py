@@ -10,18 +10,21 @@ _DETAILS = {
     "versioned-register": (
         "Functions: read, sync-read, write, cas. Each change adds one to the version. `version` and `expected_version` "
         "are fields; -1 matches any version. A missing version or value is not checked. By default the first read "
-        "defines the value of version 0."),
+        "defines the value of version 0."
+    ),
     "kv": "An absent key reads as nil or the empty string.",
     "versioned-kv": (
         "`version` is a field of a put's invocation and a get's completion. An absent key has version 0; each put adds "
-        "one. `ErrVersion` and `ErrNoKey` prove another version; `ErrMaybe` is indeterminate."),
+        "one. `ErrVersion` and `ErrNoKey` prove another version; `ErrMaybe` is indeterminate."
+    ),
     "etcd-requests": (
         "All keys form one object, which starts at revision 1. A failed request may have taken effect. For a range at "
         "an old revision, only the current revision is checked. The rules are those of etcd's "
-        "`tests/robustness/model/deterministic.go`."),
+        "`tests/robustness/model/deterministic.go`."
+    ),
     "multi-register": (
-        "A `txn` is a list of `[read|write, register, value]` steps, applied in order. A read of nil matches "
-        "anything."),
+        "A `txn` is a list of `[read|write, register, value]` steps, applied in order. A read of nil matches anything."
+    ),
     "reentrant-lock": "The owner is the value, or else the process.",
     "semaphore": "Any client may release, but never more permits than are held.",
     "counter": "add-and-get returns the value after; get-and-add the value before.",
@@ -29,17 +32,21 @@ _DETAILS = {
     "priority-queue": "Strings sort after numbers.",
     "log": (
         "An append's offset may be missing. An empty read is evidence here. For Kafka, leave empty reads out: a new "
-        "leader's high watermark may lag, and a deposed leader may still answer."),
+        "leader's high watermark may lag, and a deposed leader may still answer."
+    ),
     "znode": (
         "The fields are `version`, `expected_version` (-1 matches any), `ephemeral` and `session`. A new znode has "
-        "version 0. Only the errors NodeExists, NoNode and BadVersion are evidence."),
+        "version 0. Only the errors NodeExists, NoNode and BadVersion are evidence."
+    ),
     "consumer-offset": (
         "A join returns the current or a later generation. A commit has `[generation, offset]`; generation nil or -1 "
         "is not fenced. Only ILLEGAL_GENERATION, STALE_MEMBER_EPOCH and FENCED_MEMBER_EPOCH are evidence. Kafka may "
-        "restart generations after a coordinator failover; this model does not allow that."),
+        "restart generations after a coordinator failover; this model does not allow that."
+    ),
     "leader-lock": (
         "Each acquire returns a greater token, even if the lock is held, because leases expire. Only the newest token "
-        "is accepted, until it is released."),
+        "is accepted, until it is released."
+    ),
 }
 #: The meanings of `--initial` that the introduction gives.
 _USUAL_INITIAL = ("its value", "a list of its elements", "a list of its values")
@@ -59,12 +66,18 @@ def render() -> str:
         "These are the models of Knossos, elle-cli, Maelstrom, and Jepsen's `jepsen.tests` and `jepsen.checker`. "
         "`--model` accepts their names unless a name means something else here.",
         "The same in name and meaning: " + ", ".join(f"`{alias.name}` ({alias.tool})" for alias in equal) + ".",
-        "\n".join(_alias_item(alias) for alias in MODEL_ALIASES if alias not in equal))
+        "\n".join(_alias_item(alias) for alias in MODEL_ALIASES if alias not in equal),
+    )
 
 
 def _model_item(kind: ModelKind) -> str:
-    initial = "No `--initial`." if not kind.initial else "" if kind.initial in _USUAL_INITIAL else (
-        f"`--initial`: {kind.initial}.")
+    initial = (
+        "No `--initial`."
+        if not kind.initial
+        else ""
+        if kind.initial in _USUAL_INITIAL
+        else (f"`--initial`: {kind.initial}.")
+    )
     return " ".join(filter(None, (f"- **`{kind.name}`**: {kind.summary}.", _DETAILS.get(kind.name), initial)))
 
 

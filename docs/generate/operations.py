@@ -39,18 +39,34 @@ A `send` does not wait, and `flush` waits for all sends. `offsets` sends the pol
 
 def render() -> str:
     return page(
-        "Operations", _INTRODUCTION, "## Fields of every operation", _table(COMMON),
+        "Operations",
+        _INTRODUCTION,
+        "## Fields of every operation",
+        _table(COMMON),
         "In a schedule file `at` is 0 by default. Schedule files and `cluster.run` can repeat an operation:",
-        _table(REPETITION), "Generated workloads also have these:", _table(GENERATED),
-        "## Operations that test nothing", _UNTESTED, "## Kinds", "Optional fields are in brackets.",
+        _table(REPETITION),
+        "Generated workloads also have these:",
+        _table(GENERATED),
+        "## Operations that test nothing",
+        _UNTESTED,
+        "## Kinds",
+        "Optional fields are in brackets.",
         *(_section(f, kind) for f, kind in KINDS.items()),
-        "## Steps of a transaction", "\n".join(f"- `{step_words(*form)}`" for form in STEP_FORMS), _STEPS)
+        "## Steps of a transaction",
+        "\n".join(f"- `{step_words(*form)}`" for form in STEP_FORMS),
+        _STEPS,
+    )
 
 
 def _table(needs: Iterable[Field], may: Iterable[Field] = ()) -> str:
-    return table(("Field", "Values", "Meaning"), [
-        (form.format(field.name), field.type.allowed, field.meaning)
-        for form, fields in (("`{}`", needs), ("[`{}`]", may)) for field in fields])
+    return table(
+        ("Field", "Values", "Meaning"),
+        [
+            (form.format(field.name), field.type.allowed, field.meaning)
+            for form, fields in (("`{}`", needs), ("[`{}`]", may))
+            for field in fields
+        ],
+    )
 
 
 def _section(f: str, kind: OperationKind) -> str:

@@ -10,8 +10,15 @@ from fencepost.checkers.policy.policy import STEPS
 from fencepost.checkers.suite.registry import CHECKERS, RULES
 
 _MODES = {
-    KAFKA_MODES: "", WITH_QUORUM: "KRaft", WITH_ZOOKEEPER: "ZK", (KRAFT,): "KRaft-only", (ZK,): "ZK-only",
-    (KRAFT, ZK): "", (MIGRATION,): "", (ENSEMBLE,): "ensemble"}
+    KAFKA_MODES: "",
+    WITH_QUORUM: "KRaft",
+    WITH_ZOOKEEPER: "ZK",
+    (KRAFT,): "KRaft-only",
+    (ZK,): "ZK-only",
+    (KRAFT, ZK): "",
+    (MIGRATION,): "",
+    (ENSEMBLE,): "ensemble",
+}
 
 
 def render() -> str:
@@ -29,12 +36,13 @@ def render() -> str:
         "*KRaft-only* and *ZK-only* do not.\n"
         "- *real*: it is also checked on real Kafka. *ensemble*: it is checked only on real ZooKeeper.\n"
         "- *local*: it must hold even after a [catastrophic fault](schedules.md#beyond-what-is-promised).",
-        *sections, "## Expected losses",
+        *sections,
+        "## Expected losses",
         "A finding is a violation unless these steps, in order, decide otherwise:",
         "\n".join(f"{number}. {step.__doc__}" for number, step in enumerate(STEPS, 1)),
         "The known reasons are these. Kafka accepts those with \\* by design.",
-        "\n".join(
-            f"- `{reason.name}`{'*' if reason.is_by_design else ''}: {reason.description}" for reason in REASONS))
+        "\n".join(f"- `{reason.name}`{'*' if reason.is_by_design else ''}: {reason.description}" for reason in REASONS),
+    )
 
 
 def _package(rule: Rule) -> str:

@@ -94,17 +94,34 @@ rules were suspended, from when, and why."""
 def render() -> str:
     planes = [
         f"### {plane.capitalize()}\n\n" + "\n".join(_kind_line(kind) for kind in KINDS.values() if kind.plane == plane)
-        for plane in PLANES]
+        for plane in PLANES
+    ]
     fields = [f"- `{name}` ({field.allowed}): {field.meaning}." for name, field in FIELDS.items()]
     roles = [f"`{role}`" + (f" (`{ROLE_NEEDS[role]}`)" if role in ROLE_NEEDS else "") for role in ROLES]
     beyond = [f"- {_effect(sequence)}" for sequence in dict.fromkeys(BEYOND_SEQUENCES)]
     return page(
-        "Schedules", _FILE, "## Faults", _FAULTS, "## Kinds", _KINDS, *planes, "## Fields", "\n".join(fields),
-        "## Targets", f"`fencepost faults targets` describes the roles: {', '.join(roles)}.", _TARGETS,
-        "## Failpoints", _POINTS,
+        "Schedules",
+        _FILE,
+        "## Faults",
+        _FAULTS,
+        "## Kinds",
+        _KINDS,
+        *planes,
+        "## Fields",
+        "\n".join(fields),
+        "## Targets",
+        f"`fencepost faults targets` describes the roles: {', '.join(roles)}.",
+        _TARGETS,
+        "## Failpoints",
+        _POINTS,
         "These failpoints are reached constantly, so choose the moment with `count` or `from_us`: "
-        + names_in_code(name for name, point in POINTS.items() if point.often == OFTEN) + ".",
-        "## Beyond what is promised", _BEYOND, "\n".join(beyond), _AFTER_BEYOND)
+        + names_in_code(name for name, point in POINTS.items() if point.often == OFTEN)
+        + ".",
+        "## Beyond what is promised",
+        _BEYOND,
+        "\n".join(beyond),
+        _AFTER_BEYOND,
+    )
 
 
 def _effect(documented: object) -> str:
@@ -116,6 +133,8 @@ def _kind_line(kind: Kind) -> str:
     required = [*(["target"] if kind.has_target else []), *kind.needs]
     fields = ", ".join([*(f"`{name}`" for name in required), *(f"[`{name}`]" for name in kind.may)])
     notes = [
-        *([] if kind.lasts else ["Instant."]), *(["Opt-in."] if kind.only_if_named else []),
-        *([f"Only in {MODE_WORDS[kind.modes[0]]} mode."] if len(kind.modes) == 1 else [])]
+        *([] if kind.lasts else ["Instant."]),
+        *(["Opt-in."] if kind.only_if_named else []),
+        *([f"Only in {MODE_WORDS[kind.modes[0]]} mode."] if len(kind.modes) == 1 else []),
+    ]
     return " ".join([f"- `{kind.name}`" + (f" ({fields}):" if fields else ":"), _effect(type(kind)), *notes])

@@ -52,12 +52,24 @@ def process(consumer: Consumer, producer: Producer) -> None:
 
 
 while True:
-    consumer = Consumer({
-        **COMMON, "group.id": "accounts", "auto.offset.reset": "earliest", "enable.auto.commit": False,
-        "isolation.level": "read_committed", "session.timeout.ms": 6000, "heartbeat.interval.ms": 500})
-    producer = Producer({
-        **COMMON, "transactional.id": f"accounts-{os.environ.get('FENCEPOST_INSTANCE', 0)}",
-        "transaction.timeout.ms": 8000})
+    consumer = Consumer(
+        {
+            **COMMON,
+            "group.id": "accounts",
+            "auto.offset.reset": "earliest",
+            "enable.auto.commit": False,
+            "isolation.level": "read_committed",
+            "session.timeout.ms": 6000,
+            "heartbeat.interval.ms": 500,
+        }
+    )
+    producer = Producer(
+        {
+            **COMMON,
+            "transactional.id": f"accounts-{os.environ.get('FENCEPOST_INSTANCE', 0)}",
+            "transaction.timeout.ms": 8000,
+        }
+    )
     try:
         with closing(consumer):
             process(consumer, producer)

@@ -7,9 +7,16 @@ from collections import Counter
 from confluent_kafka import Consumer, Producer
 
 common = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level": 0}
-consumer = Consumer({
-    **common, "group.id": "accounts", "auto.offset.reset": "earliest", "enable.auto.commit": False,
-    "session.timeout.ms": 6000, "heartbeat.interval.ms": 500})
+consumer = Consumer(
+    {
+        **common,
+        "group.id": "accounts",
+        "auto.offset.reset": "earliest",
+        "enable.auto.commit": False,
+        "session.timeout.ms": 6000,
+        "heartbeat.interval.ms": 500,
+    }
+)
 producer = Producer({**common, "enable.idempotence": True})
 consumer.subscribe(["payments"])
 

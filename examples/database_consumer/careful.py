@@ -12,10 +12,18 @@ from confluent_kafka import Consumer, KafkaError, KafkaException
 SHIP_ONCE = "INSERT INTO shipments SELECT :id WHERE NOT EXISTS (SELECT 1 FROM shipments WHERE order_id = :id)"
 
 database = sqlite3.connect("shipments.db", timeout=30, isolation_level=None)
-consumer = Consumer({
-    "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level": 0, "group.id": "shipping",
-    "auto.offset.reset": "earliest", "enable.auto.commit": False, "session.timeout.ms": 6000,
-    "heartbeat.interval.ms": 500, "reconnect.backoff.max.ms": 500})
+consumer = Consumer(
+    {
+        "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"],
+        "log_level": 0,
+        "group.id": "shipping",
+        "auto.offset.reset": "earliest",
+        "enable.auto.commit": False,
+        "session.timeout.ms": 6000,
+        "heartbeat.interval.ms": 500,
+        "reconnect.backoff.max.ms": 500,
+    }
+)
 consumer.subscribe(["orders"])
 
 has_uncommitted = False

@@ -7,10 +7,17 @@ import time
 from confluent_kafka import Consumer
 
 database = sqlite3.connect("shipments.db", timeout=30, isolation_level=None)
-consumer = Consumer({
-    "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level": 0, "group.id": "shipping",
-    "auto.offset.reset": "earliest", "enable.auto.commit": False, "session.timeout.ms": 6000,
-    "heartbeat.interval.ms": 500})
+consumer = Consumer(
+    {
+        "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"],
+        "log_level": 0,
+        "group.id": "shipping",
+        "auto.offset.reset": "earliest",
+        "enable.auto.commit": False,
+        "session.timeout.ms": 6000,
+        "heartbeat.interval.ms": 500,
+    }
+)
 consumer.subscribe(["orders"])
 
 while True:

@@ -10,9 +10,14 @@ import time
 from confluent_kafka import KafkaError, Message, Producer
 
 database = sqlite3.connect("outbox.db", isolation_level=None)
-producer = Producer({
-    "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level": 0, "enable.idempotence": True,
-    "reconnect.backoff.max.ms": 500})
+producer = Producer(
+    {
+        "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"],
+        "log_level": 0,
+        "enable.idempotence": True,
+        "reconnect.backoff.max.ms": 500,
+    }
+)
 
 
 def delete_if_acknowledged(error: KafkaError | None, event: Message) -> None:

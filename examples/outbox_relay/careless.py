@@ -7,8 +7,9 @@ import time
 from confluent_kafka import Producer
 
 database = sqlite3.connect("outbox.db", isolation_level=None)
-producer = Producer({
-    "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level": 0, "enable.idempotence": True})
+producer = Producer(
+    {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level": 0, "enable.idempotence": True}
+)
 
 while rows := database.execute("SELECT id, payload FROM outbox ORDER BY id LIMIT 10").fetchall():
     database.execute("DELETE FROM outbox WHERE id <= ?", [rows[-1][0]])  # before the events are acknowledged

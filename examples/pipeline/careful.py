@@ -23,8 +23,10 @@ def is_done(consumer: Consumer) -> bool:
     """Whether the group has committed all orders. A real service would run for ever."""
     topic = consumer.list_topics("orders", TIMEOUT_S).topics["orders"]
     partitions = [TopicPartition("orders", index) for index in topic.partitions]
-    return all(max(0, one.offset) >= consumer.get_watermark_offsets(one, TIMEOUT_S)[1]
-               for one in consumer.committed(partitions, TIMEOUT_S))
+    return all(
+        max(0, one.offset) >= consumer.get_watermark_offsets(one, TIMEOUT_S)[1]
+        for one in consumer.committed(partitions, TIMEOUT_S)
+    )
 
 
 def process(consumer: Consumer, producer: Producer) -> None:
@@ -42,19 +44,32 @@ def process(consumer: Consumer, producer: Producer) -> None:
         watchdog.start()
         try:
             producer.send_offsets_to_transaction(
-                [TopicPartition("orders", order.partition(), order.offset() + 1)], membership, TIMEOUT_S)
+                [TopicPartition("orders", order.partition(), order.offset() + 1)], membership, TIMEOUT_S
+            )
         finally:
             watchdog.cancel()
         producer.commit_transaction(TIMEOUT_S)
 
 
 while True:
-    consumer = Consumer({
-        **COMMON, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False,
-        "isolation.level": "read_committed", "session.timeout.ms": 6000, "heartbeat.interval.ms": 500})
-    producer = Producer({
-        **COMMON, "transactional.id": f"billing-{os.environ.get('FENCEPOST_INSTANCE', 0)}",
-        "transaction.timeout.ms": 8000})
+    consumer = Consumer(
+        {
+            **COMMON,
+            "group.id": "billing",
+            "auto.offset.reset": "earliest",
+            "enable.auto.commit": False,
+            "isolation.level": "read_committed",
+            "session.timeout.ms": 6000,
+            "heartbeat.interval.ms": 500,
+        }
+    )
+    producer = Producer(
+        {
+            **COMMON,
+            "transactional.id": f"billing-{os.environ.get('FENCEPOST_INSTANCE', 0)}",
+            "transaction.timeout.ms": 8000,
+        }
+    )
     try:
         with closing(consumer):
             process(consumer, producer)

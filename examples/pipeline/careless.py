@@ -6,9 +6,16 @@ import time
 from confluent_kafka import Consumer, Producer
 
 common = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level": 0}
-consumer = Consumer({
-    **common, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False,
-    "session.timeout.ms": 6000, "heartbeat.interval.ms": 500})
+consumer = Consumer(
+    {
+        **common,
+        "group.id": "billing",
+        "auto.offset.reset": "earliest",
+        "enable.auto.commit": False,
+        "session.timeout.ms": 6000,
+        "heartbeat.interval.ms": 500,
+    }
+)
 producer = Producer({**common, "acks": 1})  # no idempotence, and only the leader has an acknowledged invoice
 consumer.subscribe(["orders"])
 

@@ -1,7 +1,7 @@
 """The replicated store as a process: requests and answers in lines of JSON, many at once.
 
-    $ echo '{"id": 1, "client": 0, "f": "put", "argument": ["x", "1"]}' | python server.py "written back"
-    {"id": 1, "result": null}
+$ echo '{"id": 1, "client": 0, "f": "put", "argument": ["x", "1"]}' | python server.py "written back"
+{"id": 1, "result": null}
 """
 
 import json

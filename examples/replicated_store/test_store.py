@@ -1,7 +1,7 @@
 """Property tests of the replicated store. READS=nearest and READS=majority switch a bug on.
 
-    pytest examples/replicated_store
-    READS=majority pytest examples/replicated_store
+pytest examples/replicated_store
+READS=majority pytest examples/replicated_store
 """
 
 import os

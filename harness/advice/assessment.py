@@ -75,8 +75,10 @@ class Assessment:
     @property
     def fewest_copies(self) -> int | None:
         """The fewest brokers that held a record when it was acknowledged, in any run."""
-        return min((outcome.copies for row in self.table.values() for outcome in row.outcomes
-                    if outcome.copies is not None), default=None)
+        return min(
+            (outcome.copies for row in self.table.values() for outcome in row.outcomes if outcome.copies is not None),
+            default=None,
+        )
 
 
 @dataclass(slots=True)
@@ -120,26 +122,36 @@ def check_gates(subjects: Sequence[Subject], plan: Plan) -> None:
     for option, names in (("--must-survive", plan.must_survive), ("--must-stay-writable", plan.must_stay_writable)):
         for name in names:
             if name not in ROWS:
-                raise InputError(f"{option} {name}: there is no such row; "
-                                 f"{did_you_mean(name, ROWS, listed_by='fencepost advise --help')}")
+                raise InputError(
+                    f"{option} {name}: there is no such row; "
+                    f"{did_you_mean(name, ROWS, listed_by='fencepost advise --help')}"
+                )
             if name not in present:
                 raise InputError(f"{option} {name}: this cluster has no such row, because it {ROWS[name].needs}")
     if RANDOM in plan.must_stay_writable:
-        raise InputError(f"--must-stay-writable {RANDOM}: random faults end by themselves, so this row has no "
-                         "downtime; name another row")
+        raise InputError(
+            f"--must-stay-writable {RANDOM}: random faults end by themselves, so this row has no "
+            "downtime; name another row"
+        )
 
 
 def advise(
-    subjects: Sequence[Subject], release: Release, plan: Plan, watch: ProgressListener = NO_PROGRESS,
-    shrinking: Callable[[Shrinker], None] = lambda _: None, known: Circumstances | None = None,
+    subjects: Sequence[Subject],
+    release: Release,
+    plan: Plan,
+    watch: ProgressListener = NO_PROGRESS,
+    shrinking: Callable[[Shrinker], None] = lambda _: None,
+    known: Circumstances | None = None,
 ) -> Advice:
     """Assess each group of topics. Every loss counts, even an expected one. Ctrl-C returns a partial result."""
     subjects = [_strict(subject) for subject in subjects]
     cases = [_cases(subject, plan, is_weakest=place == 0) for place, subject in enumerate(subjects)]
     with Workers(work, plan.jobs, plan.make_pool) as workers:
         simulator = Simulator(workers, watch)
-        groups = [Assessment(subject, simulator.table(subject, listed, "simulating failures"))
-                  for subject, listed in zip(subjects, cases, strict=True)]
+        groups = [
+            Assessment(subject, simulator.table(subject, listed, "simulating failures"))
+            for subject, listed in zip(subjects, cases, strict=True)
+        ]
         unexplained = [name for name, row in ROWS.items() if row.threat and plan.explains_threats]
         for group, listed in zip(groups, cases, strict=True):
             group.obstacles = obstacles(group.subject, known or Circumstances(release.version), group.table)
@@ -149,8 +161,11 @@ def advise(
                 continue
             repaired = group.subject.repaired
             group.improvements = (_search(simulator, repaired, release) if repaired else search).improvements()
-            group.settings_for = {name: search.settings_for(name) for name in unexplained
-                                  if name in group.table and group.table[name].loss}
+            group.settings_for = {
+                name: search.settings_for(name)
+                for name in unexplained
+                if name in group.table and group.table[name].loss
+            }
             unexplained = [name for name in unexplained if name not in group.settings_for]
     advice = Advice(plan, release, groups, interrupted=simulator.interrupted, lost=simulator.lost)
     if plan.shrink_seconds and not advice.interrupted:
@@ -162,8 +177,11 @@ def advise(
 
 
 def _strict(subject: Subject) -> Subject:
-    return replace(subject, spec=replace(subject.spec, excuses=False, faults=None),
-                   repaired=subject.repaired and _strict(subject.repaired))
+    return replace(
+        subject,
+        spec=replace(subject.spec, excuses=False, faults=None),
+        repaired=subject.repaired and _strict(subject.repaired),
+    )
 
 
 def _search(simulator: Simulator, subject: Subject, release: Release) -> Search:
@@ -176,8 +194,11 @@ def _cases(subject: Subject, plan: Plan, is_weakest: bool) -> dict[str, Sequence
     layout = layout_of(subject)
     key = scenarios(layout, only_key=True)
     every: dict[str, Sequence[Case]] = {**scenarios(layout), RANDOM: plan.seeds}
-    return {name: listed if is_weakest or name in plan.gated else key[name] for name, listed in every.items()
-            if listed and (is_weakest or name in plan.gated or name in key)}
+    return {
+        name: listed if is_weakest or name in plan.gated else key[name]
+        for name, listed in every.items()
+        if listed and (is_weakest or name in plan.gated or name in key)
+    }
 
 
 def _shrink(advice: Advice, shrinking: Callable[[Shrinker], None]) -> Shrunk | None:
@@ -193,6 +214,13 @@ def _shrink(advice: Advice, shrinking: Callable[[Shrinker], None]) -> Shrunk | N
     for name, spec in losses[:_REPEATED]:
         rule = check_run(spec).rule
         if rule is not None:
-            return shrink_spec(spec, rule, f"{spec.mode}-{ROWS[name].threat or name}-{spec.seed}", plan.store,
-                               plan.shrink_seconds, progress, plan.jobs)
+            return shrink_spec(
+                spec,
+                rule,
+                f"{spec.mode}-{ROWS[name].threat or name}-{spec.seed}",
+                plan.store,
+                plan.shrink_seconds,
+                progress,
+                plan.jobs,
+            )
     return None

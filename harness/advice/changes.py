@@ -35,7 +35,9 @@ PRICES = {
     TRANSACTIONS_MIN_ISR: "an existing __transaction_state needs its own min.insync.replicas changed",
     PLACEMENT: "a reassignment, and traffic between racks",
     ELR: "see the flaw ELR-CLEARED",
-    CONTROLLERS: "more nodes", ZOOKEEPERS: "more nodes", BROKERS: "more nodes",
+    CONTROLLERS: "more nodes",
+    ZOOKEEPERS: "more nodes",
+    BROKERS: "more nodes",
     FLUSH: "an fsync for each write, which is slow; most operators use racks with separate power instead",
 }
 
@@ -67,9 +69,11 @@ def possible_changes(subject: Subject, release: Release) -> list[tuple[Change, .
     quorum, members = (ZOOKEEPERS, shape.zookeepers) if spec.mode != "kraft" else (CONTROLLERS, shape.controllers)
     flushes = {subject.setting(FLUSH, "flush.messages"), config.properties[FLUSH]} - {"1"}
     numbers = ((OFFSETS_REPLICATION, kafka.offsets_topic_replication_factor), (REPLICATION, subject.replicas))
-    larger = (Change(BROKERS, str(_THREE), str(shape.brokers)),
-              *(Change(name, str(_THREE), str(now)) for name, now in numbers if now < _THREE),
-              *[Change(MIN_ISR, "2", str(minimum))] * (minimum < 2))
+    larger = (
+        Change(BROKERS, str(_THREE), str(shape.brokers)),
+        *(Change(name, str(_THREE), str(now)) for name, now in numbers if now < _THREE),
+        *[Change(MIN_ISR, "2", str(minimum))] * (minimum < 2),
+    )
     candidates: list[tuple[bool, tuple[Change, ...]]] = [
         (producer.acks != "all", (Change("acks", "all", producer.acks),)),
         (not producer.enable_idempotence and producer.retries > 0, (Change("enable.idempotence", "true", "false"),)),
@@ -88,8 +92,10 @@ def possible_changes(subject: Subject, release: Release) -> list[tuple[Change, .
 def _of_transaction_log(subject: Subject) -> list[tuple[Change, ...]]:
     """Only its own settings. The other topics have the changes that concern the whole cluster."""
     replicas = min(_THREE, subject.spec.shape.brokers)
-    wanted = ((TRANSACTIONS_REPLICATION, replicas, subject.replicas),
-              (TRANSACTIONS_MIN_ISR, replicas - 1, subject.minimum))
+    wanted = (
+        (TRANSACTIONS_REPLICATION, replicas, subject.replicas),
+        (TRANSACTIONS_MIN_ISR, replicas - 1, subject.minimum),
+    )
     return [(Change(name, str(value), str(now)),) for name, value, now in wanted if now < value]
 
 
@@ -106,14 +112,20 @@ def changed(subject: Subject, changes: Iterable[Change]) -> Subject:
         elif name == TRANSACTIONS_MIN_ISR:
             subject = replace(subject, spec=replace(spec, topic_config={**spec.topic_config, MIN_ISR: change.value}))
         elif name in _PRODUCER_SETTINGS:
-            subject = replace(subject, spec=replace(
-                spec, producer_properties={**spec.producer_properties, name: change.value}))
+            subject = replace(
+                subject, spec=replace(spec, producer_properties={**spec.producer_properties, name: change.value})
+            )
         else:
             # A topic's own minimum stays if it is higher.
-            kept = {own: value for own, value in spec.topic_config.items() if TOPIC_PROPERTIES[own] != name or (
-                name == MIN_ISR and int(value) > int(change.value))}
-            subject = replace(subject, spec=replace(
-                spec, properties={**spec.properties, name: _stricter(subject, change)}, topic_config=kept))
+            kept = {
+                own: value
+                for own, value in spec.topic_config.items()
+                if TOPIC_PROPERTIES[own] != name or (name == MIN_ISR and int(value) > int(change.value))
+            }
+            subject = replace(
+                subject,
+                spec=replace(spec, properties={**spec.properties, name: _stricter(subject, change)}, topic_config=kept),
+            )
     return subject
 
 

@@ -28,9 +28,18 @@ def consumer_lines(advice: Advice, auto_offset_reset: str | None) -> list[tuple[
     lines = [("expiry", f"A group's offsets expire when {since} for {_minutes(minutes)} ({_RETENTION}={minutes}).")]
     lines.append(("offsets", _of_offsets_topic(advice)))
     truncating = [name for name, row in table.items() if row.records]
-    lines.append(("log", "Retention can delete records that a group has not read." + (
-        f" A loss of records ({_from(truncating)}) truncates the log, possibly below the group's position. The Java "
-        "consumer since 2.3 then continues where the logs diverge, if it can detect that." if truncating else "")))
+    lines.append(
+        (
+            "log",
+            "Retention can delete records that a group has not read."
+            + (
+                f" A loss of records ({_from(truncating)}) truncates the log, possibly below the group's position. The Java "
+                "consumer since 2.3 then continues where the logs diverge, if it can detect that."
+                if truncating
+                else ""
+            ),
+        )
+    )
     given = auto_offset_reset or "latest"
     does = _RESETS.get(_ALIASES.get(given, given).partition(":")[0], "does what its client library defines")
     source = "" if auto_offset_reset else " (the default)"
@@ -54,5 +63,8 @@ def _from(names: list[str]) -> str:
 
 
 def _minutes(minutes: int) -> str:
-    return next(count(minutes // size, unit) for size, unit in ((1440, "day"), (60, "hour"), (1, "minute"))
-                if minutes % size == 0)
+    return next(
+        count(minutes // size, unit)
+        for size, unit in ((1440, "day"), (60, "hour"), (1, "minute"))
+        if minutes % size == 0
+    )

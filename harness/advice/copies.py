@@ -68,16 +68,25 @@ class Copies:
     def only_in_page_cache(self, broker: int) -> set[str]:
         """Return which of the last acknowledged record and the last commit the broker has not synced yet."""
         since_us = self._cluster.now_us - self._cluster.simulation.physics.dirty_expire_us
-        recent = {record for record in (*self.acknowledged[-1:], self.commit_record)
-                  if self._held.get(record, {}).get(broker, since_us) > since_us}
-        synced = {_name(record_id(record)) for log in self._logs(broker)
-                  for batch in log.entries if batch.end_offset <= log.synced_end_offset for record in batch.records}
+        recent = {
+            record
+            for record in (*self.acknowledged[-1:], self.commit_record)
+            if self._held.get(record, {}).get(broker, since_us) > since_us
+        }
+        synced = {
+            _name(record_id(record))
+            for log in self._logs(broker)
+            for batch in log.entries
+            if batch.end_offset <= log.synced_end_offset
+            for record in batch.records
+        }
         return recent - synced
 
     def on_disk(self, broker: int) -> set[str]:
         """The records in the broker's logs."""
-        return {_name(record_id(record)) for log in self._logs(broker) for batch in log.entries
-                for record in batch.records}
+        return {
+            _name(record_id(record)) for log in self._logs(broker) for batch in log.entries for record in batch.records
+        }
 
     def note_destroyed(self, broker: int, before: set[str]) -> None:
         """Drop the copies that a fault destroyed on the broker. before: the result of `on_disk` before the fault."""

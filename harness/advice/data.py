@@ -10,8 +10,12 @@ from fencepost.harness.advice.rows import ROWS
 from fencepost.harness.advice.table import RowResult, Table
 from fencepost.harness.analysis.outages.totals import OutageStats
 
-_LOSSES = {DataLoss.KEPT: "kept", DataLoss.COPY_LEFT: "lost-copy-left", DataLoss.METADATA: "lost-metadata",
-           DataLoss.NO_COPY: "lost-no-copy"}
+_LOSSES = {
+    DataLoss.KEPT: "kept",
+    DataLoss.COPY_LEFT: "lost-copy-left",
+    DataLoss.METADATA: "lost-metadata",
+    DataLoss.NO_COPY: "lost-no-copy",
+}
 #: The single-node failures, whose outages the JSON field `away` adds up.
 _SINGLE = ("controller", "power", "disk")
 
@@ -23,27 +27,45 @@ def advice_data(advice: Advice, times: int) -> dict[str, Any]:
         for outcome in row.outcomes if name in _SINGLE else ():
             away.add(outcome.away)
     return {
-        "verdict": advice.verdict, "rows": rows_data(table, times),
+        "verdict": advice.verdict,
+        "rows": rows_data(table, times),
         "mildest_loss": next((name for name, row in table.items() if row.loss), None),
         "groups": [_group(group, times) for group in advice.groups],
-        "gates": None if advice.gate_verdict is None else {
-            "verdict": advice.gate_verdict, "must_survive": {name: table[name].verdict for name in plan.must_survive},
-            "must_stay_writable": {name: table[name].writable for name in plan.must_stay_writable}},
+        "gates": None
+        if advice.gate_verdict is None
+        else {
+            "verdict": advice.gate_verdict,
+            "must_survive": {name: table[name].verdict for name in plan.must_survive},
+            "must_stay_writable": {name: table[name].writable for name in plan.must_stay_writable},
+        },
         "threats": [_threat(advice, name, row) for name, row in table.items() if ROWS[name].threat],
-        "away": away.to_data(), "other_rules": advice.other_rules, "interrupted": advice.interrupted}
+        "away": away.to_data(),
+        "other_rules": advice.other_rules,
+        "interrupted": advice.interrupted,
+    }
 
 
 def rows_data(table: Table, times: int) -> list[dict[str, Any]]:
     """The rows of a table. Downtimes are in the seconds of the user's cluster."""
-    return [{
-        "name": name, "failure": ROWS[name].failure, "verdict": row.verdict, "runs": row.runs, "lost": len(row.losing),
-        "records": _loss(row, row.records), "offsets": _loss(row, row.offsets),
-        "duplicates": row.duplicates or (None if row.evidence.reasons else False),
-        "writes": _downtime(row, row.writes_us, times), "groups": _downtime(row, row.groups_us, times),
-        "controller": _downtime(row, row.controller_us, times),
-        "example": row.losing[0].example if row.losing else None, "evidence": row.evidence.to_json(),
-        "faults": list(row.losing[0].faults) if row.losing else [],
-    } for name, row in table.items()]
+    return [
+        {
+            "name": name,
+            "failure": ROWS[name].failure,
+            "verdict": row.verdict,
+            "runs": row.runs,
+            "lost": len(row.losing),
+            "records": _loss(row, row.records),
+            "offsets": _loss(row, row.offsets),
+            "duplicates": row.duplicates or (None if row.evidence.reasons else False),
+            "writes": _downtime(row, row.writes_us, times),
+            "groups": _downtime(row, row.groups_us, times),
+            "controller": _downtime(row, row.controller_us, times),
+            "example": row.losing[0].example if row.losing else None,
+            "evidence": row.evidence.to_json(),
+            "faults": list(row.losing[0].faults) if row.losing else [],
+        }
+        for name, row in table.items()
+    ]
 
 
 def _loss(row: RowResult, loss: DataLoss | None) -> str | None:
@@ -63,23 +85,37 @@ def _downtime(row: RowResult, time_us: int | None, times: int) -> dict[str, Any]
 def _group(group: Assessment, times: int) -> dict[str, Any]:
     subject = group.subject
     return {
-        "topics": list(subject.topics), "replicas": subject.replicas, "min_insync_replicas": subject.minimum,
-        "topic_config": subject.spec.topic_config, "replicas_in_one_rack": len(subject.racks) or None,
-        "mildest_loss": group.mildest(), "obstacles": [one.text for one in group.obstacles],
-        "fewest_copies": group.fewest_copies, "rows": rows_data(group.table, times),
-        "improvements": [_improvement(improvement, times) for improvement in group.improvements]}
+        "topics": list(subject.topics),
+        "replicas": subject.replicas,
+        "min_insync_replicas": subject.minimum,
+        "topic_config": subject.spec.topic_config,
+        "replicas_in_one_rack": len(subject.racks) or None,
+        "mildest_loss": group.mildest(),
+        "obstacles": [one.text for one in group.obstacles],
+        "fewest_copies": group.fewest_copies,
+        "rows": rows_data(group.table, times),
+        "improvements": [_improvement(improvement, times) for improvement in group.improvements],
+    }
 
 
 def _improvement(improvement: Improvement, times: int) -> dict[str, Any]:
-    return {**asdict(improvement),
-            "slows": {name: round(time_us * times / 1_000_000, 1) for name, time_us in improvement.slows.items()}}
+    return {
+        **asdict(improvement),
+        "slows": {name: round(time_us * times / 1_000_000, 1) for name, time_us in improvement.slows.items()},
+    }
 
 
 def _threat(advice: Advice, name: str, row: RowResult) -> dict[str, Any]:
     """Return an entry of `threats`. Its changes are those for the weakest group that loses data in this row."""
     changes, still_lost = next(
-        (group.settings_for[name] for group in advice.groups if name in group.settings_for), (None, 0))
+        (group.settings_for[name] for group in advice.groups if name in group.settings_for), (None, 0)
+    )
     return {
-        "threat": ROWS[name].threat, "words": ROWS[name].failure, "runs": row.runs, "lost": len(row.losing),
+        "threat": ROWS[name].threat,
+        "words": ROWS[name].failure,
+        "runs": row.runs,
+        "lost": len(row.losing),
         "example": row.losing[0].example if row.losing else None,
-        "changes": None if changes is None else [asdict(change) for change in changes], "still_lost": still_lost}
+        "changes": None if changes is None else [asdict(change) for change in changes],
+        "still_lost": still_lost,
+    }

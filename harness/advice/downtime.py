@@ -49,14 +49,18 @@ def longest_outages_us(found: Iterable[Outage], acks: str) -> tuple[int, int]:
     needed = WRITES if acks == "all" else LEADER
     return (
         _longest_us(outage for outage in found if (outage.what, outage.key) == (needed, PARTITION)),
-        _longest_us(outage for outage in found
-                    if outage.what in (WRITES, COORDINATOR) and outage.key == OFFSETS_PARTITION))
+        _longest_us(
+            outage for outage in found if outage.what in (WRITES, COORDINATOR) and outage.key == OFFSETS_PARTITION
+        ),
+    )
 
 
 def controller_outage_us(found: Iterable[Outage]) -> int:
     """The longest time without an active controller, up to the repair."""
-    return max((outage.length_us if outage.ended else UNTIL_REPAIRED_US for outage in found
-                if outage.what == CONTROLLER), default=0)
+    return max(
+        (outage.length_us if outage.ended else UNTIL_REPAIRED_US for outage in found if outage.what == CONTROLLER),
+        default=0,
+    )
 
 
 def _longest_us(found: Iterable[Outage]) -> int:

@@ -91,8 +91,11 @@ class Driver:
         numbers = list(range(len(self._faults), len(self._faults) + len(faults)))
         for fault in faults:
             self._faults.append({**fault, "at_us": self.now_us + 1, "duration_us": _OPEN_END_US, "asked": True})
-            injector = Injector(self.cluster, [fault_from_data(self._faults[-1], "advise")],
-                                lambda _: self.cluster.simulation.streams("faults of advise"))
+            injector = Injector(
+                self.cluster,
+                [fault_from_data(self._faults[-1], "advise")],
+                lambda _: self.cluster.simulation.streams("faults of advise"),
+            )
             injector.start()
             self._injectors.append(injector)
         self.sleep(2)

@@ -57,8 +57,10 @@ def _has_replicated_transactions(subject: Subject) -> bool:
 def _has_old_transactions(subject: Subject) -> bool:
     """Return whether the brokers or the producers have only protocol version 1."""
     config = config_of(subject.spec)
-    return _has_transactions(subject) and min(
-        config.kafka.transaction_version, config.producer.max_transaction_version) < 2
+    return (
+        _has_transactions(subject)
+        and min(config.kafka.transaction_version, config.producer.max_transaction_version) < 2
+    )
 
 
 def _has_consumer_protocol(subject: Subject) -> bool:
@@ -90,47 +92,123 @@ _FLAWS = (
     _Flaw("KAFKA-1211", "zk", "two quick leader changes lose acknowledged records", _is_replicated, fixed=(0, 11)),
     _Flaw("KAFKA-6361", "zk", "replicas diverge after two quick leader changes", _is_replicated, fixed=(2, 0)),
     _Flaw("KAFKA-7395", "zk", "a deposed leader can lose acknowledged records", _is_replicated, fixed=(2, 1)),
-    _Flaw("KIP-380-B", "zk", "a broker that restarts quickly stays in the ISR without its last records",
-          _is_replicated_without_fsync, fixed=(2, 2)),
+    _Flaw(
+        "KIP-380-B",
+        "zk",
+        "a broker that restarts quickly stays in the ISR without its last records",
+        _is_replicated_without_fsync,
+        fixed=(2, 2),
+    ),
     _Flaw("KIP-841", "kraft", "a fenced broker can rejoin the ISR", _is_replicated, fixed=(3, 3)),
     _Flaw("KIP-903", "kraft", _EMPTY_IN_ISR, _is_replicated, fixed=(3, 5)),
     _Flaw("KIP-903", "zk", _EMPTY_IN_ISR, _is_replicated),
-    _Flaw("KAFKA-15489", "kraft", "a controller that is cut off from its quorum stays active",
-          _has_several_controllers, fixed=(3, 7)),
-    _Flaw("KAFKA-18106", "kraft", "a broker can stay in the ISR after a power loss, and be elected",
-          _is_replicated_without_fsync, fixed=(4, 0)),
-    _Flaw("KAFKA-20634", "kraft", "a deposed coordinator acknowledges a commit that is lost (a fix exists: see your "
-          "release notes)", _has_replicated_offsets, (4, 0)),
+    _Flaw(
+        "KAFKA-15489",
+        "kraft",
+        "a controller that is cut off from its quorum stays active",
+        _has_several_controllers,
+        fixed=(3, 7),
+    ),
+    _Flaw(
+        "KAFKA-18106",
+        "kraft",
+        "a broker can stay in the ISR after a power loss, and be elected",
+        _is_replicated_without_fsync,
+        fixed=(4, 0),
+    ),
+    _Flaw(
+        "KAFKA-20634",
+        "kraft",
+        "a deposed coordinator acknowledges a commit that is lost (a fix exists: see your release notes)",
+        _has_replicated_offsets,
+        (4, 0),
+    ),
     _Flaw("LATE-ALTER-PARTITION", "kraft", _LATE_ISR, _is_replicated, (3, 3), seen=((3, 9), (4, 0), (4, 1), (4, 4))),
     _Flaw("LATE-ALTER-PARTITION", "zk", _LATE_ISR, _is_replicated, (3, 3), seen=()),
     _Flaw("KAFKA-17754", "kraft", _LATE_END, _has_old_transactions),
     _Flaw("KAFKA-17754", "zk", _LATE_END, _has_old_transactions, (0, 11)),
     _Flaw("TXN-UNREPLICATED-DECISION", "kraft", _TORN, _has_replicated_transactions, seen=((4, 4),)),
     _Flaw("TXN-UNREPLICATED-DECISION", "zk", _TORN, _has_replicated_transactions, (0, 11), seen=()),
-    _Flaw("LATE-GROUP-HEARTBEAT", "kraft", "a late heartbeat gives a partition to two members of a group",
-          _has_consumer_protocol, (4, 0), seen=((4, 4),)),
-    _Flaw("ELR-CLEARED", "kraft", "a partition without a leader stays offline if min.insync.replicas is changed",
-          _has_elr, (4, 0), seen=((4, 1), (4, 4))),
+    _Flaw(
+        "LATE-GROUP-HEARTBEAT",
+        "kraft",
+        "a late heartbeat gives a partition to two members of a group",
+        _has_consumer_protocol,
+        (4, 0),
+        seen=((4, 4),),
+    ),
+    _Flaw(
+        "ELR-CLEARED",
+        "kraft",
+        "a partition without a leader stays offline if min.insync.replicas is changed",
+        _has_elr,
+        (4, 0),
+        seen=((4, 1), (4, 4)),
+    ),
     _Flaw("LATE-FORWARDED-REQUEST", "kraft", "a late deletion deletes a new topic of the same name", seen=((4, 1),)),
-    _Flaw("LATE-REGISTRATION", "kraft", "a late registration locks a broker out until it restarts",
-          seen=((3, 9), (4, 0), (4, 1))),
-    _Flaw("REMOVED-LEADER-NEEDED", "kraft", "removing the active controller can block the quorum permanently",
-          _has_dynamic_quorum, (3, 9), seen=((4, 0), (4, 1))),
-    _Flaw("SLEPT-THROUGH-CREATION", "kraft", "a deposed controller can keep a replica out of the ISR",
-          lambda subject: _is_replicated(subject) and _has_several_controllers(subject), seen=()),
+    _Flaw(
+        "LATE-REGISTRATION",
+        "kraft",
+        "a late registration locks a broker out until it restarts",
+        seen=((3, 9), (4, 0), (4, 1)),
+    ),
+    _Flaw(
+        "REMOVED-LEADER-NEEDED",
+        "kraft",
+        "removing the active controller can block the quorum permanently",
+        _has_dynamic_quorum,
+        (3, 9),
+        seen=((4, 0), (4, 1)),
+    ),
+    _Flaw(
+        "SLEPT-THROUGH-CREATION",
+        "kraft",
+        "a deposed controller can keep a replica out of the ISR",
+        lambda subject: _is_replicated(subject) and _has_several_controllers(subject),
+        seen=(),
+    ),
     _Flaw("LATE-CONTROL-REQUEST", "zk", "a late controller request gives a broker old metadata", seen=((3, 9),)),
-    _Flaw("ZK-REASSIGNMENT-CHANGED", "zk", "changing a running reassignment can leave a partition without a leader",
-          first=(2, 4), seen=((3, 9),)),
-    _Flaw("ZK-LOST-ALTER-PARTITION", "zk", "a lost answer of ZooKeeper blocks changes of an ISR", _is_replicated,
-          (2, 7), seen=((3, 9),)),
-    _Flaw("ZK-MISSED-DELETION", "zk", "a broker that lost its session can list a deleted topic until it restarts",
-          seen=((3, 9),)),
-    _Flaw("ZK-EMPTY-CONTROLLER", "zk", "after a ZooKeeper failover, a controller can briefly refuse valid requests",
-          seen=((3, 9),)),
-    _Flaw("ZK-REASSIGNMENT-END", "zk", "a controller failover during a reassignment loses acknowledged records",
-          first=(2, 4), seen=()),
-    _Flaw("ZK-STARTED-BROKER", "zk", "a broker that obeys a deposed controller after a power loss loses records",
-          _is_replicated_without_fsync, seen=()),
+    _Flaw(
+        "ZK-REASSIGNMENT-CHANGED",
+        "zk",
+        "changing a running reassignment can leave a partition without a leader",
+        first=(2, 4),
+        seen=((3, 9),),
+    ),
+    _Flaw(
+        "ZK-LOST-ALTER-PARTITION",
+        "zk",
+        "a lost answer of ZooKeeper blocks changes of an ISR",
+        _is_replicated,
+        (2, 7),
+        seen=((3, 9),),
+    ),
+    _Flaw(
+        "ZK-MISSED-DELETION",
+        "zk",
+        "a broker that lost its session can list a deleted topic until it restarts",
+        seen=((3, 9),),
+    ),
+    _Flaw(
+        "ZK-EMPTY-CONTROLLER",
+        "zk",
+        "after a ZooKeeper failover, a controller can briefly refuse valid requests",
+        seen=((3, 9),),
+    ),
+    _Flaw(
+        "ZK-REASSIGNMENT-END",
+        "zk",
+        "a controller failover during a reassignment loses acknowledged records",
+        first=(2, 4),
+        seen=(),
+    ),
+    _Flaw(
+        "ZK-STARTED-BROKER",
+        "zk",
+        "a broker that obeys a deposed controller after a power loss loses records",
+        _is_replicated_without_fsync,
+        seen=(),
+    ),
 )
 
 
@@ -148,7 +226,9 @@ class Exposure(NamedTuple):
 
 def exposures(release: Release, subjects: Sequence[Subject]) -> list[Exposure]:
     """Return the flaws of the release that can affect any of the subjects, confirmed ones first."""
-    found = [Exposure(flaw.bug_id, flaw.effect, flaw.seen is None or release.version in flaw.seen) for flaw in _FLAWS
-             if flaw.mode == release.mode and flaw.first <= release.version < flaw.fixed
-             and any(map(flaw.exposes, subjects))]
+    found = [
+        Exposure(flaw.bug_id, flaw.effect, flaw.seen is None or release.version in flaw.seen)
+        for flaw in _FLAWS
+        if flaw.mode == release.mode and flaw.first <= release.version < flaw.fixed and any(map(flaw.exposes, subjects))
+    ]
     return sorted(found, key=lambda exposure: not exposure.confirmed)

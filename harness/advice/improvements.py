@@ -82,6 +82,7 @@ class Search:
 
         The settings are chosen from a few runs, so that number can be above 0.
         """
+
         def helps(changes: Sequence[Change]) -> bool:
             return bool(changes) and not self._try(changes, [name])[name].loss
 
@@ -94,7 +95,10 @@ class Search:
         return changes, len(self._simulator.table(subject, {name: cases}, _DOING)[name].losing)
 
     def _reaches(
-        self, applied: Sequence[Change], candidate: Sequence[Change], wanted: Table,
+        self,
+        applied: Sequence[Change],
+        candidate: Sequence[Change],
+        wanted: Table,
         others: Sequence[tuple[Change, ...]],
     ) -> bool:
         """Return whether the candidate, with only these other changes, is as good as `wanted`."""
@@ -143,13 +147,20 @@ def _compare(step: tuple[Change, ...], state: Table, better: Table, before: Tabl
     both = [(name, before[name], row) for name, row in after.items() if name in before]
     less_lost = [name for name, row in better.items() if _losses(row) != _losses(state[name])]
     return Improvement(
-        step, tuple(name for name in less_lost if not better[name].loss),
+        step,
+        tuple(name for name in less_lost if not better[name].loss),
         {name: _milder(better[name], state[name]) for name in less_lost if better[name].loss},
         tuple(name for name, row in better.items() if row.duplicates < state[name].duplicates),
         tuple(name for name, old, new in both if _stops(old.writes_us, new.writes_us)),
         tuple(name for name, old, new in both if _stops(old.groups_us, new.groups_us)),
-        {name: new.writes_us for name, old, new in both if old.writes_us is not None and new.writes_us is not None
-         and old.writes_us * _LONGER + _NOISE_US < new.writes_us < UNTIL_REPAIRED_US})
+        {
+            name: new.writes_us
+            for name, old, new in both
+            if old.writes_us is not None
+            and new.writes_us is not None
+            and old.writes_us * _LONGER + _NOISE_US < new.writes_us < UNTIL_REPAIRED_US
+        },
+    )
 
 
 def _milder(after: RowResult, before: RowResult) -> str:

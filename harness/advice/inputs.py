@@ -33,10 +33,16 @@ def subjects_of(
 
 def _have_transactions(spec: RunSpec, clients: list[GivenProperties]) -> bool:
     config = config_of(spec)
-    is_streams = any(item.name == "processing.guarantee" and item.value.lower().startswith("exactly_once")
-                     for given in clients for item in given.items.values())
-    return bool(config.producer.transactional_id) or is_streams or (
-        config.client.isolation_level.lower() == "read_committed")
+    is_streams = any(
+        item.name == "processing.guarantee" and item.value.lower().startswith("exactly_once")
+        for given in clients
+        for item in given.items.values()
+    )
+    return (
+        bool(config.producer.transactional_id)
+        or is_streams
+        or (config.client.isolation_level.lower() == "read_committed")
+    )
 
 
 def circumstances_of(
@@ -47,15 +53,26 @@ def circumstances_of(
     given = (*of_nodes, *description.unmodelled, *description.zookeeper_properties, *topics.items.values())
     partly_shown = (topic.name for topic in description.topics if 0 < len(topic.placement) < (topic.partitions or 0))
     return Circumstances(
-        release.version, tuple(dict.fromkeys(item.name for item in given if is_unmodelled(item))), has_consumers,
-        tuple(partly_shown), release.source is None and _has_only_the_brokers_minimum(description))
+        release.version,
+        tuple(dict.fromkeys(item.name for item in given if is_unmodelled(item))),
+        has_consumers,
+        tuple(partly_shown),
+        release.source is None and _has_only_the_brokers_minimum(description),
+    )
 
 
 def _has_only_the_brokers_minimum(description: Description) -> bool:
     """Whether the minimum is above 1 in the files of KRaft brokers, and nothing else shows it or says whose counts."""
     nodes = [values_of(properties) for _, properties in description.nodes]
-    is_shown = description.is_reported or (any(topic.name == OFFSETS_TOPIC for topic in description.topics) and all(
-        MIN_ISR in topic.modelled for topic in description.topics))
-    return bool(nodes) and not is_shown and all(
-        one.get("process.roles", "").strip() == "broker" and ELR not in one and one.get(MIN_ISR, "1").strip() != "1"
-        for one in nodes)
+    is_shown = description.is_reported or (
+        any(topic.name == OFFSETS_TOPIC for topic in description.topics)
+        and all(MIN_ISR in topic.modelled for topic in description.topics)
+    )
+    return (
+        bool(nodes)
+        and not is_shown
+        and all(
+            one.get("process.roles", "").strip() == "broker" and ELR not in one and one.get(MIN_ISR, "1").strip() != "1"
+            for one in nodes
+        )
+    )

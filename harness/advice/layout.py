@@ -69,9 +69,14 @@ def layout_of(subject: Subject) -> Layout:
     quorum = tuple(sorted(map(used.index, voters))) or tuple(range(len(used), len(used) + members))
     broker_racks = tuple(racks[broker] for broker in used)
     return Layout(
-        len(used), tuple(map(used.index, replicas)), tuple(map(used.index, offsets)), quorum,
+        len(used),
+        tuple(map(used.index, replicas)),
+        tuple(map(used.index, offsets)),
+        quorum,
         tuple(range(len(used))) if spec.mode != "kraft" else quorum,
-        (*broker_racks, *_quorum_racks(shape, spec.mode, members, broker_racks)), kafka.log_directories)
+        (*broker_racks, *_quorum_racks(shape, spec.mode, members, broker_racks)),
+        kafka.log_directories,
+    )
 
 
 def _place(factor: int, brokers: Sequence[int], racks: dict[int, str | None], wanted: Sequence[str]) -> list[int]:

@@ -75,12 +75,21 @@ def benchmark_cluster(cluster: RunSpec, partitions: int, topics: int) -> Benchma
     return BenchmarkCluster(
         replace(cluster.shape, clients=0),
         replace(
-            config.kafka, partition_metadata_work_us=kafka.partition_metadata_work_us,
-            replica_role_work_us=kafka.replica_role_work_us, controller_znode_work_us=kafka.controller_znode_work_us),
+            config.kafka,
+            partition_metadata_work_us=kafka.partition_metadata_work_us,
+            replica_role_work_us=kafka.replica_role_work_us,
+            controller_znode_work_us=kafka.controller_znode_work_us,
+        ),
         replace(
-            config.zookeeper, read_work_us=zookeeper.read_work_us, child_work_us=zookeeper.child_work_us,
-            write_work_us=zookeeper.write_work_us),
-        partitions, topics, cluster.seed)
+            config.zookeeper,
+            read_work_us=zookeeper.read_work_us,
+            child_work_us=zookeeper.child_work_us,
+            write_work_us=zookeeper.write_work_us,
+        ),
+        partitions,
+        topics,
+        cluster.seed,
+    )
 
 
 def advise_migration(
@@ -136,8 +145,11 @@ def crashes_at_each_step(benchmark: BenchmarkCluster) -> dict[str, tuple[CrashEf
     for step in STEPS:
         _run_to(migration, step)
         crashes = [
-            run_in_fork(_crash, migration, benchmark, who) if CAN_FORK else _crash(
-                _run_to(Migration(benchmark), step), benchmark, who) for who in _victims(migration)]
+            run_in_fork(_crash, migration, benchmark, who)
+            if CAN_FORK
+            else _crash(_run_to(Migration(benchmark), step), benchmark, who)
+            for who in _victims(migration)
+        ]
         found[step] = tuple(sorted(crashes, key=lambda crash: crash.downtime_us, reverse=True))
     return found
 
@@ -153,8 +165,11 @@ def _run_to(migration: Migration, step: str) -> Migration:
 def _victims(migration: Migration) -> dict[str, int]:
     """Return role -> the node to crash: each node once, and the other broker that leads the most partitions."""
     roles, found = migration.cluster.roles(), dict[str, int]()
-    for who, role in ((CONTROLLER, "active-controller"), ("the quorum's leader", "raft-leader"),
-                      ("ZooKeeper's leader", "zookeeper-leader")):
+    for who, role in (
+        (CONTROLLER, "active-controller"),
+        ("the quorum's leader", "raft-leader"),
+        ("ZooKeeper's leader", "zookeeper-leader"),
+    ):
         node = next(iter(roles[role]), None)
         if node is not None and node not in found.values():
             found[who] = node

@@ -20,13 +20,15 @@ WORDS = {
     "enable": Step(
         "restart the brokers, migration enabled",
         "stop the controllers, restart the brokers with their old settings; after the last broker, roll back as in "
-        "step 3"),
+        "step 3",
+    ),
     "take-over": Step(
-        "the quorum takes over", "stop the controllers, the active one last, set /controller_epoch above "
+        "the quorum takes over",
+        "stop the controllers, the active one last, set /controller_epoch above "
         "kraft_controller_epoch in /migration if it is lower, delete /controller and /migration at once, restart the "
-        "brokers with their old settings"),
-    "restart": Step(
-        "restart the brokers in KRaft mode", "restart them as in step 2, then roll back as in step 3"),
+        "brokers with their old settings",
+    ),
+    "restart": Step("restart the brokers in KRaft mode", "restart them as in step 2, then roll back as in step 3"),
     "finalise": Step("restart the controllers, migration disabled", "none"),
 }
 
@@ -44,8 +46,10 @@ def worst(crashes: tuple[CrashEffect, ...]) -> str:
 def totals(advice: MigrationAdvice) -> str:
     """Describe the downtime of a migration in which nothing fails."""
     figures = advice.figures_us
-    return (f"metadata cannot change for {measured_duration(figures['frozen'])}, a partition has no leader for at most "
-            f"{measured_duration(figures['leaderless'])}")
+    return (
+        f"metadata cannot change for {measured_duration(figures['frozen'])}, a partition has no leader for at most "
+        f"{measured_duration(figures['leaderless'])}"
+    )
 
 
 def sizes(advice: MigrationAdvice) -> str:
@@ -64,8 +68,18 @@ def basis(advice: MigrationAdvice) -> str:
 def to_data(advice: MigrationAdvice) -> dict[str, Any]:
     """Return the fields of `advise --migration --json`."""
     return {
-        "partitions": advice.partitions, "topics": advice.topics, "simulated_partitions": list(advice.measured),
+        "partitions": advice.partitions,
+        "topics": advice.topics,
+        "simulated_partitions": list(advice.measured),
         **{f"{name}_us": advice.figures_us[name] for name in ("total", "frozen", "leaderless")},
         "steps": [
-            {"step": step, "does": WORDS[step].does, "takes_us": advice.figures_us[step], "way_back": WORDS[step].back,
-             "strikes": [crash._asdict() for crash in advice.crashes[step]]} for step in STEPS]}
+            {
+                "step": step,
+                "does": WORDS[step].does,
+                "takes_us": advice.figures_us[step],
+                "way_back": WORDS[step].back,
+                "strikes": [crash._asdict() for crash in advice.crashes[step]],
+            }
+            for step in STEPS
+        ],
+    }

@@ -24,12 +24,22 @@ from fencepost.model.configuration.cluster.precedence import (
 from fencepost.model.configuration.cluster.unmodelled import PLACEMENT_OF_TRANSACTIONS, UNMODELLED, Reach
 
 _ALL = frozenset(ROWS)
-_ROWS_OF = {Reach.DISKS: frozenset(name for name in ROWS if "disk" in name or name in ("log-dir", RANDOM)),
-            Reach.SURVIVAL: _ALL, Reach.EVERYTHING: _ALL}
+_ROWS_OF = {
+    Reach.DISKS: frozenset(name for name in ROWS if "disk" in name or name in ("log-dir", RANDOM)),
+    Reach.SURVIVAL: _ALL,
+    Reach.EVERYTHING: _ALL,
+}
 #: With three replicas and clean elections, only these rows can leave one broker to acknowledge a record and lose it.
-_DEPEND_ON_THE_MINIMUM = frozenset((
-    "power-several-down", "disk-several-down", "rack-during-maintenance", "rack-disks-maintenance",
-    "last-replica-power", RANDOM))
+_DEPEND_ON_THE_MINIMUM = frozenset(
+    (
+        "power-several-down",
+        "disk-several-down",
+        "rack-during-maintenance",
+        "rack-disks-maintenance",
+        "last-replica-power",
+        RANDOM,
+    )
+)
 _MOST_NAMED = 3
 
 
@@ -93,20 +103,27 @@ def _unmodelled(subject: Subject, known: Circumstances) -> Iterator[Obstacle]:
         if reach in _ROWS_OF and (name != PLACEMENT_OF_TRANSACTIONS or subject.is_transaction_log):
             whose = f" of {some(subject.topics)}" if name in subject.unmodelled else ""
             which = "rows that lose disks" if reach is Reach.DISKS else "rows"
-            yield Obstacle(f"Check {name}{whose} by other means: {effect}. That is not modelled, so {which} are "
-                           "UNKNOWN", gap=f"{name} is not modelled", rows=_ROWS_OF[reach],
-                           voids=reach is Reach.EVERYTHING)
+            yield Obstacle(
+                f"Check {name}{whose} by other means: {effect}. That is not modelled, so {which} are UNKNOWN",
+                gap=f"{name} is not modelled",
+                rows=_ROWS_OF[reach],
+                voids=reach is Reach.EVERYTHING,
+            )
 
 
 def _not_given(subject: Subject, known: Circumstances) -> Iterator[Obstacle]:
     if known.partly_shown:
-        yield Obstacle(f"Give the whole output of kafka-topics --describe: partitions of {some(known.partly_shown)} "
-                       "are missing", gap="some partitions are not shown")
+        yield Obstacle(
+            f"Give the whole output of kafka-topics --describe: partitions of {some(known.partly_shown)} are missing",
+            gap="some partitions are not shown",
+        )
     if known.is_minimum_unsure:
         is_usual = subject.replicas > 2 and not subject.is_unclean
-        yield Obstacle(f"Give the controllers' files or --kafka-version: from 4.1, their {MIN_ISR} counts, and not "
-                       "the brokers'", gap=f"the controllers' {MIN_ISR} is not known",
-                       rows=_DEPEND_ON_THE_MINIMUM if is_usual else _ALL - ONE_NODE)
+        yield Obstacle(
+            f"Give the controllers' files or --kafka-version: from 4.1, their {MIN_ISR} counts, and not the brokers'",
+            gap=f"the controllers' {MIN_ISR} is not known",
+            rows=_DEPEND_ON_THE_MINIMUM if is_usual else _ALL - ONE_NODE,
+        )
 
 
 def _of_topics(subject: Subject, state: Replicas, known: Circumstances, table: Table) -> Iterator[Obstacle]:
@@ -116,17 +133,30 @@ def _of_topics(subject: Subject, state: Replicas, known: Circumstances, table: T
     waits = subject.spec.producer_properties.get("acks", "all") in ("all", "-1")
     what = "transaction" if subject.is_transaction_log else "write"
     if state.assigned > brokers:
-        yield Obstacle(f"Add brokers or lower {replicas}: {names} needs {state.assigned} brokers and cannot be created",
-                       f"Kafka refuses every {what}", f"{names} cannot be created", voids=True, writes_us=PERMANENT_US)
+        yield Obstacle(
+            f"Add brokers or lower {replicas}: {names} needs {state.assigned} brokers and cannot be created",
+            f"Kafka refuses every {what}",
+            f"{names} cannot be created",
+            voids=True,
+            writes_us=PERMANENT_US,
+        )
     elif waits and state.minimum > state.assigned and known.version < MIN_ISR_CAPPED:
         yield Obstacle(
             f"Raise {replicas} or lower {minimum}: {names} has {count(state.assigned, 'replica')} and a minimum of "
             f"{state.minimum}, which gives NOT_ENOUGH_REPLICAS before 3.7",
             f"Kafka refuses every {what}, without any failure",
-            f"every write to {names} is refused", voids=True, writes_us=PERMANENT_US)
+            f"every write to {names} is refused",
+            voids=True,
+            writes_us=PERMANENT_US,
+        )
     elif not state.has_leader:
-        yield Obstacle(f"Restart the replicas of {names}: a partition has no leader", "a partition is offline",
-                       f"a partition of {names} is offline", voids=True, writes_us=UNTIL_REPAIRED_US)
+        yield Obstacle(
+            f"Restart the replicas of {names}: a partition has no leader",
+            "a partition is offline",
+            f"a partition of {names} is offline",
+            voids=True,
+            writes_us=UNTIL_REPAIRED_US,
+        )
     elif state.is_degraded:
         is_refused = waits and state.in_sync < min(state.minimum, state.assigned)
         yield Obstacle(
@@ -134,12 +164,19 @@ def _of_topics(subject: Subject, state: Replicas, known: Circumstances, table: T
             + f", fewer than {minimum}={state.minimum}" * is_refused,
             f"a partition refuses every {what} now" if is_refused else None,
             f"a replica of {names} that is out of sync may be elected" if subject.is_unclean else None,
-            _ALL - ONE_NODE if state.in_sync > 1 else _ALL, writes_us=UNTIL_REPAIRED_US if is_refused else None)
-    elif waits and state.minimum >= state.assigned and _stops(table, "broker") and (
-            state.assigned > 1 or subject.is_transaction_log):
+            _ALL - ONE_NODE if state.in_sync > 1 else _ALL,
+            writes_us=UNTIL_REPAIRED_US if is_refused else None,
+        )
+    elif (
+        waits
+        and state.minimum >= state.assigned
+        and _stops(table, "broker")
+        and (state.assigned > 1 or subject.is_transaction_log)
+    ):
         yield Obstacle(
             f"{_for_availability(factor, minimum, state)}: with {count(state.assigned, 'replica')} and a minimum of "
-            f"{state.minimum}, {names} takes no writes until a stopped broker is back")
+            f"{state.minimum}, {names} takes no writes until a stopped broker is back"
+        )
 
 
 def _stops(table: Table, name: str) -> bool:
@@ -155,37 +192,53 @@ def _for_availability(factor: str, minimum: str, state: Replicas) -> str:
 def _of_offsets(subject: Subject, state: Replicas, known: Circumstances) -> Iterator[Obstacle]:
     no_group = "no consumer group can work"
     if state.assigned > subject.spec.shape.brokers:
-        yield Obstacle(f"Add brokers or lower {OFFSETS_REPLICATION}: {OFFSETS_TOPIC} needs {state.assigned} brokers",
-                       no_group, f"{OFFSETS_TOPIC} cannot be created" if known.has_consumers else None)
+        yield Obstacle(
+            f"Add brokers or lower {OFFSETS_REPLICATION}: {OFFSETS_TOPIC} needs {state.assigned} brokers",
+            no_group,
+            f"{OFFSETS_TOPIC} cannot be created" if known.has_consumers else None,
+        )
     elif state.minimum > state.assigned and known.version < MIN_ISR_CAPPED:
         yield Obstacle(
             f"Set {OFFSETS_REPLICATION}={state.minimum + 1}: {OFFSETS_TOPIC} has {count(state.assigned, 'replica')} "
-            f"and a minimum of {state.minimum}, so before 3.7 every commit is refused", no_group,
-            "every commit of an offset is refused", groups_us=PERMANENT_US)
+            f"and a minimum of {state.minimum}, so before 3.7 every commit is refused",
+            no_group,
+            "every commit of an offset is refused",
+            groups_us=PERMANENT_US,
+        )
     elif state.is_degraded:
         is_refused = not state.has_leader or state.in_sync < min(state.minimum, state.assigned)
         is_unsure = not state.has_leader or subject.spec.properties.get(UNCLEAN, "").lower() == "true"
         yield Obstacle(
-            f"Bring {OFFSETS_TOPIC} back in sync: a partition has " + (
-                f"{state.in_sync} of {state.assigned} replicas in sync" if state.has_leader else "no leader"),
+            f"Bring {OFFSETS_TOPIC} back in sync: a partition has "
+            + (f"{state.in_sync} of {state.assigned} replicas in sync" if state.has_leader else "no leader"),
             "some consumer groups cannot commit now" if is_refused else None,
             f"a replica of {OFFSETS_TOPIC} that is out of sync may be elected" if is_unsure else None,
-            groups_us=UNTIL_REPAIRED_US if is_refused else None)
+            groups_us=UNTIL_REPAIRED_US if is_refused else None,
+        )
     elif state.minimum >= state.assigned > 1:
-        yield Obstacle(f"{_for_availability(OFFSETS_REPLICATION, MIN_ISR, state)}: with {state.assigned} replicas of "
-                       f"{OFFSETS_TOPIC}, groups cannot commit until a stopped broker is back")
+        yield Obstacle(
+            f"{_for_availability(OFFSETS_REPLICATION, MIN_ISR, state)}: with {state.assigned} replicas of "
+            f"{OFFSETS_TOPIC}, groups cannot commit until a stopped broker is back"
+        )
 
 
 def with_obstacles(table: Table, found: Sequence[Obstacle]) -> dict[str, RowResult]:
     """The table as the obstacles leave it."""
+
     def corrected(name: str, outcome: FailureOutcome) -> FailureOutcome:
         for one in found:
             if one.gap is not None and name in one.rows:
-                outcome = unknown(one.gap) if one.voids else replace(
-                    outcome, evidence=Evidence.combined((outcome.evidence, Evidence(gaps=[one.gap]))))
+                outcome = (
+                    unknown(one.gap)
+                    if one.voids
+                    else replace(outcome, evidence=Evidence.combined((outcome.evidence, Evidence(gaps=[one.gap]))))
+                )
         for one in found if name != RANDOM else ():
-            outcome = replace(outcome, writes_us=_at_least(outcome.writes_us, one.writes_us),
-                              groups_us=_at_least(outcome.groups_us, one.groups_us))
+            outcome = replace(
+                outcome,
+                writes_us=_at_least(outcome.writes_us, one.writes_us),
+                groups_us=_at_least(outcome.groups_us, one.groups_us),
+            )
         return outcome
 
     return {name: RowResult(tuple(corrected(name, outcome) for outcome in row.outcomes)) for name, row in table.items()}

@@ -58,10 +58,13 @@ def worse_of(first: FailureOutcome, second: FailureOutcome) -> FailureOutcome:
     """Merge two runs of one scenario into one outcome with the losses, downtimes and gaps of both."""
     worse, other = (second, first) if second.loss > first.loss else (first, second)
     worse.evidence.gap(*other.evidence.gaps)
-    return replace(worse, records=max(first.records, second.records),
-                   writes_us=_longer(first.writes_us, second.writes_us),
-                   groups_us=_longer(first.groups_us, second.groups_us),
-                   offsets=max((one.offsets for one in (first, second) if one.offsets is not None), default=None))
+    return replace(
+        worse,
+        records=max(first.records, second.records),
+        writes_us=_longer(first.writes_us, second.writes_us),
+        groups_us=_longer(first.groups_us, second.groups_us),
+        offsets=max((one.offsets for one in (first, second) if one.offsets is not None), default=None),
+    )
 
 
 def _longer(first_us: int | None, second_us: int | None) -> int | None:

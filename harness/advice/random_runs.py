@@ -37,8 +37,12 @@ def random_spec(subject: Subject, seed: int) -> RunSpec:
 def check_run(spec: RunSpec) -> FailureOutcome:
     """Run a spec. A run that proves nothing, such as one without a fault, has checked nothing."""
     result = run(spec)
-    violations = [violation for one in result.results for violation in one.violations
-                  if violation.rule != _DUPLICATE or config_of(spec).producer.enable_idempotence]
+    violations = [
+        violation
+        for one in result.results
+        for violation in one.violations
+        if violation.rule != _DUPLICATE or config_of(spec).producer.enable_idempotence
+    ]
     messages = {violation.rule: violation.message for violation in reversed(violations)}
     rule = next((rule for rule in _LOSS_RULES if rule in messages), None)
     evidence = Evidence(gaps=[] if result.crash is None else [result.crash.words()])
@@ -48,22 +52,33 @@ def check_run(spec: RunSpec) -> FailureOutcome:
         evidence.leave_out("runs with random faults that prove nothing")
     has_commits = any(event.f == "commit-offsets" and event.type == OK for event in result.events)
     outcome = FailureOutcome(
-        evidence, offsets=DataLoss.KEPT if has_commits else None, duplicates=_has_duplicates(result))
+        evidence, offsets=DataLoss.KEPT if has_commits else None, duplicates=_has_duplicates(result)
+    )
     if rule is None:
         evidence.gap(*(f"a run with random faults broke the rule {name}" for name in sorted(messages)))
         return replace(outcome, other_rules=tuple(sorted(messages)))
     losses = [violation for violation in violations if violation.rule in (*_LOSS_RULES, NOWHERE.name)]
-    records, offsets = (_loss([violation for violation in losses if _is_of_offsets(violation) == wanted])
-                        for wanted in (False, True))
-    return replace(outcome, records=records, offsets=offsets or outcome.offsets, spec=result.spec, rule=rule,
-                   example=messages.get(ACKED.name, messages[rule]),
-                   faults=_faults_before(result, min(violation.time_us for violation in losses)))
+    records, offsets = (
+        _loss([violation for violation in losses if _is_of_offsets(violation) == wanted]) for wanted in (False, True)
+    )
+    return replace(
+        outcome,
+        records=records,
+        offsets=offsets or outcome.offsets,
+        spec=result.spec,
+        rule=rule,
+        example=messages.get(ACKED.name, messages[rule]),
+        faults=_faults_before(result, min(violation.time_us for violation in losses)),
+    )
 
 
 def _faults_before(result: RunResult, time_us: int) -> tuple[str, ...]:
     """The kinds of fault that were injected until then: those that end processes first, and the latest of them."""
-    kinds = dict.fromkeys(event.f for event in reversed(result.events) if event.type == FAULT and event.error is None
-                          and event.time_us <= time_us and event.f in TRAITS)
+    kinds = dict.fromkeys(
+        event.f
+        for event in reversed(result.events)
+        if event.type == FAULT and event.error is None and event.time_us <= time_us and event.f in TRAITS
+    )
     return tuple(sorted(kinds, key=lambda kind: not has_trait(kind, Trait.KILLS_PROCESS)))
 
 
@@ -77,6 +92,9 @@ def _loss(violations: list[Violation]) -> DataLoss:
 
 
 def _has_duplicates(result: RunResult) -> bool:
-    reads = ([record for _, record in event.value["records"]] for event in result.events
-             if event.f == "final-read" and event.type == OK)
+    reads = (
+        [record for _, record in event.value["records"]]
+        for event in result.events
+        if event.f == "final-read" and event.type == OK
+    )
     return any(len(set(records)) < len(records) for records in reads)

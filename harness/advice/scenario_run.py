@@ -79,17 +79,22 @@ def reduced(spec: RunSpec, layout: Layout, clients: int, offsets_partitions: int
     """The spec with only the nodes of the layout."""
     shape = spec.shape
     return replace(
-        spec, shape=Shape(shape.controllers, layout.brokers, clients, shape.combined, shape.zookeepers),
-        properties={**spec.properties, "offsets.topic.num.partitions": str(offsets_partitions)})
+        spec,
+        shape=Shape(shape.controllers, layout.brokers, clients, shape.combined, shape.zookeepers),
+        properties={**spec.properties, "offsets.topic.num.partitions": str(offsets_partitions)},
+    )
 
 
 def simulate(task: Task) -> FailureOutcome:
     """Run the scenario. A crash of the model gives an outcome with a gap in its evidence."""
     spec = reduced(task.spec, task.layout, _ADMIN + 1, 1)
     spec = replace(
-        spec, mode="zk" if spec.mode == "migration" else spec.mode, steady=True,
+        spec,
+        mode="zk" if spec.mode == "migration" else spec.mode,
+        steady=True,
         properties={**spec.properties, "allow.everyone.if.no.acl.found": "true"},
-        consumer_properties={**spec.consumer_properties, "max.poll.records": "1"})
+        consumer_properties={**spec.consumer_properties, "max.poll.records": "1"},
+    )
     with infrequent_gc():
         for seed in range(spec.seed, spec.seed + _SEEDS):
             try:
@@ -174,8 +179,14 @@ class _Run:
     def outcome(self, scenario: Scenario, returns_first: int | None = None, together: bool = False) -> FailureOutcome:
         driver = self._driver
         began_us = driver.now_us
-        losing_power = next((self._ids[hit.position] for hit in scenario.last
-                             if hit.kind == POWER and hit.position < self._layout.brokers), None)
+        losing_power = next(
+            (
+                self._ids[hit.position]
+                for hit in scenario.last
+                if hit.kind == POWER and hit.position < self._layout.brokers
+            ),
+            None,
+        )
         for hit in scenario.earlier:
             if scenario.is_rolling:
                 # Clients learn of new leaders only from an error.
@@ -201,15 +212,24 @@ class _Run:
         had_empty_leader = together and self._repair_empty_majority()
         self._repair(returns_first)
         outcome = self._read_back(
-            had_empty_leader, writes_us if self._writes_resume else UNTIL_REPAIRED_US,
-            (groups_us if self._groups_resume else UNTIL_REPAIRED_US) if self._has_groups else None)
+            had_empty_leader,
+            writes_us if self._writes_resume else UNTIL_REPAIRED_US,
+            (groups_us if self._groups_resume else UNTIL_REPAIRED_US) if self._has_groups else None,
+        )
         outcome.evidence.gap(*driver.skipped)
-        return replace(outcome, controller_us=controller_outage_us(found), away=OutageStats.of(found),
-                       spec=driver.spec() if outcome.loss else None)
+        return replace(
+            outcome,
+            controller_us=controller_outage_us(found),
+            away=OutageStats.of(found),
+            spec=driver.spec() if outcome.loss else None,
+        )
 
     def _outages(self, from_us: int) -> list[Outage]:
-        return [outage for outage in outages(self._driver.header, self._cluster.recorder.events)
-                if outage.until_us > from_us or not outage.ended]
+        return [
+            outage
+            for outage in outages(self._driver.header, self._cluster.recorder.events)
+            if outage.until_us > from_us or not outage.ended
+        ]
 
     # --- before the failure ---------------------------------------------------------------------------------------
 
@@ -220,11 +240,21 @@ class _Run:
             raise _NoEvidenceError("the cluster does not start with these settings")
         self._ids = self._node_ids(active)
         placed = {TOPIC: layout.replicas, OFFSETS_TOPIC: layout.offsets}
-        driver.pin({topic: [[self._ids[position] for position in replicas]]
-                    for topic, replicas in placed.items() if replicas})
-        driver.call(_ADMIN, limit_us, {
-            "f": "create-topic", "key": TOPIC, "partitions": 1, "replication_factor": len(layout.replicas),
-            "configs": self._spec.topic_config, "retry": True})
+        driver.pin(
+            {topic: [[self._ids[position] for position in replicas]] for topic, replicas in placed.items() if replicas}
+        )
+        driver.call(
+            _ADMIN,
+            limit_us,
+            {
+                "f": "create-topic",
+                "key": TOPIC,
+                "partitions": 1,
+                "replication_factor": len(layout.replicas),
+                "configs": self._spec.topic_config,
+                "retry": True,
+            },
+        )
         self._await_recovery()
         driver.sleep(self._waits.step_us)
         for client, records in ((_FIRST, _BACKLOG), (_SECOND, 1), (_LATE, 1)):
@@ -243,8 +273,10 @@ class _Run:
         ids = {active: roles["active-controller"][0]}
         if cluster.zookeepers:
             ids[layout.quorum[0]] = roles["zookeeper-leader"][0]
-        for positions, nodes in ((layout.quorum, cluster.zookeepers or cluster.controllers),
-                                 (range(layout.brokers), cluster.brokers)):
+        for positions, nodes in (
+            (layout.quorum, cluster.zookeepers or cluster.controllers),
+            (range(layout.brokers), cluster.brokers),
+        ):
             free = [node for node in nodes if node not in ids.values()]
             ids.update(zip([position for position in positions if position not in ids], free, strict=True))
         return [ids[position] for position in sorted(ids)]
@@ -254,8 +286,15 @@ class _Run:
     def _write(self, confirmed: bool = False) -> dict[str, Any]:
         """A write as the user's producers send it. confirmed: with acks=1 in place of 0, to learn if it succeeds."""
         acks = self._producer.required_acks
-        return {"f": "produce", "topic": TOPIC, "partition": 0, "count": 1, "acks": acks or int(confirmed),
-                "idempotent": self._producer.enable_idempotence, "retries": True}
+        return {
+            "f": "produce",
+            "topic": TOPIC,
+            "partition": 0,
+            "count": 1,
+            "acks": acks or int(confirmed),
+            "idempotent": self._producer.enable_idempotence,
+            "retries": True,
+        }
 
     def _serves(self, client: int, limit_us: int) -> bool:
         """Return whether a new write or commit of the client succeeds in time. The client keeps retrying."""
@@ -299,8 +338,7 @@ class _Run:
             self._driver.sleep(end_us - self._driver.now_us)
 
     def _write_pair(self) -> None:
-        """Write two records at once, and return just after the acknowledgement. The first uses up the pending fetches.
-        """
+        """Write two records at once, and return just after the acknowledgement. The first uses up the pending fetches."""
         driver, copies = self._driver, self._copies
         idle = [client for client in (_FIRST, _SECOND) if driver.is_idle(client)]
         wanted = len(copies.acknowledged) + min(len(idle), 1 if self._producer.acks == "all" else 2)
@@ -355,8 +393,11 @@ class _Run:
     def _avoid_flushes(self, broker: int) -> None:
         """With a flush interval, the last data may just have been synced. Commit and write again until it is not."""
         driver, copies, config = self._driver, self._copies, self._cluster.config
-        flushes = config.log_flush_interval_messages != NEVER or config.log_flush_interval_us is not None or any(
-            name.startswith("flush.") for name in self._spec.topic_config)
+        flushes = (
+            config.log_flush_interval_messages != NEVER
+            or config.log_flush_interval_us is not None
+            or any(name.startswith("flush.") for name in self._spec.topic_config)
+        )
         attempts = range(_BETWEEN_FLUSHES * flushes)
         for _ in attempts if self._has_groups else ():
             if copies.commit_record in copies.only_in_page_cache(broker) or not self._commit():
@@ -371,16 +412,20 @@ class _Run:
             # An odd number of records, so that every second attempt misses a flush after every second record.
             driver.sleep(10 * self._hop_us)
             if not driver.is_idle(_FIRST) or not _is_ok(
-                    driver.call(_FIRST, self._waits.answer_us, self._write(confirmed=True))):
+                driver.call(_FIRST, self._waits.answer_us, self._write(confirmed=True))
+            ):
                 break
             if self._producer.acks != "all":
                 driver.sleep(10 * self._hop_us)
                 self._write_pair()
 
     def _inject(self, hits: Sequence[Hit]) -> None:
-        numbers = self._driver.inject([
-            {"kind": hit.kind, "target": {"role": "node", "id": self._ids[hit.position]}, **hit.directory_fields()}
-            for hit in hits])
+        numbers = self._driver.inject(
+            [
+                {"kind": hit.kind, "target": {"role": "node", "id": self._ids[hit.position]}, **hit.directory_fields()}
+                for hit in hits
+            ]
+        )
         self._wiped.update(hit.position for hit in hits if hit.kind in (DISK, LOG_DIRECTORY))
         for hit, number in zip(hits, numbers, strict=True):
             self._down.setdefault(hit.position, []).append(number)
@@ -458,12 +503,17 @@ class _Run:
         evidence.check("committed offsets", self._has_groups)
         outcome = FailureOutcome(evidence, writes_us=writes_us, groups_us=groups_us, copies=copies.fewest)
         if had_empty_leader or not self._knows_topic():
-            records, offsets = (max(DataLoss.METADATA, self._loss(names)) for names in (
-                acknowledged, [copies.commit_record]))
+            records, offsets = (
+                max(DataLoss.METADATA, self._loss(names)) for names in (acknowledged, [copies.commit_record])
+            )
             return replace(
-                outcome, records=records, offsets=offsets if self._has_groups else None, writes_us=PERMANENT_US,
+                outcome,
+                records=records,
+                offsets=offsets if self._has_groups else None,
+                writes_us=PERMANENT_US,
                 groups_us=PERMANENT_US if self._has_groups else None,
-                example="the quorum has lost its metadata or its majority, and Kafka cannot serve any topic")
+                example="the quorum has lost its metadata or its majority, and Kafka cannot serve any topic",
+            )
         limit_us = self._waits.resume_us
         read = driver.call(_ADMIN, limit_us, {"f": "final-read", "topic": TOPIC, "partition": 0})
         if not is_recovered or read is None or read.type != OK:
@@ -472,14 +522,19 @@ class _Run:
             return replace(outcome, records=self._loss(gone), writes_us=PERMANENT_US, example=self._example(gone))
         present = [record for _, record in read.value["records"]]
         missing = [record for record in acknowledged if record not in present]
-        outcome = replace(outcome, records=self._loss(missing), duplicates=len(set(present)) < len(present),
-                          example=self._example(missing))
+        outcome = replace(
+            outcome,
+            records=self._loss(missing),
+            duplicates=len(set(present)) < len(present),
+            example=self._example(missing),
+        )
         return self._with_offsets(outcome) if self._has_groups else outcome
 
     def _with_offsets(self, outcome: FailureOutcome) -> FailureOutcome:
         copies = self._copies
-        read = self._driver.call(_ADMIN, self._waits.resume_us, {
-            "f": "final-offsets", "group": GROUPS[0], "partitions": [[TOPIC, 0]]})
+        read = self._driver.call(
+            _ADMIN, self._waits.resume_us, {"f": "final-offsets", "group": GROUPS[0], "partitions": [[TOPIC, 0]]}
+        )
         if read is None or read.type != OK:
             outcome.evidence.gap("the committed offsets could not be read after the repair")
             return outcome
@@ -487,15 +542,23 @@ class _Run:
         if copies.may_be_committed(offset):
             return replace(outcome, offsets=DataLoss.KEPT)
         found = "no offset" if offset < 0 else f"offset {offset}"
-        return replace(outcome, offsets=self._loss([copies.commit_record]), example=outcome.example or (
-            f"a group committed offset {copies.committed}, and has {found} after the repair"))
+        return replace(
+            outcome,
+            offsets=self._loss([copies.commit_record]),
+            example=outcome.example
+            or (f"a group committed offset {copies.committed}, and has {found} after the repair"),
+        )
 
     def _loss(self, missing: Sequence[str]) -> DataLoss:
-        return max((DataLoss.COPY_LEFT if self._copies.has_copy(record) else DataLoss.NO_COPY for record in missing),
-                   default=DataLoss.KEPT)
+        return max(
+            (DataLoss.COPY_LEFT if self._copies.has_copy(record) else DataLoss.NO_COPY for record in missing),
+            default=DataLoss.KEPT,
+        )
 
     def _example(self, missing: Sequence[str]) -> str | None:
         if not missing:
             return None
-        return (f"{len(missing)} of {len(self._copies.acknowledged)} records that were written with "
-                f"acks={self._producer.acks} are gone after the repair")
+        return (
+            f"{len(missing)} of {len(self._copies.acknowledged)} records that were written with "
+            f"acks={self._producer.acks} are gone after the repair"
+        )

@@ -67,8 +67,11 @@ class Entry(NamedTuple):
 def scenarios(layout: Layout, only_key: bool = False) -> dict[str, list[Scenario]]:
     """The scenarios of each row that applies to the cluster, in the order of `ROWS`; key scenarios come first."""
     found: dict[str, dict[Scenario, None]] = {name: {} for name in ROWS}
-    entries = [entry for enumerated in (_alone, _log_directories, _in_pairs, _during_maintenance, _racks, _everywhere)
-               for entry in enumerated(layout)]
+    entries = [
+        entry
+        for enumerated in (_alone, _log_directories, _in_pairs, _during_maintenance, _racks, _everywhere)
+        for entry in enumerated(layout)
+    ]
     for entry in sorted(entries, key=lambda entry: not entry.is_key):
         if entry.is_key or not only_key:
             found[entry.row][entry.scenario] = None
@@ -94,25 +97,36 @@ def _alone(layout: Layout) -> Iterator[Entry]:
     for kind, active in product(KINDS, _actives(layout)):
         row = "isolation" if kind == ISOLATION else _by_kind(kind, "broker", "power", "disk")
         for position in (LEADER, *layout.followers[:1]):
-            yield Entry(row, Scenario((Hit(kind, position),), active),
-                        kind != STOP and active == first and position in (LEADER, first))
+            yield Entry(
+                row,
+                Scenario((Hit(kind, position),), active),
+                kind != STOP and active == first and position in (LEADER, first),
+            )
         for position in dict.fromkeys((active, *_quorum_roles(layout))):
             # A node that is a broker too loses its records with its power, which is no risk of being a controller.
             own = "power" if kind == POWER and position < layout.brokers else "controller"
             if active == first or position == active:
-                yield Entry("controller-disk" if kind == DISK else own,
-                            Scenario((Hit(kind, position),), active),
-                            kind in _KEY_KINDS and position in (first, layout.quorum[0]) and active == first)
+                yield Entry(
+                    "controller-disk" if kind == DISK else own,
+                    Scenario((Hit(kind, position),), active),
+                    kind in _KEY_KINDS and position in (first, layout.quorum[0]) and active == first,
+                )
 
 
 def _log_directories(layout: Layout) -> Iterator[Entry]:
     """The directory of either partition, and the first one, which holds the metadata log in KRaft mode."""
     holders: dict[int | str, tuple[int, ...]] = {
-        PARTITION: layout.replicas, OFFSETS_PARTITION: layout.offsets, 0: layout.replicas}
+        PARTITION: layout.replicas,
+        OFFSETS_PARTITION: layout.offsets,
+        0: layout.replicas,
+    }
     for directory, replicas in holders.items() if layout.log_dirs > 1 else ():
         for position in replicas[:2]:
-            yield Entry("log-dir", Scenario((Hit(LOG_DIRECTORY, position, directory),), layout.controllers[0]),
-                        position == replicas[0])
+            yield Entry(
+                "log-dir",
+                Scenario((Hit(LOG_DIRECTORY, position, directory),), layout.controllers[0]),
+                position == replicas[0],
+            )
 
 
 def _in_pairs(layout: Layout) -> Iterator[Entry]:
@@ -149,7 +163,7 @@ def _during_maintenance(layout: Layout) -> Iterator[Entry]:
     for followers, down, kind in product(layout.follower_orders, range(1, len(layout.followers) + 1), KINDS):
         stops = _hits(followers[:down])
         row = _by_kind(kind, "crash", "power", "disk") + ("-during-maintenance" if down == 1 else "-several-down")
-        for position in (LEADER, *followers[down:down + 1]):
+        for position in (LEADER, *followers[down : down + 1]):
             yield Entry(row, Scenario((Hit(kind, position),), active, stops), kind in _KEY_KINDS and position == LEADER)
         if down == 1:
             for position in layout.dedicated[:1]:
@@ -174,8 +188,11 @@ def _racks(layout: Layout) -> Iterator[Entry]:
         yield Entry("rack-disks" if kind == DISK else "rack", Scenario(hits, active), is_key)
         outside = ([one for one in (LEADER, *order) if one not in members] for order in layout.follower_orders)
         for other in dict.fromkeys(brokers[0] for brokers in outside if brokers):
-            yield Entry("rack-disks-maintenance" if kind == DISK else "rack-during-maintenance",
-                        Scenario(hits, active, _hits([other])), is_key)
+            yield Entry(
+                "rack-disks-maintenance" if kind == DISK else "rack-during-maintenance",
+                Scenario(hits, active, _hits([other])),
+                is_key,
+            )
 
 
 def _everywhere(layout: Layout) -> Iterator[Entry]:
@@ -185,5 +202,6 @@ def _everywhere(layout: Layout) -> Iterator[Entry]:
         yield Entry("power-everywhere", Scenario(_hits(down, POWER), active), len(down) == layout.brokers)
     for kind in (STOP, CRASH) if layout.brokers > 1 else ():
         yield Entry("full-restart", Scenario((Hit(kind, LEADER),), active, _hits(brokers[1:], kind), False), True)
-        yield Entry("last-replica-power",
-                    Scenario((Hit(POWER, LEADER),), active, _hits(layout.followers, kind), False), True)
+        yield Entry(
+            "last-replica-power", Scenario((Hit(POWER, LEADER),), active, _hits(layout.followers, kind), False), True
+        )

@@ -54,9 +54,18 @@ class _Page:
         self._parts: list[list[Line]] = [[] for _ in range(_END + 1)]
 
     def wrapped(self, text: str, lead: str = "", most: int | None = _MOST_IN_PARAGRAPH) -> list[Line]:
-        return [Line(line) for line in textwrap.wrap(
-            printable(text), self.width, initial_indent=lead, subsequent_indent=" " * len(lead), max_lines=most,
-            placeholder=" ...", break_on_hyphens=False)]
+        return [
+            Line(line)
+            for line in textwrap.wrap(
+                printable(text),
+                self.width,
+                initial_indent=lead,
+                subsequent_indent=" " * len(lead),
+                max_lines=most,
+                placeholder=" ...",
+                break_on_hyphens=False,
+            )
+        ]
 
     def add(self, part: int, lines: Sequence[Line], reserve: int | None = None) -> bool:
         """Add lines. reserve: add them only if so many lines stay free."""
@@ -111,12 +120,17 @@ def _gates(advice: Advice, page: _Page) -> Iterator[Line]:
     verdict, table, plan = advice.gate_verdict, advice.table, advice.plan
     if verdict is None:
         return
-    gates = {"--must-survive": {name: table[name].verdict for name in plan.must_survive},
-             "--must-stay-writable": {name: table[name].writable for name in plan.must_stay_writable}}
+    gates = {
+        "--must-survive": {name: table[name].verdict for name in plan.must_survive},
+        "--must-stay-writable": {name: table[name].writable for name in plan.must_stay_writable},
+    }
     parts = []
     for wanted in (INVALID, UNKNOWN, VALID):
-        named = [f"{option} {','.join(rows)}" for option, results in gates.items()
-                 if (rows := [name for name, its in results.items() if its == wanted])]
+        named = [
+            f"{option} {','.join(rows)}"
+            for option, results in gates.items()
+            if (rows := [name for name, its in results.items() if its == wanted])
+        ]
         label = f"Gates {GATE_WORDS[wanted].upper()}" if wanted == verdict else GATE_WORDS[wanted]
         parts += [f"{label}: {' '.join(named)}"] if named else []
     yield from (Line(line.text, verdict) for line in page.wrapped("; ".join(parts), most=3))
@@ -149,21 +163,25 @@ def _table(advice: Advice, around: Surroundings, page: _Page) -> list[Line]:
 
 def _condensed(table: dict[str, RowResult], times: int, page: _Page, columns: int, most: int | None) -> list[Line]:
     """columns: how many downtimes are shown, of writes and of groups. most: the lines for each outcome."""
+
     def downtimes_us(row: RowResult) -> tuple[int | None, ...]:
         return (row.writes_us, row.groups_us)[:columns]
 
     alike: dict[tuple[str | None, ...], list[str]] = {}
     for name, row in table.items():
         alike.setdefault((_data(row), *(_stop(row, one, times) for one in downtimes_us(row))), []).append(name)
-    rows = [(["data", "writes stop", "groups stop"][:1 + columns], "failure")]
+    rows = [(["data", "writes stop", "groups stop"][: 1 + columns], "failure")]
     for (data, *stops), names in sorted(alike.items(), key=lambda entry: _DATA.index(entry[0][0])):
         longest_us = [max(downtimes_us(table[name])[place] or 0 for name in names) for place in range(len(stops))]
-        cells = [stop or ("up to " * bool(time_us) + downtime_words(time_us, times))
-                 for stop, time_us in zip(stops, longest_us, strict=True)]
+        cells = [
+            stop or ("up to " * bool(time_us) + downtime_words(time_us, times))
+            for stop, time_us in zip(stops, longest_us, strict=True)
+        ]
         rows.append(([str(data), *cells], ", ".join(_name(name, table[name]) for name in names)))
     widths = [max(len(cells[place]) for cells, _ in rows) + 2 for place in range(1 + columns)]
-    lines = [line for cells, names in rows
-             for line in page.wrapped(names, "".join(map(str.ljust, cells, widths)), most)]
+    lines = [
+        line for cells, names in rows for line in page.wrapped(names, "".join(map(str.ljust, cells, widths)), most)
+    ]
     return [Line(lines[0].text, is_heading=True), *lines[1:]]
 
 

@@ -42,8 +42,9 @@ class Simulator:
         layout = layout_of(subject)
         cluster = (json.dumps(replace(subject.spec, sources={}).to_data(), sort_keys=True), layout)
         new = [case for case in _distinct(cases.values()) if (cluster, case) not in self._done]
-        tasks = (random_spec(subject, case) if isinstance(case, int) else Task(subject.spec, layout, case)
-                 for case in new)
+        tasks = (
+            random_spec(subject, case) if isinstance(case, int) else Task(subject.spec, layout, case) for case in new
+        )
         if new and not self.interrupted:
             try:
                 self._watch.begin(doing, "runs", len(new))
@@ -55,8 +56,10 @@ class Simulator:
             except WorkersLostError as error:
                 self.interrupted, self.lost = True, str(error)
         missing = unknown("interrupted before this failure was simulated")
-        return {name: RowResult(tuple(self._done.get((cluster, case), missing) for case in listed))
-                for name, listed in cases.items()}
+        return {
+            name: RowResult(tuple(self._done.get((cluster, case), missing) for case in listed))
+            for name, listed in cases.items()
+        }
 
 
 def _distinct(rows: Iterable[Sequence[Case]]) -> list[Case]:

@@ -22,23 +22,37 @@ def stall_data(stalls: Stalls) -> dict[str, Any]:
     return {
         "transaction_seconds": {case: seconds.get(case) for case in (TIMEOUT, RESTART)},
         "rebalance_seconds": {case: seconds.get(case) for case in (JOIN, LEAVE, CRASH, STUCK)},
-        "limit_seconds": LIMIT_US // 1_000_000, "not_measured": stalls.problems}
+        "limit_seconds": LIMIT_US // 1_000_000,
+        "not_measured": stalls.problems,
+    }
 
 
 def _transactions(stalls: Stalls, release: Release) -> list[tuple[str, str]]:
     if "transactions" in stalls.problems:
         return [("timeout", f"Not measured: {stalls.problems['transactions']}.")]
     times_us, settings = stalls.times_us, stalls.properties
-    lines = [("timeout", (
-        "A producer that crashes in a transaction blocks read_committed consumers of its partitions for "
-        f"{_time(times_us[TIMEOUT])}: transaction.timeout.ms={stalls.timeout_us // 1000}, plus up to "
-        f"{_time(int(settings[_CLEANUP]) * 1000)} until the coordinator's next check. A restart with the same "
-        f"transactional.id ends that in {_time(times_us[RESTART])}."))]
+    lines = [
+        (
+            "timeout",
+            (
+                "A producer that crashes in a transaction blocks read_committed consumers of its partitions for "
+                f"{_time(times_us[TIMEOUT])}: transaction.timeout.ms={stalls.timeout_us // 1000}, plus up to "
+                f"{_time(int(settings[_CLEANUP]) * 1000)} until the coordinator's next check. A restart with the same "
+                f"transactional.id ends that in {_time(times_us[RESTART])}."
+            ),
+        )
+    ]
     if release.version < _VERIFIED_SINCE or settings[_VERIFICATION] == "false":
         why = f"{_VERIFICATION}=false" if release.version >= _VERIFIED_SINCE else "Kafka before 3.6"
-        lines.append(("hanging", (
-            f"With {why}, a delayed batch can open a transaction that no coordinator knows. No timeout ends it: it "
-            "blocks these consumers until the same producer's next transaction there, or an operator aborts it.")))
+        lines.append(
+            (
+                "hanging",
+                (
+                    f"With {why}, a delayed batch can open a transaction that no coordinator knows. No timeout ends it: it "
+                    "blocks these consumers until the same producer's next transaction there, or an operator aborts it."
+                ),
+            )
+        )
     else:
         lines.append(("hanging", f"{_VERIFICATION}=true prevents the hanging transactions that no timeout ends."))
     return lines
@@ -50,12 +64,19 @@ def _rebalances(stalls: Stalls) -> list[tuple[str, str]]:
     times_us, settings = stalls.times_us, stalls.properties
     is_classic = settings.get("group.protocol", "classic").lower() == "classic"
     session = "session.timeout.ms" if is_classic else "group.consumer.session.timeout.ms"
-    others = (f"stops the others' partitions for {_time(times_us[STUCK])}" if times_us[STUCK]
-              else "does not stop the others")
-    return [("groups", (
-        f"A partition is not read for {_time(times_us[JOIN])} when a member joins, {_time(times_us[LEAVE])} when its "
-        f"owner leaves, and {_time(times_us[CRASH])} when its owner crashes ({session}={settings[session]}). A member "
-        f"that does not poll during a rebalance {others} (max.poll.interval.ms={settings['max.poll.interval.ms']})."))]
+    others = (
+        f"stops the others' partitions for {_time(times_us[STUCK])}" if times_us[STUCK] else "does not stop the others"
+    )
+    return [
+        (
+            "groups",
+            (
+                f"A partition is not read for {_time(times_us[JOIN])} when a member joins, {_time(times_us[LEAVE])} when its "
+                f"owner leaves, and {_time(times_us[CRASH])} when its owner crashes ({session}={settings[session]}). A member "
+                f"that does not poll during a rebalance {others} (max.poll.interval.ms={settings['max.poll.interval.ms']})."
+            ),
+        )
+    ]
 
 
 def _time(time_us: int) -> str:

@@ -47,15 +47,33 @@ def measure_stalls(spec: RunSpec, is_shortened: bool) -> Stalls:
     """Simulate the cases. is_shortened: the spec's times stand for longer ones, which are then used."""
     profile = {SHORTENED: AS_CONFIGURED, "campaign": "kafka-defaults"}[spec.profile] if is_shortened else spec.profile
     kafka = config_of(spec).kafka
-    replicas = max(kafka.default_replication_factor, kafka.offsets_topic_replication_factor,
-                   kafka.transaction_state_log_replication_factor, spec.shape.controllers * spec.shape.combined)
+    replicas = max(
+        kafka.default_replication_factor,
+        kafka.offsets_topic_replication_factor,
+        kafka.transaction_state_log_replication_factor,
+        spec.shape.controllers * spec.shape.combined,
+    )
     spec = replace(
-        spec, profile=profile, mode="zk" if spec.mode == "migration" else spec.mode, steady=True, assignments={},
-        shape=Shape(spec.shape.controllers, min(spec.shape.brokers, replicas), _PRODUCER + 1, spec.shape.combined,
-                    spec.shape.zookeepers),
-        properties={**spec.properties, "allow.everyone.if.no.acl.found": "true", "offsets.topic.num.partitions": "1",
-                    "transaction.state.log.num.partitions": "1"},
-        consumer_properties={**spec.consumer_properties, "max.poll.records": "1"})
+        spec,
+        profile=profile,
+        mode="zk" if spec.mode == "migration" else spec.mode,
+        steady=True,
+        assignments={},
+        shape=Shape(
+            spec.shape.controllers,
+            min(spec.shape.brokers, replicas),
+            _PRODUCER + 1,
+            spec.shape.combined,
+            spec.shape.zookeepers,
+        ),
+        properties={
+            **spec.properties,
+            "allow.everyone.if.no.acl.found": "true",
+            "offsets.topic.num.partitions": "1",
+            "transaction.state.log.num.partitions": "1",
+        },
+        consumer_properties={**spec.consumer_properties, "max.poll.records": "1"},
+    )
     config = config_of(spec)
     stalls = Stalls(config.properties, config.producer.transaction_timeout_us)
     with infrequent_gc():
@@ -73,17 +91,28 @@ class _Run:
     def __init__(self, spec: RunSpec) -> None:
         config = config_of(spec)
         self._waits = waits_of(spec, config)
-        self._heartbeat_us = (config.kafka.group_consumer_heartbeat_interval_us if config.client.uses_consumer_protocol
-                              else config.client.heartbeat_interval_us)
+        self._heartbeat_us = (
+            config.kafka.group_consumer_heartbeat_interval_us
+            if config.client.uses_consumer_protocol
+            else config.client.heartbeat_interval_us
+        )
         self._driver = driver = Driver(spec, self._waits.step_us)
         #: The members that poll, and for each partition the time and the member of its last record.
         self._members: list[int] = []
         self._read: dict[str, tuple[int, int]] = {}
         if not driver.wait(lambda: has_recovered(driver.cluster.describe()), 2 * self._waits.resume_us):
             raise _NotMeasuredError("the cluster does not start with these settings")
-        self._call(_PRODUCER, {
-            "f": "create-topic", "key": _TOPIC, "partitions": _PARTITIONS, "configs": spec.topic_config, "retry": True,
-            "replication_factor": min(config.kafka.default_replication_factor, spec.shape.brokers)})
+        self._call(
+            _PRODUCER,
+            {
+                "f": "create-topic",
+                "key": _TOPIC,
+                "partitions": _PARTITIONS,
+                "configs": spec.topic_config,
+                "retry": True,
+                "replication_factor": min(config.kafka.default_replication_factor, spec.shape.brokers),
+            },
+        )
         driver.sleep(self._waits.step_us)
 
     def _call(self, client: int, operation: dict[str, Any], may_fail: bool = False) -> dict[str, Any]:
@@ -106,17 +135,28 @@ class _Run:
             if case == RESTART:
                 self._driver.send(_PRODUCER, init)
             read = {"f": "list-offsets", "topic": _TOPIC, "partition": 0, "isolation_level": "read_committed"}
-            while (self._call(_STEADY, read, may_fail=True).get("offset", 0) <= offset
-                   and self._driver.now_us - began_us < LIMIT_US):
+            while (
+                self._call(_STEADY, read, may_fail=True).get("offset", 0) <= offset
+                and self._driver.now_us - began_us < LIMIT_US
+            ):
                 self._driver.sleep(max(_STEP_US, (self._driver.now_us - began_us) // 100))
             times_us[case] = min(LIMIT_US, self._driver.now_us - began_us)
 
     def rebalances(self, times_us: dict[str, int]) -> None:
         """A group has two members. A third joins and leaves, joins and crashes, and joins while one is stuck."""
         for partition in range(_PARTITIONS):
-            self._call(_PRODUCER, {
-                "f": "produce", "topic": _TOPIC, "partition": partition, "count": _BACKLOG, "acks": -1,
-                "idempotent": False, "retries": True})
+            self._call(
+                _PRODUCER,
+                {
+                    "f": "produce",
+                    "topic": _TOPIC,
+                    "partition": partition,
+                    "count": _BACKLOG,
+                    "acks": -1,
+                    "idempotent": False,
+                    "retries": True,
+                },
+            )
         self._members = [_STEADY, _OTHER]
         if max(self._settle().values(), default=LIMIT_US) >= LIMIT_US:
             raise _NotMeasuredError("no group could read in the simulation")
@@ -158,12 +198,14 @@ class _Run:
                     driver.send(member, self._poll())
             driver.sleep(max(_STEP_US, (round_us - began_us) // 100))
             for member in self._members:
-                for answer in driver.answers[member][seen[member]:]:
+                for answer in driver.answers[member][seen[member] :]:
                     self._read.update(dict.fromkeys(answer.value.get("records", ()), (driver.now_us, member)))
             for partition, (read_us, _) in self._read.items():
                 stalls_us[partition] = max(stalls_us[partition], driver.now_us - read_us)
             readers = {member for read_us, member in self._read.values() if read_us == driver.now_us}
             if readers == set(self._members) and min(self._read.values())[0] == driver.now_us:
                 return stalls_us
-        return {partition: LIMIT_US if driver.now_us - self._read[partition][0] >= LIMIT_US // 2 else stall_us
-                for partition, stall_us in stalls_us.items()}
+        return {
+            partition: LIMIT_US if driver.now_us - self._read[partition][0] >= LIMIT_US // 2 else stall_us
+            for partition, stall_us in stalls_us.items()
+        }

@@ -89,16 +89,22 @@ def subjects(
     weak: shows which partitions, also of __consumer_offsets, have too many replicas in one rack.
     offsets: __consumer_offsets, if it is described.
     """
-    crowded = {(found.topic, number): found.kind for found in reversed(weak) if found.kind in _CROWDED
-               for number in found.partitions}
-    cluster = _Cluster(spec, offsets or Topic(OFFSETS_TOPIC), {
-        kind for (topic, _), kind in crowded.items() if topic == OFFSETS_TOPIC})
+    crowded = {
+        (found.topic, number): found.kind
+        for found in reversed(weak)
+        if found.kind in _CROWDED
+        for number in found.partitions
+    }
+    cluster = _Cluster(
+        spec, offsets or Topic(OFFSETS_TOPIC), {kind for (topic, _), kind in crowded.items() if topic == OFFSETS_TOPIC}
+    )
     groups: dict[tuple[object, ...], Subject] = {}
     names: dict[tuple[object, ...], dict[str, None]] = {}
     keys: dict[tuple[object, ...], tuple[object, ...]] = {}
     for topic in topics or [Topic("")]:
         for state, kind in dict.fromkeys(
-                (state, crowded.get((topic.name, number))) for number, state in cluster.states(topic)):
+            (state, crowded.get((topic.name, number))) for number, state in cluster.states(topic)
+        ):
             given = (state, topic.settings, kind)
             if given not in keys:
                 subject = cluster.subject(topic, state, kind)
@@ -115,8 +121,11 @@ def transaction_log(
     kafka = config_of(spec).kafka
     topic = described or Topic(TRANSACTIONS_TOPIC)
     settings = {MIN_ISR: str(kafka.transaction_state_log_min_isr), UNCLEAN: "false", **dict(topic.settings)}
-    topic = replace(topic, replicas=topic.replicas or kafka.transaction_state_log_replication_factor,
-                    settings=tuple(sorted(settings.items())))
+    topic = replace(
+        topic,
+        replicas=topic.replicas or kafka.transaction_state_log_replication_factor,
+        settings=tuple(sorted(settings.items())),
+    )
     return subjects(replace(spec, producer_properties={}, topic_config={}), [topic], weak, offsets)
 
 
@@ -130,7 +139,8 @@ class _Cluster:
         minimum = int(offsets.modelled.get(MIN_ISR, kafka.min_insync_replicas))
         self._offsets_state = min(
             (state for _, state in self._states(offsets, kafka.offsets_topic_replication_factor, minimum)),
-            key=lambda state: (state.has_leader, state.in_sync, -state.assigned))
+            key=lambda state: (state.has_leader, state.in_sync, -state.assigned),
+        )
 
     def states(self, topic: Topic) -> Iterator[tuple[int, Replicas]]:
         """Yield the number and the state of each partition, or one state if the placement is not known."""
@@ -157,19 +167,32 @@ class _Cluster:
     def _with(self, topic: Topic, state: Replicas, offsets: Replicas, crowding: str | None) -> Subject:
         spec, shape, defaults = self._spec, self._spec.shape, self._config.properties
         # The model gives __consumer_offsets the brokers' settings, so the topic keeps the old ones as its own.
-        own = {name: value for name, value in self._offsets.modelled.items()
-               if value != defaults[TOPIC_PROPERTIES[name]]}
+        own = {
+            name: value for name, value in self._offsets.modelled.items() if value != defaults[TOPIC_PROPERTIES[name]]
+        }
         kept = {name: defaults[TOPIC_PROPERTIES[name]] or str(NEVER) for name in own}
         properties = {TOPIC_PROPERTIES[name]: value for name, value in own.items()}
         if self._offsets.placement:
             properties[OFFSETS_REPLICATION] = str(offsets.in_sync)
         spec = replace(spec, properties={**spec.properties, **properties})
         if topic.name or kept:
-            spec = with_topic(spec, replace(topic, replicas=min(state.in_sync, shape.brokers),
-                                            settings=tuple({**kept, **topic.modelled}.items())))
+            spec = with_topic(
+                spec,
+                replace(
+                    topic,
+                    replicas=min(state.in_sync, shape.brokers),
+                    settings=tuple({**kept, **topic.modelled}.items()),
+                ),
+            )
         return Subject(
-            spec, (), _in_one_rack(shape, crowding, state), _in_one_rack(shape, self._crowding, offsets), state,
-            offsets, tuple(dict.fromkeys((*topic.unmodelled, *self._offsets.unmodelled))))
+            spec,
+            (),
+            _in_one_rack(shape, crowding, state),
+            _in_one_rack(shape, self._crowding, offsets),
+            state,
+            offsets,
+            tuple(dict.fromkeys((*topic.unmodelled, *self._offsets.unmodelled))),
+        )
 
 
 def _named(subject: Subject, topics: tuple[str, ...]) -> Subject:
@@ -186,8 +209,14 @@ def _in_one_rack(shape: Shape, kind: str | None, state: Replicas) -> tuple[str, 
 
 def _key(subject: Subject) -> tuple[object, ...]:
     """Return a key that is equal for topics that behave alike, whether a value is their own or the brokers'."""
-    return (subject.state, subject.is_unclean, subject.setting("log.flush.interval.messages", "flush.messages"),
-            subject.setting("log.flush.interval.ms", "flush.ms"), subject.racks, subject.unmodelled)
+    return (
+        subject.state,
+        subject.is_unclean,
+        subject.setting("log.flush.interval.messages", "flush.messages"),
+        subject.setting("log.flush.interval.ms", "flush.ms"),
+        subject.racks,
+        subject.unmodelled,
+    )
 
 
 def _strength(subject: Subject) -> tuple[bool, int, bool, int, bool]:

@@ -16,13 +16,21 @@ from fencepost.model.configuration.cluster.precedence import ELR
 
 #: The levels of risk, worst first. JSON has them as `risk`.
 BROKEN, ONE, LAGGING, DURING_MAINTENANCE, NOT_ASSESSED, RARE, NONE = (
-    "not-working", "one-failure", "one-copy", "maintenance", "unknown", "rare-combination", "none")
+    "not-working",
+    "one-failure",
+    "one-copy",
+    "maintenance",
+    "unknown",
+    "rare-combination",
+    "none",
+)
 _WORDS = {
     ONE: "one ordinary failure loses acknowledged data",
     LAGGING: "one failure loses data whenever followers are down or behind",
     DURING_MAINTENANCE: "a failure during maintenance loses acknowledged data",
     RARE: "only a rare combination of failures loses data",
-    NONE: "no simulated failure loses data"}
+    NONE: "no simulated failure loses data",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,9 +50,12 @@ class Summary:
 def summary_of(advice: Advice, without_effect: Sequence[str], ephemeral: Sequence[str]) -> Summary:
     """without_effect: remarks on settings that have no effect. ephemeral: which logs are not on lasting storage."""
     found = [one for group in advice.groups for one in group.obstacles]
-    needed = [*without_effect, *(one.text for one in found if one.headline),
-              *(f"Use persistent storage: {line}" for line in ephemeral),
-              *(one.text for one in found if not one.headline)]
+    needed = [
+        *without_effect,
+        *(one.text for one in found if one.headline),
+        *(f"Use persistent storage: {line}" for line in ephemeral),
+        *(one.text for one in found if not one.headline),
+    ]
     changes: dict[str, Improvement] = {}
     for group in advice.groups if not advice.interrupted else ():
         for improvement in group.improvements:
@@ -62,7 +73,8 @@ def _is_needed(improvement: Improvement, advice: Advice) -> bool:
     """An fsync for each write and eligible leader replicas are a choice, if they only help in rare combinations."""
     helped = {*improvement.saves, *improvement.softens}
     return any(change.name not in (ELR, FLUSH) for change in improvement.changes) or bool(
-        helped & {*ONE_FAILURE, *MAINTENANCE, *advice.plan.must_survive})
+        helped & {*ONE_FAILURE, *MAINTENANCE, *advice.plan.must_survive}
+    )
 
 
 def _change(improvement: Improvement, group: Assessment) -> str:
@@ -86,7 +98,8 @@ def _risk(advice: Advice) -> str:
         (LAGGING, any(group.fewest_copies in (0, 1) and group.mildest() for group in advice.groups)),
         (DURING_MAINTENANCE, losing & MAINTENANCE),
         (NOT_ASSESSED, any(row.verdict == UNKNOWN for row in table.values())),
-        (RARE, losing))
+        (RARE, losing),
+    )
     return next((risk for risk, applies in levels if applies), NONE)
 
 
@@ -106,6 +119,9 @@ def _headline(advice: Advice, risk: str, has_actions: bool, is_ephemeral: bool) 
     elif advice.gate_verdict == INVALID:
         return INVALID, f"A gate fails, although {_WORDS[risk]}."
     else:
-        return (UNKNOWN, f"Change advised, but {_WORDS[risk]}.") if has_actions else (
-            VALID, f"No change needed: {_WORDS[risk]}.")
+        return (
+            (UNKNOWN, f"Change advised, but {_WORDS[risk]}.")
+            if has_actions
+            else (VALID, f"No change needed: {_WORDS[risk]}.")
+        )
     return INVALID, f"Change needed: {problem}."

@@ -8,10 +8,22 @@ from fencepost.harness.advice.outcome import UNTIL_REPAIRED_US, DataLoss, Failur
 
 #: Row -> the rows in which the same nodes lose their disks. Other rows that stop nodes have no such counterpart.
 _WITH_DISK_LOSS = {
-    "rolling-restart": ("disk", "controller-disk"), "broker": ("disk",), "power": ("disk",),
-    "controller": ("controller-disk",), "rack": ("rack-disks",),
-    **dict.fromkeys(("crash-during-maintenance", "power-during-maintenance", "disk-during-maintenance", "two-nodes",
-                     "two-nodes-power"), ("two-nodes-disk",))}
+    "rolling-restart": ("disk", "controller-disk"),
+    "broker": ("disk",),
+    "power": ("disk",),
+    "controller": ("controller-disk",),
+    "rack": ("rack-disks",),
+    **dict.fromkeys(
+        (
+            "crash-during-maintenance",
+            "power-during-maintenance",
+            "disk-during-maintenance",
+            "two-nodes",
+            "two-nodes-power",
+        ),
+        ("two-nodes-disk",),
+    ),
+}
 #: These rows stop no node, or already include the loss of its disk.
 _AS_SIMULATED = ("isolation", "log-dir", "disk", "controller-disk", "rack-disks", "two-nodes-disk")
 EPHEMERAL = "a node on ephemeral storage can lose its disk when it stops, but these runs kept it"
@@ -95,22 +107,32 @@ def _longest(times_us: Iterable[int | None]) -> int | None:
 
 def merged(tables: Sequence[Table], names: Iterable[str]) -> dict[str, RowResult]:
     """The named rows with the runs of all tables."""
-    return {name: RowResult(tuple(outcome for table in tables if name in table for outcome in table[name].outcomes))
-            for name in names if any(name in table for table in tables)}
+    return {
+        name: RowResult(tuple(outcome for table in tables if name in table for outcome in table[name].outcomes))
+        for name in names
+        if any(name in table for table in tables)
+    }
 
 
 def on_ephemeral_storage(table: Table) -> dict[str, RowResult]:
     """The table for nodes that can lose their disk at any stop: a row has a gap unless that loss is survived, too."""
+
     def holds(name: str) -> bool:
         if name in _AS_SIMULATED:
             return True
         return name in _WITH_DISK_LOSS and all(
-            other in table and table[other].verdict == VALID for other in _WITH_DISK_LOSS[name])
+            other in table and table[other].verdict == VALID for other in _WITH_DISK_LOSS[name]
+        )
 
     gap = Evidence(gaps=[EPHEMERAL])
-    return {name: row if holds(name) else RowResult(tuple(
-        replace(outcome, evidence=Evidence.combined((outcome.evidence, gap))) for outcome in row.outcomes))
-        for name, row in table.items()}
+    return {
+        name: row
+        if holds(name)
+        else RowResult(
+            tuple(replace(outcome, evidence=Evidence.combined((outcome.evidence, gap))) for outcome in row.outcomes)
+        )
+        for name, row in table.items()
+    }
 
 
 def verdict_of(table: Table, must_survive: Iterable[str], must_stay_writable: Iterable[str] = ()) -> str:

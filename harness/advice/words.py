@@ -27,7 +27,8 @@ _LOSS_CELLS = {DataLoss.KEPT: "kept", DataLoss.COPY_LEFT: "LOST*", DataLoss.META
 LOSS_WORDS = {
     DataLoss.COPY_LEFT: "a copy is left, but Kafka elects a replica without it",
     DataLoss.METADATA: "the quorum permanently loses its metadata or its majority, and with it all topics",
-    DataLoss.NO_COPY: "no copy is left"}
+    DataLoss.NO_COPY: "no copy is left",
+}
 _WHILE_DOWN, _PERMANENTLY, _UNKNOWN = "while down", "permanently", "UNKNOWN"
 GATE_WORDS = {VALID: "passed", INVALID: "FAILED", UNKNOWN: _UNKNOWN}
 
@@ -65,16 +66,23 @@ def _summary(group: Assessment) -> Section:
     for label, name in (("mildest", mildest), ("no copy", None if destroying == mildest else destroying)):
         if name is not None:
             row = table[name]
-            what = joined(what for what, loss in (("records", row.records), ("offsets", row.offsets))
-                          if loss == row.loss)
-            lines.append((label, f"{name}: {ROWS[name].failure}. {what.capitalize()} are lost: "
-                          f"{LOSS_WORDS[row.loss]}."))
+            what = joined(
+                what for what, loss in (("records", row.records), ("offsets", row.offsets)) if loss == row.loss
+            )
+            lines.append(
+                (label, f"{name}: {ROWS[name].failure}. {what.capitalize()} are lost: {LOSS_WORDS[row.loss]}.")
+            )
     copies = group.fewest_copies
     if copies is not None:
-        lines.append(("copies", {
-            0: "With acks=0 a record counts as sent before any broker has it.",
-            1: "A record can be acknowledged while only 1 broker has it.",
-        }.get(copies, f"Every acknowledged record was on at least {copies} brokers.")))
+        lines.append(
+            (
+                "copies",
+                {
+                    0: "With acks=0 a record counts as sent before any broker has it.",
+                    1: "A record can be acknowledged while only 1 broker has it.",
+                }.get(copies, f"Every acknowledged record was on at least {copies} brokers."),
+            )
+        )
     losing = sum(bool(row.loss) for row in table.values())
     answer = {INVALID: f"YES, in {losing} of {len(table)} rows", UNKNOWN: _UNKNOWN, VALID: "NOT IN THESE RUNS"}
     return Section("Can acknowledged records or committed offsets be lost?", answer[verdict], verdict, lines=lines)
@@ -87,14 +95,20 @@ def _changes(group: Assessment, times: int) -> list[Section]:
     if group.subject.repaired:
         lines.append(("first", "Bring all replicas back in sync. Any changes below assume that."))
     for number, improvement in enumerate(group.improvements, 1):
-        lines += [(f"{number}.", joined(change_words(change, subject) for change in improvement.changes)),
-                  ("  helps", gains(improvement)), ("  costs", _costs(improvement, times))]
+        lines += [
+            (f"{number}.", joined(change_words(change, subject) for change in improvement.changes)),
+            ("  helps", gains(improvement)),
+            ("  costs", _costs(improvement, times)),
+        ]
     saved = {name for improvement in group.improvements for name in improvement.saves}
     left = [name for name, row in group.table.items() if row.loss and name not in saved and name != RANDOM]
     if left and not group.subject.repaired:
         lines.append(("unfixed", f"No change that was tried prevents the loss in {some(left)}."))
-    return [Section("Changes that help, cheapest first, each simulated on top of those above", lines=lines)] if (
-        lines) else []
+    return (
+        [Section("Changes that help, cheapest first, each simulated on top of those above", lines=lines)]
+        if (lines)
+        else []
+    )
 
 
 def change_words(change: Change, subject: Subject) -> str:
@@ -108,9 +122,11 @@ def change_words(change: Change, subject: Subject) -> str:
     before = "never" if change.before == str(NEVER) else change.before
     if not change.is_setting:
         return f"{change.value} {change.name} (is {before})"
-    own = [f"; a topic's own {name}={value} overrides the brokers' setting"
-           for name, value in subject.spec.topic_config.items()
-           if TOPIC_PROPERTIES[name] == change.name and value == change.before]
+    own = [
+        f"; a topic's own {name}={value} overrides the brokers' setting"
+        for name, value in subject.spec.topic_config.items()
+        if TOPIC_PROPERTIES[name] == change.name and value == change.before
+    ]
     if change.name == MIN_ISR and int(subject.setting(MIN_ISR)) > int(before):
         before += f" for {OFFSETS_TOPIC}"
     return f"{change.name}={change.value}{'' if own else _place(change, subject)} (is {before}{''.join(own)})"
@@ -130,18 +146,33 @@ def _place(change: Change, subject: Subject) -> str:
 
 def gains(improvement: Improvement) -> str:
     """Say in which rows an improvement helps, the greatest gain first."""
-    milder = [(words, [name for name, its in improvement.softens.items() if its == how]) for how, words in (
-        (RECORDS_KEPT, "records are kept"), (OFFSETS_KEPT, "offsets are kept"), (COPY_LEFT, "a copy is left"))]
-    return "; ".join(f"{what} in {some(names)}" for what, names in (
-        ("no loss", improvement.saves), *milder, ("no duplicates", improvement.deduplicates)) if names)
+    milder = [
+        (words, [name for name, its in improvement.softens.items() if its == how])
+        for how, words in (
+            (RECORDS_KEPT, "records are kept"),
+            (OFFSETS_KEPT, "offsets are kept"),
+            (COPY_LEFT, "a copy is left"),
+        )
+    ]
+    return "; ".join(
+        f"{what} in {some(names)}"
+        for what, names in (("no loss", improvement.saves), *milder, ("no duplicates", improvement.deduplicates))
+        if names
+    )
 
 
 def _costs(improvement: Improvement, times: int) -> str:
-    costs = [f"{what} stop while nodes are down in {some(names)}" for what, names in (
-        ("writes", improvement.stops_writes),
-        ("groups", [name for name in improvement.stops_groups if name not in improvement.stops_writes])) if names]
-    costs += [f"writes stop for {downtime_words(time_us, times)} in {name}"
-              for name, time_us in improvement.slows.items()]
+    costs = [
+        f"{what} stop while nodes are down in {some(names)}"
+        for what, names in (
+            ("writes", improvement.stops_writes),
+            ("groups", [name for name in improvement.stops_groups if name not in improvement.stops_writes]),
+        )
+        if names
+    ]
+    costs += [
+        f"writes stop for {downtime_words(time_us, times)} in {name}" for name, time_us in improvement.slows.items()
+    ]
     prices = dict.fromkeys(PRICES[change.name] for change in improvement.changes if change.name in PRICES)
     return "; ".join([*(costs or ["no added downtime in these runs"]), *prices])
 
@@ -158,23 +189,38 @@ def downtime_words(time_us: int | None, times: int) -> str:
 def _cells(name: str, row: RowResult, times: int) -> tuple[str, ...]:
     """Return a row's cells. If the evidence has a gap, only the losses and outages that were seen are known."""
     is_known = not row.evidence.reasons
-    data = ["-" if loss is None and is_known else _LOSS_CELLS[loss or DataLoss.KEPT] if loss or is_known else _UNKNOWN
-            for loss in (row.records, row.offsets)]
-    downtimes = [downtime_words(time_us, times) if is_known or (time_us or 0) >= UNTIL_REPAIRED_US or name == RANDOM
-                 else _UNKNOWN for time_us in (row.writes_us, row.groups_us)]
+    data = [
+        "-" if loss is None and is_known else _LOSS_CELLS[loss or DataLoss.KEPT] if loss or is_known else _UNKNOWN
+        for loss in (row.records, row.offsets)
+    ]
+    downtimes = [
+        downtime_words(time_us, times)
+        if is_known or (time_us or 0) >= UNTIL_REPAIRED_US or name == RANDOM
+        else _UNKNOWN
+        for time_us in (row.writes_us, row.groups_us)
+    ]
     return name, *data, "yes" if row.duplicates else "no" if is_known else "?", *downtimes
 
 
 def _legend(table: Table, rows: Sequence[Sequence[str]]) -> list[tuple[str, str]]:
     cells = {cell for row in rows for cell in row[1:]}
     lines = [(_LOSS_CELLS[loss], words) for loss, words in reversed(LOSS_WORDS.items()) if _LOSS_CELLS[loss] in cells]
-    lines += [(label, words) for cell, label, words in (
-        ("yes", "dups", "a producer's retry writes a record twice"),
-        (_WHILE_DOWN, "while", "unavailable until the nodes are back, however long that takes"),
-    ) if cell in cells]
+    lines += [
+        (label, words)
+        for cell, label, words in (
+            ("yes", "dups", "a producer's retry writes a record twice"),
+            (_WHILE_DOWN, "while", "unavailable until the nodes are back, however long that takes"),
+        )
+        if cell in cells
+    ]
     if "controller" in table and (table["controller"].controller_us or 0) >= UNTIL_REPAIRED_US:
-        lines.append(("note", "in the row controller, the cluster has no controller until the node is repaired: no "
-                      "failover, and no new topics"))
+        lines.append(
+            (
+                "note",
+                "in the row controller, the cluster has no controller until the node is repaired: no "
+                "failover, and no new topics",
+            )
+        )
     if RANDOM in table and table[RANDOM].loss:
         lines.append((RANDOM, f"the worst loss came after these faults: {', '.join(table[RANDOM].losing[0].faults)}"))
     reasons: dict[str, list[str]] = {}
@@ -192,13 +238,15 @@ def assumptions(advice: Advice) -> list[str]:
     if spec.mode == "kraft" and release.can_have_elr:
         is_on = config_of(spec).kafka.eligible_leader_replicas_enable
         features = f", {'with' if is_on else 'without'} eligible leader replicas" + (
-            " as in a new cluster" if is_on and ELR not in spec.sources else "")
+            " as in a new cluster" if is_on and ELR not in spec.sources else ""
+        )
     lines = [f"Kafka {release.name} ({source}){features}; its known flaws are listed, not simulated"]
     if spec.mode == "migration":
         lines.append("the cluster is still on ZooKeeper; only random faults hit the migration (see --migration)")
     if not spec.producer_properties:
-        lines.append("producers use acks=all and idempotence, except with random faults (--producer-properties "
-                     "gives yours)")
+        lines.append(
+            "producers use acks=all and idempotence, except with random faults (--producer-properties gives yours)"
+        )
     if not any(group.subject.is_transaction_log for group in advice.groups):
         lines.append("no client uses transactions, so __transaction_state is not assessed")
     if any(spec.shape.racks) and not has_quorum_racks(spec.shape, spec.mode):
@@ -211,8 +259,10 @@ def flaws_section(advice: Advice) -> Section:
     """Return the section on the known flaws that can affect the cluster."""
     found = exposures(advice.release, [group.subject for group in advice.groups])
     lines = [("confirmed" if flaw.confirmed else "suspected", f"{flaw.id}: {flaw.effect}") for flaw in found]
-    return Section(f"Known flaws of Kafka {advice.release.name} that can affect this configuration", lines=[
-        *lines, ("", "These are not in the table. `fencepost bugs replay ID` shows one.")])
+    return Section(
+        f"Known flaws of Kafka {advice.release.name} that can affect this configuration",
+        lines=[*lines, ("", "These are not in the table. `fencepost bugs replay ID` shows one.")],
+    )
 
 
 def gates_section(advice: Advice) -> list[Section]:

@@ -33,8 +33,12 @@ class Coverage:
     def add(self, other: "Coverage") -> None:
         """Add another run's counts."""
         for mine, theirs in (
-            (self.faults, other.faults), (self.operations, other.operations), (self.errors, other.errors),
-            (self.observations, other.observations), (self.skips, other.skips), (self.migrations, other.migrations),
+            (self.faults, other.faults),
+            (self.operations, other.operations),
+            (self.errors, other.errors),
+            (self.observations, other.observations),
+            (self.skips, other.skips),
+            (self.migrations, other.migrations),
         ):
             for name, number in theirs.items():
                 mine[name] = mine.get(name, 0) + number
@@ -45,11 +49,15 @@ class Coverage:
     def to_data(self) -> dict[str, Any]:
         """Return the counts as JSON data with sorted keys."""
         return {
-            "faults": dict(sorted(self.faults.items())), "faults_skipped": sum(self.skips.values()),
+            "faults": dict(sorted(self.faults.items())),
+            "faults_skipped": sum(self.skips.values()),
             "skips": dict(sorted(self.skips.items())),
-            "controller_fail_overs": self.fail_overs, "isr_changes": self.isr_changes,
-            "leader_changes": self.leader_changes, "operations": dict(sorted(self.operations.items())),
-            "errors": dict(sorted(self.errors.items())), "observations": dict(sorted(self.observations.items())),
+            "controller_fail_overs": self.fail_overs,
+            "isr_changes": self.isr_changes,
+            "leader_changes": self.leader_changes,
+            "operations": dict(sorted(self.operations.items())),
+            "errors": dict(sorted(self.errors.items())),
+            "observations": dict(sorted(self.observations.items())),
             **({"migrations": dict(sorted(self.migrations.items()))} if self.migrations else {}),
         }
 
@@ -61,7 +69,8 @@ def never_reached(
     return {
         "faults": [name for name in known_faults if name not in reached["faults"]],
         "branches": [name for name in known_branches if name not in reached["observations"]],
-        "errors": [name for name in known_errors if name not in reached["errors"]]}
+        "errors": [name for name in known_errors if name not in reached["errors"]],
+    }
 
 
 def coverage_words(
@@ -75,9 +84,13 @@ def coverage_words(
         f"{count(reached['controller_fail_overs'], 'controller failover')}, "
         f"{count(reached['leader_changes'], 'leader change')}, {count(reached['isr_changes'], 'ISR change')}",
         f"{len(known_branches) - len(untaken)} of {len(known_branches)} protocol events, "
-        f"{len(known_errors) - len(unmet)} of {len(known_errors)} error codes"]
-    for what, names in (("faults never injected", missing), ("protocol events never seen", untaken),
-                        ("error codes never seen", unmet)):
+        f"{len(known_errors) - len(unmet)} of {len(known_errors)} error codes",
+    ]
+    for what, names in (
+        ("faults never injected", missing),
+        ("protocol events never seen", untaken),
+        ("error codes never seen", unmet),
+    ):
         if names:
             lines.append(f"{what}: {', '.join(names)}")
     return lines

@@ -77,8 +77,10 @@ class Describer:
             try:
                 return f"{kind.description.format_map(texts)} {when}"
             except KeyError as error:
-                raise KeyError(f"the description of the kind {kind.name} has the placeholder {{{error.args[0]}}}, "
-                               f"but this fault has only {', '.join(sorted(texts))}") from None
+                raise KeyError(
+                    f"the description of the kind {kind.name} has the placeholder {{{error.args[0]}}}, "
+                    f"but this fault has only {', '.join(sorted(texts))}"
+                ) from None
         return f"{self._directed_words(fault.f, nodes, value)} {span}"
 
     def _placeholders(self, nodes: list[int], value: dict[str, Any]) -> dict[str, str]:

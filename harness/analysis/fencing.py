@@ -20,5 +20,6 @@ def fenced_requests(header: dict[str, Any], events: Sequence[Event]) -> list[str
             epoch = "broker_epoch" if event.error == "STALE_BROKER_EPOCH" else "controller_epoch"
             lines.append(
                 f"{names(event.node)} refused {names(event.value['from'])}'s {event.value['request']} with "
-                f"{epoch.replace('_', ' ')} {epochs.get(epoch)} at {seconds(event.time_us)} ({event.error})")
+                f"{epoch.replace('_', ' ')} {epochs.get(epoch)} at {seconds(event.time_us)} ({event.error})"
+            )
     return lines

@@ -4,13 +4,22 @@ from fencepost.harness.text.words import joined
 from fencepost.histories.event import Event
 
 _CHANGES = {
-    "creation": "created group {group}", "upgrade": "upgraded group {group} to the consumer protocol",
-    "downgrade": "downgraded group {group} to the classic protocol", "deletion": "deleted group {group}",
-    "load": "loaded group {group}", "removal": "updated group {group} after the removal of {member}",
-    "static leave": "noted that the static member {member} of group {group} has left"}
+    "creation": "created group {group}",
+    "upgrade": "upgraded group {group} to the consumer protocol",
+    "downgrade": "downgraded group {group} to the classic protocol",
+    "deletion": "deleted group {group}",
+    "load": "loaded group {group}",
+    "removal": "updated group {group} after the removal of {member}",
+    "static leave": "noted that the static member {member} of group {group} has left",
+}
 _STATES = {
-    "subscribed": "subscribed to {topics} in", "joining": "began to join", "joined": "joined",
-    "leaving": "began to leave", "left": "left", "closed": "closed its consumer in"}
+    "subscribed": "subscribed to {topics} in",
+    "joining": "began to join",
+    "joined": "joined",
+    "leaving": "began to leave",
+    "left": "left",
+    "closed": "closed its consumer in",
+}
 _REBALANCES = {"assigned": "got", "revoked": "gave up", "lost": "lost"}
 
 
@@ -27,9 +36,11 @@ def group_sentence(who: str, event: Event) -> str | None:
     if event.f == "consumer-rebalanced":
         epoch = (event.epochs or {}).get("generation", -1)
         partitions = joined(value["partitions"] or ["no new partition"])
-        return (f"{who} {_REBALANCES[value['how']]} {partitions} in group {event.key}"
-                + (f", in epoch {epoch}" if epoch >= 0 else "")
-                + (", after a commit" if value.get("committed") else ""))
+        return (
+            f"{who} {_REBALANCES[value['how']]} {partitions} in group {event.key}"
+            + (f", in epoch {epoch}" if epoch >= 0 else "")
+            + (", after a commit" if value.get("committed") else "")
+        )
     return None
 
 
@@ -39,10 +50,19 @@ def _change(event: Event) -> str:
         did = _CHANGES.get(value["why"], "updated group {group}").format(group=event.key, member=value["member"])
         return f"{did}, in epoch {(event.epochs or {})['group_epoch']}"
     waiting = [one for one in member["target"] if one not in member["assigned"]]
-    parts = [f"{words} {_names(partitions)}" for words, partitions in (
-        ("has", member["assigned"]), ("must revoke", member["revoking"]), ("waits for", waiting)) if partitions]
-    return (f"decided that {value['member']} of group {event.key}, in epoch {member['epoch']}, "
-            f"{'; '.join(parts) or 'has no partition'}")
+    parts = [
+        f"{words} {_names(partitions)}"
+        for words, partitions in (
+            ("has", member["assigned"]),
+            ("must revoke", member["revoking"]),
+            ("waits for", waiting),
+        )
+        if partitions
+    ]
+    return (
+        f"decided that {value['member']} of group {event.key}, in epoch {member['epoch']}, "
+        f"{'; '.join(parts) or 'has no partition'}"
+    )
 
 
 def _names(partitions: list[str]) -> str:

@@ -11,8 +11,10 @@ from fencepost.histories.event import OBSERVE, Event
 #: The header fields that list servers.
 _NODES = ("brokers", "controllers", "zookeepers")
 _PROCESS = {
-    "node-started": {"running": True, "paused": False}, "node-stopped": {"running": False, "paused": False},
-    "node-paused": {"paused": True}, "node-resumed": {"paused": False},
+    "node-started": {"running": True, "paused": False},
+    "node-stopped": {"running": False, "paused": False},
+    "node-paused": {"paused": True},
+    "node-resumed": {"paused": False},
 }
 #: Fields of a replica that several observations update.
 _REPLICA_FACTS = ("isr", "high_watermark")
@@ -54,8 +56,11 @@ def _note_replica(replicas: dict[str, Any], partition: str, event: Event, value:
         replicas.pop(partition, None)
         return
     if event.f in ("leader-start", "follower-start"):
-        replicas[partition] = {"role": event.f.removesuffix("-start"), **(event.epochs or {}),
-                               "log_end_offset": value.get("end_offset")}
+        replicas[partition] = {
+            "role": event.f.removesuffix("-start"),
+            **(event.epochs or {}),
+            "log_end_offset": value.get("end_offset"),
+        }
     replica = replicas.get(partition)
     if replica is None:
         return

@@ -67,8 +67,7 @@ _SENTENCES = {
     "broker-state": "{who} is {state}",
     "stale-request": "{who} received {request} with stale epochs ({epochs})",
     "leader-seen": "{who} was reported as the leader of {key} (leader epoch {leader_epoch}, ISR {isr}) by {told_by}",
-    "leader-start":
-        "{who} became the leader of {key} (leader epoch {leader_epoch}, ISR {isr}, start offset {epoch_start_offset})",
+    "leader-start": "{who} became the leader of {key} (leader epoch {leader_epoch}, ISR {isr}, start offset {epoch_start_offset})",
     "follower-start": "{who} became a follower of {leader} for {key} in leader epoch {leader_epoch}",
     "replica-stopped": "{who} stopped its replica of {key}",
     "log-opened": "{who} opened its log of {key} (end offset {end_offset})",
@@ -101,7 +100,7 @@ _SENTENCES = {
     "offset-commit-refused": "{who} refused a commit of group {key}",
     "partition-owned": "group {key}: {partition} belongs to {owner}",
     "marker appended": "{who} appended the marker {verdict} of producer {producer_id} (epoch {producer_epoch}) to "
-                       "{key} at offset {base_offset}",
+    "{key} at offset {base_offset}",
     "txn-coordinator-loaded": "{who} became the transaction coordinator of {key} in epoch {coordinator_epoch}",
     "txn-coordinator-unloaded": "{who} resigned as the transaction coordinator of {key}",
     "txn-offsets-accepted": "{who} accepted the offsets {offsets} of group {key}, pending until their transaction ends",
@@ -131,8 +130,12 @@ _RECORDS = {
     "ConfigRecord": "{name}={value} for {resource_name}",
     "ProducerIdsRecord": "{next_producer_id} as the next producer id",
 }
-_PARTITION_LISTS = {"isr": "ISR", "replicas": "replicas", "removing_replicas": "leaving replicas",
-                    "eligible_leader_replicas": "eligible leader replicas"}
+_PARTITION_LISTS = {
+    "isr": "ISR",
+    "replicas": "replicas",
+    "removing_replicas": "leaving replicas",
+    "eligible_leader_replicas": "eligible leader replicas",
+}
 #: Longer lists are abbreviated.
 _MAX_ITEMS = 4
 
@@ -171,7 +174,11 @@ def event_sentence(event: Event, describer: Describer) -> str:
     epochs = event.epochs or {}
     texts = _Placeholders(
         {name: _field(name, field, names) for name, field in {**value, **epochs}.items()},
-        who=who, key=event.key, f=event.f.replace("-", " "), **_epochs(epochs, value))
+        who=who,
+        key=event.key,
+        f=event.f.replace("-", " "),
+        **_epochs(epochs, value),
+    )
     return template.format_map(texts) + (f": {event.error}" if event.error else "")
 
 
@@ -193,8 +200,11 @@ def record_topic(record: dict[str, Any]) -> str:
 def records_words(records: list[tuple[str, dict[str, Any]]]) -> str:
     """Describe the records of one write. The partitions of a new topic are left out."""
     created = [record["topic_id"] for kind, record in records if kind == "TopicRecord"]
-    texts = [_record(kind, record) for kind, record in records
-             if kind != "PartitionRecord" or record["topic_id"] not in created or len(records) <= 2]
+    texts = [
+        _record(kind, record)
+        for kind, record in records
+        if kind != "PartitionRecord" or record["topic_id"] not in created or len(records) <= 2
+    ]
     more = len(texts) - _MAX_ITEMS
     return joined([*texts[:_MAX_ITEMS], *([count(more, "more record")] if more > 0 else [])])
 
@@ -207,9 +217,12 @@ def _record(kind: str, record: dict[str, Any]) -> str:
         changes = [] if leader == NO_LEADER_CHANGE else ["no leader" if leader < 0 else f"leader {leader}"]
         if record.get("leader_epoch") or record.get("partition_epoch"):
             changes.append(f"leader epoch {record.get('leader_epoch')}")
-        changes += [f"{words} {list(record[name])}" for name, words in _PARTITION_LISTS.items()
-                    if record.get(name) or (name != "removing_replicas" and kind != "PartitionRecord"
-                                            and record.get(name) is not None)]
+        changes += [
+            f"{words} {list(record[name])}"
+            for name, words in _PARTITION_LISTS.items()
+            if record.get(name)
+            or (name != "removing_replicas" and kind != "PartitionRecord" and record.get(name) is not None)
+        ]
         return f"{', '.join(changes) or 'a new epoch'} for {partition}"
     if kind == "BrokerRegistrationChangeRecord":
         change = "shutdown" if record.get("in_controlled_shutdown") else "fencing" if record["fenced"] else "unfencing"
@@ -225,7 +238,8 @@ def _epochs(epochs: dict[str, int], value: dict[str, Any]) -> dict[str, str]:
     other = {name: epoch for name, epoch in epochs.items() if value.get(f"local_{name}", epoch) != epoch} or epochs
     return {
         "epochs": joined(f"{name.replace('_', ' ')} {epoch}" for name, epoch in other.items()),
-        "local": joined(str(value.get(f"local_{name}", "?")) for name in other)}
+        "local": joined(str(value.get(f"local_{name}", "?")) for name in other),
+    }
 
 
 def _field(name: str, value: Any, names: NodeNames) -> str:
@@ -292,8 +306,11 @@ def _given_fields(content: Any, words: Callable[[Any], str]) -> str:
     else:
         defaults = dict.fromkeys(content._fields) | content._field_defaults
     facts = {field: getattr(content, field) for field in defaults}
-    return ", ".join(f"{field.replace('_', ' ')} {words(fact)}" for field, fact in facts.items()
-                     if fact not in (None, (), "") and fact != defaults[field])
+    return ", ".join(
+        f"{field.replace('_', ' ')} {words(fact)}"
+        for field, fact in facts.items()
+        if fact not in (None, (), "") and fact != defaults[field]
+    )
 
 
 def _whole(fact: Any) -> str:
@@ -333,7 +350,8 @@ def _item(item: Any) -> str:
     if hasattr(item, "topic") and hasattr(item, "partition"):
         leader = getattr(item, "leader", None)
         return f"{item.topic}-{item.partition}" + (
-            "" if leader is None else f" leader {leader} epoch {item.leader_epoch}")
+            "" if leader is None else f" leader {leader} epoch {item.leader_epoch}"
+        )
     if isinstance(item, RecordBatch):
         return " ".join(record_names(item)["records"][:_MAX_ITEMS]) or "an empty batch"
     if _is_record(item):

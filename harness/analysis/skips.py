@@ -20,13 +20,17 @@ def skipped_faults(
     fault_events = [event for event in events if event.type == FAULT and isinstance(event.value, dict)]
     skipped = [
         {"fault": event.value["fault"], "kind": event.f, "time_us": event.time_us, "why": event.error}
-        for event in fault_events if event.error is not None]
+        for event in fault_events
+        if event.error is not None
+    ]
     if not ended:
         return skipped
     begun = {event.value.get("fault") for event in fault_events}
     never = [
         {"fault": index, "kind": fault["kind"], "time_us": None, "why": _untriggered_reason(fault, heal_us)}
-        for index, fault in enumerate(schedule) if index not in begun]
+        for index, fault in enumerate(schedule)
+        if index not in begun
+    ]
     return skipped + never
 
 
@@ -65,5 +69,7 @@ def skip_counts(skips: Mapping[str, int]) -> list[str]:
     ordered = sorted(by_reason.items(), key=lambda item: (-sum(item[1].values()), item[0]))
     return [
         f"{sum(kinds.values())} x {reason} ("
-        + ", ".join(f"{kind} {kinds[kind]}" for kind in sorted(kinds, key=lambda kind: (-kinds[kind], kind))) + ")"
-        for reason, kinds in ordered]
+        + ", ".join(f"{kind} {kinds[kind]}" for kind in sorted(kinds, key=lambda kind: (-kinds[kind], kind)))
+        + ")"
+        for reason, kinds in ordered
+    ]

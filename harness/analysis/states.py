@@ -18,9 +18,22 @@ from typing import Any
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
 
 #: Frequent events, which are left out of sequences.
-_COMMON = ("raft-high-watermark", "raft-append", "raft-fetch", "metadata-applied", "log-append", "high-watermark",
-           "authorised", "produce-answered", "metadata-write", "derived-state", "promise", "group-heartbeats",
-           "group-member-expired", "member-epoch-sent")
+_COMMON = (
+    "raft-high-watermark",
+    "raft-append",
+    "raft-fetch",
+    "metadata-applied",
+    "log-append",
+    "high-watermark",
+    "authorised",
+    "produce-answered",
+    "metadata-write",
+    "derived-state",
+    "promise",
+    "group-heartbeats",
+    "group-member-expired",
+    "member-epoch-sent",
+)
 _ROLES = ("leader", "candidate", "prospective")
 
 

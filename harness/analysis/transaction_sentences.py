@@ -9,12 +9,16 @@ from fencepost.histories.plurals import count
 OPERATIONS = ("txn", "init-transactions")
 #: The `why` of a state -> what the coordinator did. `end` depends on the state.
 _DECISIONS = {
-    "init": "gave {key} to a new producer", "bump": "raised the epoch of {key}",
+    "init": "gave {key} to a new producer",
+    "bump": "raised the epoch of {key}",
     "add": "added partitions to the transaction of {key}",
     "PrepareCommit": "decided to commit the transaction of {key}",
-    "PrepareAbort": "decided to abort the transaction of {key}", "markers": "completed the transaction of {key}",
+    "PrepareAbort": "decided to abort the transaction of {key}",
+    "markers": "completed the transaction of {key}",
     "fence": "decided to abort the transaction of {key} for a new producer",
-    "timeout": "decided to abort the transaction of {key} after its timeout", "expired": "expired the id {key}"}
+    "timeout": "decided to abort the transaction of {key} after its timeout",
+    "expired": "expired the id {key}",
+}
 _MAX_RECORDS = 3
 
 
@@ -23,8 +27,10 @@ def state_sentence(who: str, event: Event) -> str:
     value, epochs = event.value, event.epochs or {}
     did = _DECISIONS.get(value.get("why")) or _DECISIONS.get(value.get("state"), "wrote a state of {key}")
     partitions = f" for {joined(value['partitions'])}" if value.get("partitions") else ""
-    return (f"{who} {did.format(key=event.key)} ({value.get('state', '?')}{partitions}, producer "
-            f"{epochs.get('producer_id', '?')}, epoch {epochs.get('producer_epoch', '?')})")
+    return (
+        f"{who} {did.format(key=event.key)} ({value.get('state', '?')}{partitions}, producer "
+        f"{epochs.get('producer_id', '?')}, epoch {epochs.get('producer_epoch', '?')})"
+    )
 
 
 def operation_sentence(event: Event, value: dict[str, Any]) -> str:
@@ -55,6 +61,9 @@ def _content(value: dict[str, Any]) -> str:
     polled = sum(len(records) for poll in value.get("polls", ()) for records in poll.values())
     more = [f"{len(sends) - _MAX_RECORDS} more"] if len(sends) > _MAX_RECORDS else []
     offsets = [f"{offset} of {partition}" for partition, offset in value.get("offsets", {}).items()]
-    parts = (polled and f"polled {count(polled, 'record')}", sends and f"sent {joined(sends[:_MAX_RECORDS] + more)}",
-             offsets and f"offset {joined(offsets)}")
+    parts = (
+        polled and f"polled {count(polled, 'record')}",
+        sends and f"sent {joined(sends[:_MAX_RECORDS] + more)}",
+        offsets and f"offset {joined(offsets)}",
+    )
     return "; ".join(str(part) for part in parts if part) or "empty"

@@ -28,8 +28,11 @@ def read_broker_file(path: Path | str | None, mode: str) -> tuple[dict[str, str]
     if given.errors:
         raise PropertyError(*given.errors)
     used = {name: value for name, value in given.modelled.items() if name not in _AUTHORIZATION}
-    used |= {name: item.value for name, item in given.items.items()
-             if name in WIRE_PROPERTIES and not given.is_resolved(item)}
+    used |= {
+        name: item.value
+        for name, item in given.items.items()
+        if name in WIRE_PROPERTIES and not given.is_resolved(item)
+    }
     if not used:
         raise InputError(f"{path}: it has no property that the simulated cluster uses; give a server.properties file")
     unused = [name for name in given.items if name not in used and name not in given.plugins]
@@ -44,8 +47,9 @@ def several(given: Iterable[str]) -> Sequence[str]:
 
 def as_texts(settings: Mapping[str, object] | None) -> dict[str, str]:
     """Return settings with their values as a properties file has them."""
-    return {name: str(value).lower() if isinstance(value, bool) else str(value)
-            for name, value in (settings or {}).items()}
+    return {
+        name: str(value).lower() if isinstance(value, bool) else str(value) for name, value in (settings or {}).items()
+    }
 
 
 def read_topic_argument(text: str, configs: dict[str, str]) -> Topic:
@@ -70,8 +74,10 @@ def read_pipeline(text: str) -> list[str]:
     sides = [[topic.strip() for topic in side.split(",")] if side else [] for side in text.split(":")]
     topics = [topic for side in sides for topic in side]
     if len(sides) != 2 or not topics or not all(map(is_topic, topics)) or len(set(topics)) < len(topics):
-        raise InputError(f"pipeline {text!r:.60}: write INPUT:OUTPUT with different topics, such as orders:invoices or "
-                         "orders:invoices,orders.dlq")
+        raise InputError(
+            f"pipeline {text!r:.60}: write INPUT:OUTPUT with different topics, such as orders:invoices or "
+            "orders:invoices,orders.dlq"
+        )
     return [",".join(side) for side in sides]
 
 
@@ -81,27 +87,32 @@ def read_allowances(allow: Iterable[str]) -> list[str]:
     for name in names:
         kind, colon, topic = name.partition(":")
         if kind not in ALLOWANCES or (colon and not is_topic(topic)):
-            raise InputError(f"allow {name!r:.60}: it must be one of {', '.join(ALLOWANCES)}; add :TOPIC to limit it "
-                             "to one topic")
+            raise InputError(
+                f"allow {name!r:.60}: it must be one of {', '.join(ALLOWANCES)}; add :TOPIC to limit it to one topic"
+            )
     return names
 
 
 def check_combination(course: Course, commands: CheckingCommands) -> None:
     """Refuse pipelines, expectations and commands that do not fit together."""
     for side, option, command, example in (
-            (0, "--input-ids", commands.input_ids, ":events"), (1, "--output-ids", commands.output_ids, "orders:")):
+        (0, "--input-ids", commands.input_ids, ":events"),
+        (1, "--output-ids", commands.output_ids, "orders:"),
+    ):
         open_ended = [":".join(pipeline) for pipeline in course.pipelines if not pipeline[side]]
         if open_ended and command is None:
             raise InputError(f"pipeline {open_ended[0]}: name a topic on both sides, or give {option} COMMAND")
         if command is not None and len(open_ended) != 1:
-            raise InputError(f"{option}: it needs exactly one pipeline with that side empty, such as --pipeline "
-                             f"{example}")
+            raise InputError(
+                f"{option}: it needs exactly one pipeline with that side empty, such as --pipeline {example}"
+            )
     if course.expect not in ("each", "baseline", "final"):
         raise InputError(f"expect {course.expect!r:.60}: it must be each, baseline or final")
     if course.expect != "each" and not course.pipelines:
         raise InputError(f"--expect {course.expect}: use it with --pipeline, which names the outputs to compare")
     if course.expect == "final" and commands.output_ids is not None:
-        raise InputError("--expect final: it compares the values of keys, and --output-ids prints only ids; use "
-                         "--verify")
+        raise InputError(
+            "--expect final: it compares the values of keys, and --output-ids prints only ids; use --verify"
+        )
     if course.expect == "each" and course.baseline is not None:
         raise InputError("baseline: use it with expect='baseline' or expect='final'")

@@ -14,15 +14,24 @@ _MOST_ID_BYTES = 256 << 20
 #: A shell reports signal N as 128 + N.
 _SIGNAL_CODES = range(129, 160)
 #: What interpreters and launchers print if the user's program never ran. Their exit codes are those of a failed check.
-_NEVER_RAN = re.compile("|".join((
-    r"^\S*(?:python|pypy)\S*: (?:can't open file|No module named|Error while finding module)",
-    r"^ModuleNotFoundError: ",
-    r'\A  File ".*\n(?:.*\n){0,3}(?:Syntax|Indentation|Tab)Error: ', r"^ERROR: file or directory not found",
-    r"^Error: (?:Unable to access jarfile|Could not find or load main class|Invalid or corrupt jarfile)",
-    r"^Error(?: \[\w+\])?: Cannot find (?:module|package)", r"^npm (?:ERR!|error) Missing script",
-    r"^stat \S+\.go: no such file", r"^make: \*\*\* No rule to make target", r"^ruby: No such file .*\(LoadError\)",
-    r"^\S*sh: (?:\d+: |line \d+: )?(?:cd: |[Cc]an(?:'t|not) open |.*: (?:command )?not found$)",
-)), re.MULTILINE)
+_NEVER_RAN = re.compile(
+    "|".join(
+        (
+            r"^\S*(?:python|pypy)\S*: (?:can't open file|No module named|Error while finding module)",
+            r"^ModuleNotFoundError: ",
+            r'\A  File ".*\n(?:.*\n){0,3}(?:Syntax|Indentation|Tab)Error: ',
+            r"^ERROR: file or directory not found",
+            r"^Error: (?:Unable to access jarfile|Could not find or load main class|Invalid or corrupt jarfile)",
+            r"^Error(?: \[\w+\])?: Cannot find (?:module|package)",
+            r"^npm (?:ERR!|error) Missing script",
+            r"^stat \S+\.go: no such file",
+            r"^make: \*\*\* No rule to make target",
+            r"^ruby: No such file .*\(LoadError\)",
+            r"^\S*sh: (?:\d+: |line \d+: )?(?:cd: |[Cc]an(?:'t|not) open |.*: (?:command )?not found$)",
+        )
+    ),
+    re.MULTILINE,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,9 +54,15 @@ class CheckingCommands:
         if self.output_ids is not None:
             finished = self._run(self.output_ids, servers)
             if not _why_no_ids(finished) and (ids := _ids(finished.stdout)):
-                course.gaps.append(Gap(GapKind.NOT_CHECKED, (
-                    f"--output-ids printed {count(len(ids), 'line')} before the application had started; let --setup "
-                    "empty the database, and print no header")))
+                course.gaps.append(
+                    Gap(
+                        GapKind.NOT_CHECKED,
+                        (
+                            f"--output-ids printed {count(len(ids), 'line')} before the application had started; let --setup "
+                            "empty the database, and print no header"
+                        ),
+                    )
+                )
         if self.input_ids is not None:
             finished = self._run(self.input_ids, servers)
             course.input_ids = None if _why_no_ids(finished) else _ids(finished.stdout)
@@ -76,8 +91,12 @@ class CheckingCommands:
     def _run(self, command: ShellCommand, servers: str) -> Finished:
         is_check = command is self.verify
         return command.run(
-            {"bootstrap": servers}, self.limit_s, environment={**os.environ, "KAFKA_BOOTSTRAP_SERVERS": servers},
-            keep_bytes=TAIL_BYTES if is_check else _MOST_ID_BYTES, merges_output=is_check)
+            {"bootstrap": servers},
+            self.limit_s,
+            environment={**os.environ, "KAFKA_BOOTSTRAP_SERVERS": servers},
+            keep_bytes=TAIL_BYTES if is_check else _MOST_ID_BYTES,
+            merges_output=is_check,
+        )
 
 
 def _why_no_result(finished: Finished) -> str | None:

@@ -15,9 +15,12 @@ from fencepost.nemesis.kinds import KINDS
 
 HELP = (
     f"A fault is {SYNTAX}. Without `for` it lasts until `heal`:",
-    "  kill leader orders-0 for 5s", "  isolate broker 2", "  slow broker 1 others=brokers latency=80ms",
+    "  kill leader orders-0 for 5s",
+    "  isolate broker 2",
+    "  slow broker 1 others=brokers latency=80ms",
     f"Scenarios: {', '.join(name for name, scenario in SCENARIOS.items() if not scenario.kills)}",
-    "Also: heal, status, help, quit. `fencepost faults` lists all kinds.")
+    "Also: heal, status, help, quit. `fencepost faults` lists all kinds.",
+)
 _REFRESH_S = 0.25
 #: The live view shows this many partitions; `status` shows all.
 _MOST_SHOWN = 10
@@ -38,7 +41,9 @@ def status(cluster: LiveCluster, most: int | None = None) -> list[str]:
     width = max((len(partition.name) for partition in partitions), default=0)
     lines += [
         f"{one.name:<{width}}  leader {'none' if one.leader < 0 else one.leader}  ISR {','.join(map(str, one.isr))}  "
-        f"replicas {','.join(map(str, one.replicas))}" for one in partitions]
+        f"replicas {','.join(map(str, one.replicas))}"
+        for one in partitions
+    ]
     return lines + [f"and {len(names) - len(partitions)} more partitions"] * (len(names) > len(partitions))
 
 
@@ -70,6 +75,7 @@ def obey(cluster: LiveCluster, line: str, say: Callable[..., None]) -> bool:
 
 def converse(cluster: LiveCluster, page: Printer) -> None:
     """Take lines until `quit` or KeyboardInterrupt; on a terminal also until Ctrl-D."""
+
     def say(*lines: str) -> None:
         page.fit()
         for line in lines:
@@ -82,9 +88,12 @@ def converse(cluster: LiveCluster, page: Printer) -> None:
     from prompt_toolkit.completion import WordCompleter
 
     session: PromptSession[str] = PromptSession(
-        "> ", bottom_toolbar=lambda: "\n".join(status(cluster, _MOST_SHOWN)), refresh_interval=_REFRESH_S,
+        "> ",
+        bottom_toolbar=lambda: "\n".join(status(cluster, _MOST_SHOWN)),
+        refresh_interval=_REFRESH_S,
         completer=WordCompleter([*KINDS, *SCENARIOS, "heal", "help", "status", "quit"], sentence=True),
-        complete_while_typing=False)
+        complete_while_typing=False,
+    )
     try:
         while obey(cluster, session.prompt(), say) and cluster.server.error is None:
             pass

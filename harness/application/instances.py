@@ -82,11 +82,18 @@ class Supervisor:
         self._thread = threading.Thread(target=self._run, name="fencepost supervisor", daemon=True)
         self._is_closing = self.has_ended = False
         self._watchdog = subprocess.Popen(
-            ["/bin/sh", "-c", _WATCHDOG], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-            start_new_session=True, bufsize=0)
+            ["/bin/sh", "-c", _WATCHDOG],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+            bufsize=0,
+        )
         with server.locked() as execution:
-            self._instances = {host.node_id: _Instance(index, host.running, host.paused)
-                               for index, host in enumerate(execution.hosts[:number])}
+            self._instances = {
+                host.node_id: _Instance(index, host.running, host.paused)
+                for index, host in enumerate(execution.hosts[:number])
+            }
             execution.recorder.subscribe(self._on_event)
 
     @property
@@ -135,8 +142,11 @@ class Supervisor:
         if instance is None or self._is_closing:
             return
         is_running = instance.process is not None and instance.process.poll() is None
-        if event.f not in ("node-started", "node-resumed") and instance.starts and not (
-                is_running or instance.is_killed):
+        if (
+            event.f not in ("node-started", "node-resumed")
+            and instance.starts
+            and not (is_running or instance.is_killed)
+        ):
             self.missed.append(f"instance {instance.number} had ended before its fault")
         if event.f in ("node-paused", "node-resumed"):
             instance.is_paused = event.f == "node-paused"
@@ -169,8 +179,11 @@ class Supervisor:
                 instance.process = None
                 self._note_end(instance, process.returncode)
             self._tell_watchdog()
-        if instance.process is None and instance.is_up and not (
-                instance.is_done or instance.is_paused or self._is_closing):
+        if (
+            instance.process is None
+            and instance.is_up
+            and not (instance.is_done or instance.is_paused or self._is_closing)
+        ):
             self._start(instance)
 
     def _note_end(self, instance: _Instance, code: int) -> None:
@@ -184,15 +197,27 @@ class Supervisor:
     def _start(self, instance: _Instance) -> None:
         servers = self._server.bootstrap_servers(instance.number)
         words = _words(self._command, servers, str(instance.number))
-        environment = {"PYTHONUNBUFFERED": "1", **os.environ, "KAFKA_BOOTSTRAP_SERVERS": servers,
-                       "FENCEPOST_INSTANCE": str(instance.number), _MARK: self._mark}
+        environment = {
+            "PYTHONUNBUFFERED": "1",
+            **os.environ,
+            "KAFKA_BOOTSTRAP_SERVERS": servers,
+            "FENCEPOST_INSTANCE": str(instance.number),
+            _MARK: self._mark,
+        }
         has_input = len(self._instances) == 1 and not instance.starts and not os.isatty(0)
         try:
-            process = subprocess.Popen(words, env=environment, stdin=None if has_input else subprocess.DEVNULL,
-                                       stdout=self._tail.stdout, stderr=self._tail.stderr, start_new_session=True)
+            process = subprocess.Popen(
+                words,
+                env=environment,
+                stdin=None if has_input else subprocess.DEVNULL,
+                stdout=self._tail.stdout,
+                stderr=self._tail.stderr,
+                start_new_session=True,
+            )
         except (OSError, ValueError) as error:
-            raise InputError(f"{words[0]}: the command cannot be started: "
-                             f"{getattr(error, 'strerror', None) or error}") from None
+            raise InputError(
+                f"{words[0]}: the command cannot be started: {getattr(error, 'strerror', None) or error}"
+            ) from None
         with self._server.locked():
             instance.process, instance.starts, instance.is_killed = process, instance.starts + 1, not instance.is_up
             if instance.is_killed or instance.is_paused:
@@ -215,7 +240,8 @@ class Supervisor:
                 with contextlib.suppress(subprocess.TimeoutExpired):
                     code = instance.process.wait(max(0.0, deadline - time.monotonic()))
                     if code not in (0, -signal.SIGTERM, 128 + signal.SIGTERM) and not (
-                            instance.is_killed or self.failures):
+                        instance.is_killed or self.failures
+                    ):
                         self.failures.append(_failure(instance, code))
                 _signal(instance, signal.SIGKILL)
                 instance.process.wait()

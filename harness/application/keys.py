@@ -41,5 +41,5 @@ def _candidates(execution: WireExecution, course: Course) -> Iterator[bytes | No
 
 
 def _text(key: bytes | None) -> str:
-    text = "(no key)" if key is None else key[:4 * _MAX_CHARACTERS].decode(errors="backslashreplace")
+    text = "(no key)" if key is None else key[: 4 * _MAX_CHARACTERS].decode(errors="backslashreplace")
     return text if len(text) <= _MAX_CHARACTERS else f"{text[:_MAX_CHARACTERS]}..."

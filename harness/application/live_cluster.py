@@ -64,38 +64,69 @@ class LiveCluster:
     """
 
     def __init__(
-        self, topics: Iterable[str] | Mapping[str, int] = (), *, seed: int = 1, mode: str = "kraft", brokers: int = 3,
-        properties: Mapping[str, object] | None = None, topic_config: Mapping[str, object] | None = None,
-        bugs: Iterable[str] = (), instances: int = 1, pipelines: Iterable[str] = (), key: str = "key",
-        allow: Iterable[str] = (), store: Path | str = "store", records: bool = True, host: str = LOOPBACK,
-        port: int = 0, advertised_host: str | None = None, server_properties: Path | str | None = None,
-        expect: str = "each", baseline: Outputs | None = None, recover_within: str | float | None = None,
-        verify: str | None = None, input_ids: str | None = None, output_ids: str | None = None,
+        self,
+        topics: Iterable[str] | Mapping[str, int] = (),
+        *,
+        seed: int = 1,
+        mode: str = "kraft",
+        brokers: int = 3,
+        properties: Mapping[str, object] | None = None,
+        topic_config: Mapping[str, object] | None = None,
+        bugs: Iterable[str] = (),
+        instances: int = 1,
+        pipelines: Iterable[str] = (),
+        key: str = "key",
+        allow: Iterable[str] = (),
+        store: Path | str = "store",
+        records: bool = True,
+        host: str = LOOPBACK,
+        port: int = 0,
+        advertised_host: str | None = None,
+        server_properties: Path | str | None = None,
+        expect: str = "each",
+        baseline: Outputs | None = None,
+        recover_within: str | float | None = None,
+        verify: str | None = None,
+        input_ids: str | None = None,
+        output_ids: str | None = None,
         timeout: str | float = "10m",
     ) -> None:
         if mode not in ("kraft", "zk") or not 1 <= instances <= _MOST_INSTANCES:
             raise InputError(f"the mode must be kraft or zk, and the instances must be 1 to {_MOST_INSTANCES}")
         self.course = Course(
-            list(map(arguments.read_pipeline, arguments.several(pipelines))), expect, baseline,
+            list(map(arguments.read_pipeline, arguments.several(pipelines))),
+            expect,
+            baseline,
             arguments.read_allowances(allow),
-            None if recover_within is None else arguments.read_time_us("--recover-within", recover_within))
+            None if recover_within is None else arguments.read_time_us("--recover-within", recover_within),
+        )
         self._commands = CheckingCommands(
-            _shell("--verify", verify), _shell("--input-ids", input_ids), _shell("--output-ids", output_ids),
-            arguments.read_time_us("--timeout", timeout) / 1_000_000)
+            _shell("--verify", verify),
+            _shell("--input-ids", input_ids),
+            _shell("--output-ids", output_ids),
+            arguments.read_time_us("--timeout", timeout) / 1_000_000,
+        )
         arguments.check_combination(self.course, self._commands)
         if isinstance(topics, Mapping):
             topics = [f"{name}:{partitions}" for name, partitions in topics.items()]
         from_file, self.remarks = arguments.read_broker_file(server_properties, mode)
         spec = wire_spec(
-            seed, brokers=brokers, instances=instances, mode=mode,
+            seed,
+            brokers=brokers,
+            instances=instances,
+            mode=mode,
             properties=from_file | arguments.as_texts(properties),
-            topics=[arguments.read_topic_argument(text, arguments.as_texts(topic_config))
-                    for text in arguments.several(topics)])
+            topics=[
+                arguments.read_topic_argument(text, arguments.as_texts(topic_config))
+                for text in arguments.several(topics)
+            ],
+        )
         composer_with(bugs := tuple(arguments.several(bugs)), mode)
         related = (topic for pipeline in self.course.pipelines for side in pipeline for topic in side.split(","))
         contents = ContentSpec(secrets.token_hex(16), key, tuple(filter(None, related)), has_bodies=True)
         self.server = WireServer(
-            replace(spec, run=replace(spec.run, bugs=bugs), contents=contents), host, port, advertised_host)
+            replace(spec, run=replace(spec.run, bugs=bugs), contents=contents), host, port, advertised_host
+        )
         self.store, self.keeps_records = Path(store), records
         #: The caller's reasons why the run cannot be valid.
         self.gaps: list[str] = []
@@ -131,8 +162,14 @@ class LiveCluster:
     @property
     def refusal(self) -> str | None:
         """Why a scenario cannot work: it kills a process, and none was started."""
-        return next((f"the scenario {name} has nothing to kill: run the application with live_cluster.start(command)"
-                     for name, _ in self.course.scenarios if SCENARIOS[name].kills and not self._supervisors), None)
+        return next(
+            (
+                f"the scenario {name} has nothing to kill: run the application with live_cluster.start(command)"
+                for name, _ in self.course.scenarios
+                if SCENARIOS[name].kills and not self._supervisors
+            ),
+            None,
+        )
 
     def servers_of(self, instance: int) -> str:
         """Return the value of bootstrap.servers for an instance, counted from 0."""
@@ -148,8 +185,10 @@ class LiveCluster:
         """
         self._require_running("it takes no more faults")
         if faults and self.course.expect != "each" and self.course.baseline is None:
-            raise InputError(f"expect={self.course.expect!r} with faults needs baseline=: the result().outputs() of a "
-                             "cluster without faults")
+            raise InputError(
+                f"expect={self.course.expect!r} with faults needs baseline=: the result().outputs() of a "
+                "cluster without faults"
+            )
         with self.server.locked() as execution:
             first, added, scenarios = len(execution.spec.faults or ()), list[dict[str, Any]](), []
             for fault in faults:
@@ -180,13 +219,20 @@ class LiveCluster:
             execution = self.server.execution
             if len(execution.hosts) < SCENARIOS[fault].instances:
                 raise InputError(f"{fault}: this scenario needs {SCENARIOS[fault].instances} instances")
-            return SCENARIOS[fault].faults(Layout(
-                execution.cluster.brokers, [host.node_id for host in execution.hosts],
-                self.course.pipelines[0][1] if self.course.pipelines else None, prefix))
+            return SCENARIOS[fault].faults(
+                Layout(
+                    execution.cluster.brokers,
+                    [host.node_id for host in execution.hosts],
+                    self.course.pipelines[0][1] if self.course.pipelines else None,
+                    prefix,
+                )
+            )
         kind = next(iter(fault.split()), "")
         if kind and kind not in KINDS:
-            raise InputError(f"{kind!r:.60}: there is no such scenario or kind of fault; "
-                             f"{did_you_mean(kind, [*SCENARIOS, *KINDS], listed_by='fencepost faults')}")
+            raise InputError(
+                f"{kind!r:.60}: there is no such scenario or kind of fault; "
+                f"{did_you_mean(kind, [*SCENARIOS, *KINDS], listed_by='fencepost faults')}"
+            )
         return [typed_fault(fault)]
 
     def heal(self) -> None:
@@ -203,7 +249,10 @@ class LiveCluster:
         self._writer.write(topic, [new_record(key, value, headers)], partition)
 
     def produce_many(
-        self, topic: str, records: Mapping[Any, Data] | Iterable[Data | tuple[Data, Data]], *,
+        self,
+        topic: str,
+        records: Mapping[Any, Data] | Iterable[Data | tuple[Data, Data]],
+        *,
         partition: int | None = None,
     ) -> None:
         """Like `produce`, in batches. records: values, (key, value) pairs, or a mapping from keys to values."""
@@ -212,7 +261,8 @@ class LiveCluster:
             raise InputError("produce_many takes a list of records; use produce for one")
         given = records.items() if isinstance(records, Mapping) else records
         self._writer.write(
-            topic, [new_record(*one) if isinstance(one, tuple) else new_record(None, one) for one in given], partition)
+            topic, [new_record(*one) if isinstance(one, tuple) else new_record(None, one) for one in given], partition
+        )
 
     def records(self, topic: str) -> list[Record]:
         """Return the committed records, partition after partition; none if the topic does not exist yet.
@@ -373,18 +423,31 @@ class LiveCluster:
         execution, lag, gaps = self.server.execution, self.server.lag, []
         if not self.used_apis:
             refused = "".join(f" (a connection was closed: {why})" for why in list(execution.gateway.refused)[:1])
-            gaps.append(Gap(GapKind.NOT_CHECKED, f"the application never connected{refused}; it must use the cluster's "
-                                                 "bootstrap servers, without TLS or SASL"))
+            gaps.append(
+                Gap(
+                    GapKind.NOT_CHECKED,
+                    f"the application never connected{refused}; it must use the cluster's "
+                    "bootstrap servers, without TLS or SASL",
+                )
+            )
         if self.refusal is not None:
             gaps.append(Gap(GapKind.FAULT_MISSED, self.refusal))
         elif not any(supervisor.kills for supervisor in self._supervisors):
             injected = injected_faults(execution.recorder.events)
-            gaps += [Gap(GapKind.FAULT_MISSED, f"the scenario {name} killed nothing: no started process was running")
-                     for name, indexes in self.course.scenarios if SCENARIOS[name].kills and indexes[0] in injected]
+            gaps += [
+                Gap(GapKind.FAULT_MISSED, f"the scenario {name} killed nothing: no started process was running")
+                for name, indexes in self.course.scenarios
+                if SCENARIOS[name].kills and indexes[0] in injected
+            ]
         elapsed_us = (self.course.ended_us or execution.cluster.now_us) - execution.ready_us + lag.skipped_us
         if lag.max_us > _MAX_STALL_US or lag.skipped_us > max(_MAX_STALL_US, _MAX_STALLED_SHARE * elapsed_us):
-            gaps.append(Gap(GapKind.ENVIRONMENT, "the machine was too slow to keep time: the cluster stood still for "
-                                                 f"{rough_duration(lag.skipped_us)}; run it again with less load"))
+            gaps.append(
+                Gap(
+                    GapKind.ENVIRONMENT,
+                    "the machine was too slow to keep time: the cluster stood still for "
+                    f"{rough_duration(lag.skipped_us)}; run it again with less load",
+                )
+            )
         return gaps
 
 

@@ -17,16 +17,24 @@ def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], 
     ended = {event.value["ended"] for event in events if event.type == FAULT and event.f == "ended-early"}
     injected = injected_faults(events)
     unmet = {index for index, fault in enumerate(faults) if index not in (ended if fault.get("until") else injected)}
-    missed = [name for name, indexes in course.scenarios
-              if not unmet.isdisjoint(indexes) or not SCENARIOS[name].has_happened(events)]
+    missed = [
+        name
+        for name, indexes in course.scenarios
+        if not unmet.isdisjoint(indexes) or not SCENARIOS[name].has_happened(events)
+    ]
     reasons = [f"the scenario {name} did not happen: the application must {SCENARIOS[name].needs}" for name in missed]
-    reasons += [f"the scenario {name} did not kill the Kafka client, which went on; start the client's own process"
-                for name, indexes in course.scenarios if SCENARIOS[name].kills and _has_survived(events, indexes[0])]
+    reasons += [
+        f"the scenario {name} did not kill the Kafka client, which went on; start the client's own process"
+        for name, indexes in course.scenarios
+        if SCENARIOS[name].kills and _has_survived(events, indexes[0])
+    ]
     others = (unmet & injected).difference(*(indexes for _, indexes in course.scenarios))
     reasons += [f"fault {index} never reached its until" for index in sorted(others)]
     if _has_missed_all_faults(execution, course.first_event):
-        reasons.append("all faults had ended before the application connected; let them last longer, or wait for a "
-                       "point such as application:working")
+        reasons.append(
+            "all faults had ended before the application connected; let them last longer, or wait for a "
+            "point such as application:working"
+        )
     return missed, [Gap(GapKind.FAULT_MISSED, reason) for reason in reasons]
 
 
@@ -36,7 +44,7 @@ def _has_survived(events: Sequence[Event], fault: int) -> bool:
     requests = [event for event in events if event.type == INVOKE and event.f in ("app-produce", "app-commit")]
     before = [event for event in requests if kill is not None and event.index < kill.index]
     client = _client_of(before[-1]) if before else None
-    return client is not None and any(_client_of(event) == client for event in requests[len(before):])
+    return client is not None and any(_client_of(event) == client for event in requests[len(before) :])
 
 
 def _client_of(request: Event) -> str | int | None:
@@ -50,8 +58,16 @@ def _has_missed_all_faults(execution: WireExecution, first_event: int) -> bool:
     """Whether faults were injected, and the last of them ended before the application's first connection."""
     events = execution.recorder.events
     setup_us = events[first_event - 1].time_us if first_event else 0
-    opened_us = next((one.time_us for one in execution.inputs if one.kind == Kind.OPEN and one.time_us > setup_us
-                      and one.connection not in execution.gateway.own_connections), 0)
+    opened_us = next(
+        (
+            one.time_us
+            for one in execution.inputs
+            if one.kind == Kind.OPEN
+            and one.time_us > setup_us
+            and one.connection not in execution.gateway.own_connections
+        ),
+        0,
+    )
     heals_us = [one.time_us for one in execution.inputs if one.kind == Kind.END_FAULTS]
     faults, ends_us = execution.spec.faults or [], dict[int, int]()
     for event in events[first_event:]:

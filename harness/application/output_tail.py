@@ -16,7 +16,9 @@ _DRAIN_S = 1
 #: What comes before a secret, and the secret: `password=x`, `"api_key": "x"`, `Bearer x` and `scheme://user:x@`.
 _SECRET = re.compile(
     r"""((?:password|passwd|secret|token|credential|(?:api|access|private)[._-]?key)[\w.-]*["']?\s*[=:]\s*"""
-    r"""|\bBearer\s+)(?:"[^"]*"?|'[^']*'?|\S+)|(://[^\s:/@]*:)\S+(?=@)""", re.IGNORECASE)
+    r"""|\bBearer\s+)(?:"[^"]*"?|'[^']*'?|\S+)|(://[^\s:/@]*:)\S+(?=@)""",
+    re.IGNORECASE,
+)
 
 #: Makes a context in which the terminal may be written to.
 Guard = Callable[[], AbstractContextManager[None]]
@@ -25,7 +27,7 @@ Guard = Callable[[], AbstractContextManager[None]]
 def last_lines(text: str) -> list[str]:
     """Return the last lines that are not blank, of bounded length and without what looks like a secret."""
     lines = [line.rstrip() for line in text.splitlines() if line.strip()][-LINES:]
-    return [_SECRET.sub(r"\1\2***", line[:10 * LINE_LENGTH])[:LINE_LENGTH] for line in lines]
+    return [_SECRET.sub(r"\1\2***", line[: 10 * LINE_LENGTH])[:LINE_LENGTH] for line in lines]
 
 
 class OutputTail:
@@ -67,4 +69,4 @@ class OutputTail:
             # The application must not fail because nobody reads our output.
             with self._guard(), contextlib.suppress(OSError):
                 while shown:
-                    shown = shown[os.write(destination, shown):]
+                    shown = shown[os.write(destination, shown) :]

@@ -79,22 +79,49 @@ def _crash_before_commit(layout: Layout) -> Faults:
 def _unreplicated_tail(layout: Layout) -> Faults:
     cut, death = f"{layout.prefix}cut", f"{layout.prefix}death"
     return [
-        {"kind": "cut-roles", "name": cut, **_at(_output("producing", layout)), "target": "here", "others": "brokers",
-         "duration": "500ms"},
+        {
+            "kind": "cut-roles",
+            "name": cut,
+            **_at(_output("producing", layout)),
+            "target": "here",
+            "others": "brokers",
+            "duration": "500ms",
+        },
         # Without power, the host does not deliver the rest of its responses to the followers either.
-        {"kind": "power-loss", "name": death, **_after(cut, "began", "499ms"), "target": f"struck {cut}",
-         "duration": "8s"},
+        {
+            "kind": "power-loss",
+            "name": death,
+            **_after(cut, "began", "499ms"),
+            "target": f"struck {cut}",
+            "duration": "8s",
+        },
         # The host resets the old connections when it is back. Otherwise clients would wait for their request timeout.
-        {"kind": "reset", **_after(death, "ended", "1ms"), "target": f"struck {cut}", "others": "clients"}]
+        {"kind": "reset", **_after(death, "ended", "1ms"), "target": f"struck {cut}", "others": "clients"},
+    ]
 
 
 def _rolling_restart(layout: Layout) -> Faults:
     """Each broker waits until the one before it is back in an ISR."""
     return [
-        {"kind": "shutdown", "name": f"{layout.prefix}{place}", "target": f"node {broker}", "duration": "1500ms",
-         **({"at_point": {"point": "broker.isr-committed", "after": f"{layout.prefix}{place - 1}", "delay": "300ms"}}
-            if place else _at("working"))}
-        for place, broker in enumerate(layout.brokers)]
+        {
+            "kind": "shutdown",
+            "name": f"{layout.prefix}{place}",
+            "target": f"node {broker}",
+            "duration": "1500ms",
+            **(
+                {
+                    "at_point": {
+                        "point": "broker.isr-committed",
+                        "after": f"{layout.prefix}{place - 1}",
+                        "delay": "300ms",
+                    }
+                }
+                if place
+                else _at("working")
+            ),
+        }
+        for place, broker in enumerate(layout.brokers)
+    ]
 
 
 def _has_rebalanced(events: Sequence[Event]) -> bool:
@@ -107,45 +134,96 @@ def _has_rebalanced(events: Sequence[Event]) -> bool:
 
 SCENARIOS = {
     "lost-ack": Scenario(
-        "A write is appended, and its acknowledgement is lost.", "produce with acks=1 or acks=all",
+        "A write is appended, and its acknowledgement is lost.",
+        "produce with acks=1 or acks=all",
         lambda layout: [
-            {"kind": "reset", **_at(_output("acknowledged", layout)), "target": "here", "others": "clients"}],
-        requires=PRODUCING),
+            {"kind": "reset", **_at(_output("acknowledged", layout)), "target": "here", "others": "clients"}
+        ],
+        requires=PRODUCING,
+    ),
     "unreplicated-tail": Scenario(
-        "A leader is cut off from its followers, takes writes, and dies.", "produce", _unreplicated_tail,
-        aftermath_us=9_000_000, requires=PRODUCING),
+        "A leader is cut off from its followers, takes writes, and dies.",
+        "produce",
+        _unreplicated_tail,
+        aftermath_us=9_000_000,
+        requires=PRODUCING,
+    ),
     "leader-crash": Scenario(
-        "A leader is killed while the application writes or reads.", "produce or fetch a record",
-        lambda layout: [{"kind": "kill", **_at("working"), "target": "here", "duration": "4s"}]),
+        "A leader is killed while the application writes or reads.",
+        "produce or fetch a record",
+        lambda layout: [{"kind": "kill", **_at("working"), "target": "here", "duration": "4s"}],
+    ),
     "rolling-restart": Scenario(
-        "All brokers are restarted, one after another.", "produce or fetch, and run for 3 s for each broker",
-        _rolling_restart, takes_time=True),
+        "All brokers are restarted, one after another.",
+        "produce or fetch, and run for 3 s for each broker",
+        _rolling_restart,
+        takes_time=True,
+    ),
     "coordinator-failover": Scenario(
-        "A group's coordinator is killed during an offset commit.", "commit an offset",
+        "A group's coordinator is killed during an offset commit.",
+        "commit an offset",
         lambda layout: [{"kind": "kill", **_at("committing"), "target": "here", "duration": "4s"}],
-        requires=COMMITTING),
+        requires=COMMITTING,
+    ),
     "rebalance": Scenario(
         "Another instance starts while the first processes records.",
         "consume in a group until a second instance has joined",
-        lambda layout: [{"kind": "kill", "at": "0s", "target": f"node {layout.hosts[-1]}", "duration": _LONGEST,
-                         "until": {"point": "application:fetched"}}], 2, _has_rebalanced, requires=GROUPS),
+        lambda layout: [
+            {
+                "kind": "kill",
+                "at": "0s",
+                "target": f"node {layout.hosts[-1]}",
+                "duration": _LONGEST,
+                "until": {"point": "application:fetched"},
+            }
+        ],
+        2,
+        _has_rebalanced,
+        requires=GROUPS,
+    ),
     "crash-before-commit": Scenario(
-        "An instance is killed after a write, and restarted.", "produce with acks=1 or acks=all, or commit an offset",
-        _crash_before_commit, requires=WRITING, kills=True),
+        "An instance is killed after a write, and restarted.",
+        "produce with acks=1 or acks=all, or commit an offset",
+        _crash_before_commit,
+        requires=WRITING,
+        kills=True,
+    ),
     "crash-after-commit": Scenario(
-        "An instance is killed after an offset commit, and restarted.", "commit an offset",
+        "An instance is killed after an offset commit, and restarted.",
+        "commit an offset",
         lambda layout: [{"kind": "kill", **_at("committed"), "target": "peer", "duration": "200ms"}],
-        requires=COMMITTING, kills=True),
+        requires=COMMITTING,
+        kills=True,
+    ),
     "zombie": Scenario(
         "An instance is paused with records in hand until its session has expired. Another takes over.",
         f"consume in a group, with a session timeout below {_LONGEST}",
-        lambda layout: [{"kind": "pause", **_at("fetched", delay="50ms"), "target": "peer", "duration": _LONGEST,
-                         "until": {"point": "observed:group-member-expired", "delay": "3s"}}], 2, requires=GROUPS),
+        lambda layout: [
+            {
+                "kind": "pause",
+                **_at("fetched", delay="50ms"),
+                "target": "peer",
+                "duration": _LONGEST,
+                "until": {"point": "observed:group-member-expired", "delay": "3s"},
+            }
+        ],
+        2,
+        requires=GROUPS,
+    ),
     "transaction-timeout": Scenario(
         "An instance is paused in a transaction until the coordinator has aborted it.",
         f"produce in a transaction, with a transaction timeout below {_LONGEST}",
-        lambda layout: [{"kind": "pause", **_at("acknowledged-in-transaction"), "target": "peer", "duration": _LONGEST,
-                         "until": {"point": "transaction.timed-out", "delay": "500ms"}}], requires=TRANSACTIONS),
+        lambda layout: [
+            {
+                "kind": "pause",
+                **_at("acknowledged-in-transaction"),
+                "target": "peer",
+                "duration": _LONGEST,
+                "until": {"point": "transaction.timed-out", "delay": "500ms"},
+            }
+        ],
+        requires=TRANSACTIONS,
+    ),
 }
 
 

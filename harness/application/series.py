@@ -77,8 +77,11 @@ def run_series(plan: Plan, schedules: Sequence[Schedule]) -> list[Outcome]:
 
 def _has_only_missed_faults(outcome: Outcome) -> bool:
     data = outcome.result.data if outcome.result is not None and outcome.verdict == "unknown" else None
-    return data is not None and outcome.name in data["application"]["missed_scenarios"] and all(
-        gap["kind"] == GapKind.FAULT_MISSED for gap in data["gaps"])
+    return (
+        data is not None
+        and outcome.name in data["application"]["missed_scenarios"]
+        and all(gap["kind"] == GapKind.FAULT_MISSED for gap in data["gaps"])
+    )
 
 
 class _Series:
@@ -126,8 +129,11 @@ class _Series:
                     cluster.course.gaps.append(Gap(GapKind.UNFINISHED, "interrupted before the command had ended"))
                     self.is_interrupted = True
             result = cluster.result(progress)
-            if twin is not None and result.verdict == "valid" and (
-                    why := disagreement(cluster.course, twin, result.outputs())):
+            if (
+                twin is not None
+                and result.verdict == "valid"
+                and (why := disagreement(cluster.course, twin, result.outputs()))
+            ):
                 cluster.course.gaps.append(Gap(GapKind.NOT_CHECKED, why))
                 result = cluster.check_again(progress)
             progress.begin("storing the run")
@@ -146,7 +152,8 @@ class _Series:
                 supervisor.start()
                 if not supervisor.wait(self._plan.timeout_us / 1_000_000):
                     supervisor.failures.append(
-                        f"the command had not ended after {duration(self._plan.timeout_us)}; raise --timeout")
+                        f"the command had not ended after {duration(self._plan.timeout_us)}; raise --timeout"
+                    )
             finally:
                 supervisor.close()
             if supervisor.failures:
@@ -173,6 +180,8 @@ class _Series:
         if plan.duration_us is None:
             late = duration(plan.timeout_us)
             supervisor.failures.append(
-                f"the command had not caught up after {late}; raise --timeout" if plan.until_caught_up else
-                f"the command had not ended after {late}; give a service --until-caught-up or a --duration, or raise "
-                "--timeout")
+                f"the command had not caught up after {late}; raise --timeout"
+                if plan.until_caught_up
+                else f"the command had not ended after {late}; give a service --until-caught-up or a --duration, or raise "
+                "--timeout"
+            )

@@ -33,8 +33,14 @@ _NULL_STRING = struct.pack(">h", -1)
 _BATCH_RECORDS, _BATCH_BYTES = 1_000, 500_000
 _ATTEMPT_S, _BACKOFF_S, _PATIENCE_S = 5, 0.05, 60
 #: No retry helps against these errors.
-_FINAL_ERRORS = ("MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE", "INVALID_RECORD", "INVALID_TOPIC_EXCEPTION",
-                 "OUT_OF_ORDER_SEQUENCE_NUMBER", "TOPIC_AUTHORIZATION_FAILED")
+_FINAL_ERRORS = (
+    "MESSAGE_TOO_LARGE",
+    "RECORD_LIST_TOO_LARGE",
+    "INVALID_RECORD",
+    "INVALID_TOPIC_EXCEPTION",
+    "OUT_OF_ORDER_SEQUENCE_NUMBER",
+    "TOPIC_AUTHORIZATION_FAILED",
+)
 
 
 class Record(NamedTuple):
@@ -50,8 +56,13 @@ class Record(NamedTuple):
 def new_record(key: Data, value: Data, headers: Headers = ()) -> ClientRecord:
     """Return a record for `Writer.write`. Raises InputError."""
     pairs = headers.items() if isinstance(headers, Mapping) else headers
-    return ClientRecord(0, time.time_ns() // 1_000_000, _bytes(key), _bytes(value),
-                        tuple((name.encode(), _bytes(data)) for name, data in pairs))
+    return ClientRecord(
+        0,
+        time.time_ns() // 1_000_000,
+        _bytes(key),
+        _bytes(value),
+        tuple((name.encode(), _bytes(data)) for name, data in pairs),
+    )
 
 
 class Writer:
@@ -101,17 +112,35 @@ class Writer:
             leader = execution.newest_leader(f"{topic}-{index}")
         if self._producer is None:
             code, producer_id, epoch = struct.unpack(
-                ">4xhqh", self._ask(leader, _INIT_PRODUCER_ID, _NULL_STRING + struct.pack(">i", -1)))
+                ">4xhqh", self._ask(leader, _INIT_PRODUCER_ID, _NULL_STRING + struct.pack(">i", -1))
+            )
             _check(topic, code)
             self._producer = producer_id, epoch
             self._sequences.clear()
-        batch = encoded(BatchHeader(
-            last_offset_delta=len(records) - 1, base_timestamp_ms=records[0].timestamp_ms,
-            max_timestamp_ms=max(record.timestamp_ms for record in records), producer_id=self._producer[0],
-            producer_epoch=self._producer[1], base_sequence=self._sequences[topic, index]), records)
-        response = self._ask(leader, _PRODUCE, b"".join((
-            _NULL_STRING, struct.pack(">hii", -1, _ATTEMPT_S * 1000, 1), _string(topic),
-            struct.pack(">iii", 1, index, len(batch)), batch)))
+        batch = encoded(
+            BatchHeader(
+                last_offset_delta=len(records) - 1,
+                base_timestamp_ms=records[0].timestamp_ms,
+                max_timestamp_ms=max(record.timestamp_ms for record in records),
+                producer_id=self._producer[0],
+                producer_epoch=self._producer[1],
+                base_sequence=self._sequences[topic, index],
+            ),
+            records,
+        )
+        response = self._ask(
+            leader,
+            _PRODUCE,
+            b"".join(
+                (
+                    _NULL_STRING,
+                    struct.pack(">hii", -1, _ATTEMPT_S * 1000, 1),
+                    _string(topic),
+                    struct.pack(">iii", 1, index, len(batch)),
+                    batch,
+                )
+            ),
+        )
         _check(topic, struct.unpack_from(">4x8xh", response, len(_string(topic)))[0])
 
     def _ask(self, broker_id: int, api: tuple[int, int], body: bytes) -> bytes:
@@ -119,8 +148,10 @@ class Writer:
         with self._server.locked() as execution:
             instance = next((host.index for host in execution.hosts if host.running and not host.paused), 0)
         request = struct.pack(">hhi", *api, 0) + _string(OWN_CLIENT_ID) + body
-        with (socket.create_connection(self._server.address(instance, broker_id), _ATTEMPT_S) as connection,
-              connection.makefile("rb") as responses):
+        with (
+            socket.create_connection(self._server.address(instance, broker_id), _ATTEMPT_S) as connection,
+            connection.makefile("rb") as responses,
+        ):
             connection.sendall(struct.pack(">i", len(request)) + request)
             length = int.from_bytes(responses.read(4))
             response = responses.read(length)
@@ -131,14 +162,20 @@ class Writer:
 
 def read_topic(server: WireServer, topic: str) -> list[Record]:
     """Return the committed records, partition after partition. Raises InputError if one stays without a leader."""
+
     def read() -> list[Record]:
         with server.locked() as execution:
             if not execution.cluster.running_brokers():
                 raise LookupError("no broker is running")
-            logs = [list(execution.committed_batches(f"{topic}-{index}"))
-                    for index in range(_partitions(execution, topic))]
-        return [record for index, log in enumerate(logs) for batch in _without_undecided_and_aborted(log)
-                for record in _records_of(execution, index, batch)]
+            logs = [
+                list(execution.committed_batches(f"{topic}-{index}")) for index in range(_partitions(execution, topic))
+            ]
+        return [
+            record
+            for index, log in enumerate(logs)
+            for batch in _without_undecided_and_aborted(log)
+            for record in _records_of(execution, index, batch)
+        ]
 
     return _patiently(topic, read)
 
@@ -163,8 +200,9 @@ def _records_of(execution: WireExecution, partition: int, batch: RecordBatch) ->
 
 def _partitions(execution: WireExecution, topic: str) -> int:
     images = [broker.image for broker in execution.cluster.running_brokers().values()]
-    return max((len(list(image.topic_partitions(image.topics[topic]))) for image in images if topic in image.topics),
-               default=0)
+    return max(
+        (len(list(image.topic_partitions(image.topics[topic]))) for image in images if topic in image.topics), default=0
+    )
 
 
 def _batches(records: list[ClientRecord]) -> Iterator[list[ClientRecord]]:
@@ -186,8 +224,9 @@ def _patiently(topic: str, attempt: Callable[[], T]) -> T:
             return attempt()
         except (LookupError, OSError) as error:
             if time.monotonic() > deadline:
-                raise InputError(f"topic {topic}: not available for {_PATIENCE_S} s: {error}; end the faults "
-                                 "first") from None
+                raise InputError(
+                    f"topic {topic}: not available for {_PATIENCE_S} s: {error}; end the faults first"
+                ) from None
         time.sleep(_BACKOFF_S)
 
 

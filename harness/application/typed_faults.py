@@ -33,5 +33,8 @@ def _value(name: str, text: str) -> Any:
         return list(map(int, text.split(",")))
     if name == "other" and text.isdecimal():
         return f"node {text}"
-    return int(text) if re.fullmatch(r"-?\d{1,18}", text) and name != "topic" else (
-        {"true": True, "false": False}.get(text, text))
+    return (
+        int(text)
+        if re.fullmatch(r"-?\d{1,18}", text) and name != "topic"
+        else ({"true": True, "false": False}.get(text, text))
+    )

@@ -70,8 +70,18 @@ class ApplicationResult:
         """
         run, data = self._run, self.data
         data["application"]["has_records"] = with_records
-        kept = data if with_records else {**data, "application": {**data["application"], "output": []}, "violations": [
-            {field: value for field, value in one.items() if field not in _PRIVATE} for one in data["violations"]]}
+        kept = (
+            data
+            if with_records
+            else {
+                **data,
+                "application": {**data["application"], "output": []},
+                "violations": [
+                    {field: value for field, value in one.items() if field not in _PRIVATE}
+                    for one in data["violations"]
+                ],
+            }
+        )
         try:
             with RunWriter(store, f"{name}-{run.spec.seed}", run.spec.to_data()) as writer:
                 writer.history(run.header, run.events)
@@ -79,8 +89,10 @@ class ApplicationResult:
                     writer.add(RECORDING, partial(write_recording, self._execution.recording))
                 directory = writer.finish(kept, "fencepost replay" if with_records else "fencepost check")
             replay = output.replay_line(str(directory))
-            stored = {"run_directory": str(directory),
-                      "replay": replay if with_records else replay.replace(" replay ", " check ", 1)}
+            stored = {
+                "run_directory": str(directory),
+                "replay": replay if with_records else replay.replace(" replay ", " check ", 1),
+            }
             data |= stored
             write_report(CheckedRun(directory, kept | stored, run.header, run.events))
         except FencepostError as error:
@@ -92,24 +104,37 @@ class ApplicationResult:
 
     def _details(self) -> list[tuple[str, list[str]]]:
         violations, about = self.data["violations"], self.data["application"]
-        with_keys = [one for one in violations if one.get("keys")][:output.MAX_SHOWN]
+        with_keys = [one for one in violations if one.get("keys")][: output.MAX_SHOWN]
         return [
             ("keys", [f"{one['rule']}: " * (len(violations) > 1) + ", ".join(one["keys"]) for one in with_keys]),
             ("verify", [line for one in violations for line in one.get("output", ())]),
-            ("output", about["output"][-_OUTPUT_LINES:] if violations or about["failures"] else [])]
+            ("output", about["output"][-_OUTPUT_LINES:] if violations or about["failures"] else []),
+        ]
 
     def print(self, page: Printer, verbose: bool = False) -> None:
         """Print the verdict, what was checked, and where the run is stored."""
         data, about = self.data, self.data["application"]
         # The chain of a violation is about the cluster. For the application, the message has the cause.
-        violations = [one if verbose or one["checker"] != Application.name else {**one, "steps": [], "because": []}
-                      for one in data["violations"]]
+        violations = [
+            one if verbose or one["checker"] != Application.name else {**one, "steps": [], "because": []}
+            for one in data["violations"]
+        ]
         # A scenario's own gap says more than that of its faults.
-        gaps = [gap.removeprefix(f"{Application.name}: ") for gap in data["evidence"]["gaps"]
-                if not (about["missed_scenarios"] and gap.startswith(RequestedFaults.name))]
-        output.print_verdict(page, {
-            **data, "violations": violations, "evidence": {**data["evidence"], "gaps": gaps},
-            "checkers": [one for one in data["checkers"] if one["checker"] != Application.name]}, verbose)
+        gaps = [
+            gap.removeprefix(f"{Application.name}: ")
+            for gap in data["evidence"]["gaps"]
+            if not (about["missed_scenarios"] and gap.startswith(RequestedFaults.name))
+        ]
+        output.print_verdict(
+            page,
+            {
+                **data,
+                "violations": violations,
+                "evidence": {**data["evidence"], "gaps": gaps},
+                "checkers": [one for one in data["checkers"] if one["checker"] != Application.name],
+            },
+            verbose,
+        )
         for label, lines in self._details():
             page.listed(label, lines, 2)
         page.listed("note", about["notes"], 2)
@@ -117,9 +142,14 @@ class ApplicationResult:
         restarts = f"; {count(about['restarts'], 'restart')} of the application" if about["restarts"] else ""
         page.listed("faults", [(", ".join(about["faults"]) or "none were injected") + restarts], 2)
         page.listed("not checked", ["; ".join(about["not_checked"])] if about["not_checked"] else [], 2)
-        page.listed("records", [
-            f"{about['acknowledged']:,} acknowledged, {count(about['unacknowledged_batches'], 'batch')} without "
-            f"acknowledgement, {count(about['commits'], 'offset commit')}"], 2)
+        page.listed(
+            "records",
+            [
+                f"{about['acknowledged']:,} acknowledged, {count(about['unacknowledged_batches'], 'batch')} without "
+                f"acknowledgement, {count(about['commits'], 'offset commit')}"
+            ],
+            2,
+        )
         if data["run_directory"] is not None:
             holds = " (holds the application's records; --no-records leaves them out)" if about["has_records"] else ""
             page.listed("stored", [data["run_directory"] + holds], 2)
@@ -150,18 +180,33 @@ def check_application(
         violation["keys"] = keys_of(execution, course, records.get(violation["message"], ()))
         if violation["rule"] == VERIFIED.name and course.verification is not None:
             violation["output"] = course.verification.output
-    answers = [event for event in events[course.first_event:course.last_event] if event.type != INVOKE
-               and event.f in ("app-produce", "app-commit") and event.value["client_id"] != OWN_CLIENT_ID]
+    answers = [
+        event
+        for event in events[course.first_event : course.last_event]
+        if event.type != INVOKE
+        and event.f in ("app-produce", "app-commit")
+        and event.value["client_id"] != OWN_CLIENT_ID
+    ]
     produces = [event for event in answers if event.f == "app-produce"]
     about = {
-        "pipelines": course.pipelines, "allow": course.allow, "expect": course.expect,
-        "scenarios": [name for name, _ in course.scenarios], "missed_scenarios": missed,
-        "faults": list(run.coverage.faults), "notes": [note for note in own.notes if note not in own.gaps],
-        "checked": own.covered, "not_checked": own.not_covered, "failures": course.failures, "output": course.output,
+        "pipelines": course.pipelines,
+        "allow": course.allow,
+        "expect": course.expect,
+        "scenarios": [name for name, _ in course.scenarios],
+        "missed_scenarios": missed,
+        "faults": list(run.coverage.faults),
+        "notes": [note for note in own.notes if note not in own.gaps],
+        "checked": own.covered,
+        "not_checked": own.not_covered,
+        "failures": course.failures,
+        "output": course.output,
         "restarts": course.restarts,
         "acknowledged": sum(event.value["count"] for event in produces if event.type == OK),
         "unacknowledged_batches": sum(event.type != OK for event in produces),
         "commits": sum(event.f == "app-commit" and event.type == OK for event in answers),
-        "requests": execution.gateway.requests.total(), "max_lag_us": lag.max_us, "stalled_us": lag.skipped_us}
+        "requests": execution.gateway.requests.total(),
+        "max_lag_us": lag.max_us,
+        "stalled_us": lag.skipped_us,
+    }
     data |= {"application": about, "run_directory": None, "replay": None, "unstored": None}
     return ApplicationResult(data, run, execution, course)

@@ -67,12 +67,12 @@ class ProgressWatch:
     def _read(self, execution: WireExecution) -> bool:
         """Pass on the new events and the current logs. Return whether each partition with records has a leader."""
         reader, events, cluster = self._reader, execution.recorder.events, execution.cluster
-        for event in events[self._events:]:
+        for event in events[self._events :]:
             if event.f in reader.CONSUMES or event.type == FAULT:
                 reader.take(event)
             if event.f in ("app-produce", "app-fetch", "app-assignment") and reader.is_own(event):
                 self._active_us = event.time_us
-        self._healed_us += [one.time_us for one in execution.inputs[self._inputs:] if one.kind == Kind.END_FAULTS]
+        self._healed_us += [one.time_us for one in execution.inputs[self._inputs :] if one.kind == Kind.END_FAULTS]
         self._events, self._inputs = len(events), len(execution.inputs)
         written = [key for key, each in reader.partitions.items() if each.sends and not each.is_deleted]
         logs = list(current_logs(cluster, written, is_final=False))
@@ -82,8 +82,11 @@ class ProgressWatch:
 
     def _next_fault_us(self, execution: WireExecution) -> int | None:
         """Return when the last fault that has not begun is due: 0 if it waits for a point. None without one."""
-        waiting = [fault.get("at_us") or 0 for index, fault in enumerate(execution.spec.faults or ())
-                   if index not in self._reader.faults and index not in self._course.refused]
+        waiting = [
+            fault.get("at_us") or 0
+            for index, fault in enumerate(execution.spec.faults or ())
+            if index not in self._reader.faults and index not in self._course.refused
+        ]
         return max(waiting, default=None) if not self._healed_us else None
 
     def _assess(self, progress: Progress, group: str | None, has_all_logs: bool, next_fault_us: int | None) -> Status:
@@ -93,13 +96,20 @@ class ProgressWatch:
         ends_us = [end_us for one in reader.faults.values() if (end_us := end_of(one, reader)) < now_us + _ENDLESS_US]
         healed_us, limit = max([next_fault_us or 0, *ends_us]), rough_duration(progress.limit_us)
         words = (
-            "waiting for the faults to end" if healed_us > now_us else
-            f"group {behind[0].group.name} has {count(behind[0].left, 'record')} left; it may pause for {limit}"
-            if behind else
-            f"waiting for group {group} to join or to commit" if group is not None and not standings else
-            f"a producer has not succeeded since the faults; it may take {limit}" if progress.is_writing else
-            "waiting for a group to get its partitions" if any(not one.is_assigned for one in standings) else
-            "waiting for the application to read or write" if not self._active_us or not has_all_logs else "")
+            "waiting for the faults to end"
+            if healed_us > now_us
+            else f"group {behind[0].group.name} has {count(behind[0].left, 'record')} left; it may pause for {limit}"
+            if behind
+            else f"waiting for group {group} to join or to commit"
+            if group is not None and not standings
+            else f"a producer has not succeeded since the faults; it may take {limit}"
+            if progress.is_writing
+            else "waiting for a group to get its partitions"
+            if any(not one.is_assigned for one in standings)
+            else "waiting for the application to read or write"
+            if not self._active_us or not has_all_logs
+            else ""
+        )
         self._done_us = None if words else self._done_us or now_us
         quiet_us = now_us - max(self._active_us, healed_us)
         has_offsets = bool(standings) and all(one.partitions and one not in progress.unseen for one in standings)
@@ -107,7 +117,8 @@ class ProgressWatch:
         if next_fault_us is not None:
             wanted_us = max(wanted_us, _PATIENCE_US)
         is_done = self._done_us is not None and (
-            quiet_us >= wanted_us or (has_offsets and now_us - self._done_us >= _PATIENCE_US))
+            quiet_us >= wanted_us or (has_offsets and now_us - self._done_us >= _PATIENCE_US)
+        )
         quiet = f"it counts as done after {rough_duration(wanted_us)} without a read or a write"
         return Status(is_done, bool(progress.stalls), words or quiet)
 
@@ -116,6 +127,7 @@ class ProgressWatch:
         topics = self._reader.facts.topics
         visible = {topic for sources, sinks in topics if sinks for topic in sources}
         is_hidden = bool(progress.unread) or any(
-            each.topic not in visible for one in progress.unseen for each in one.partitions)
+            each.topic not in visible for one in progress.unseen for each in one.partitions
+        )
         written = sum(self._reader.count_in(sinks) for _, sinks in topics)
         return progress.limit_us if is_hidden or written < len(self._course.input_ids or ()) else _QUIET_US

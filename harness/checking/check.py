@@ -41,8 +41,10 @@ from fencepost.histories.pairing import FAIL, Call, Clock, has_only_session_orde
 #: The number of lines between two checks of the limits.
 _LINES_PER_CHECK = 1_000
 _FRACTIONAL_STALENESS = re.compile(r"\s*staleness\s*=\s*([0-9]{0,20}\.[0-9]{1,20})\s*")
-_NO_TIMES = ("this format has no times, so real-time order was not checked; choose a level without it, such as "
-             "--option consistency_models=strong-session-serializable")
+_NO_TIMES = (
+    "this format has no times, so real-time order was not checked; choose a level without it, such as "
+    "--option consistency_models=strong-session-serializable"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,8 +116,17 @@ def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = N
     options = _check_options(request)
     watched = _ReportingBudget(budget, watch)
     reading = ReadContext(request.names, lambda: watched.spend(0), initial=request.initial)
-    outcome = _PartialReport({"model": request.model, "history": request.name, "operations": 0, "engine": "none",
-                        "violations": [], "words": "", "notes": []})
+    outcome = _PartialReport(
+        {
+            "model": request.model,
+            "history": request.name,
+            "operations": 0,
+            "engine": "none",
+            "violations": [],
+            "words": "",
+            "notes": [],
+        }
+    )
     ended = ""
     try:
         _check(request, options, reading, watched, watch, outcome)
@@ -125,14 +136,17 @@ def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = N
         ended = "the system has no more memory for this process"
     except HistoryError as error:
         if outcome.is_read and reading.usual_model not in (None, request.model):
-            raise HistoryError(f"{request.name}: this format does not fit the model {request.model}; use --model "
-                               f"{reading.usual_model}") from None
+            raise HistoryError(
+                f"{request.name}: this format does not fit the model {request.model}; use --model {reading.usual_model}"
+            ) from None
         raise HistoryError(f"{request.name} {error}" if str(error).startswith("line ") else str(error)) from None
     except Exception as error:
         if isinstance(error, FencepostError) or os.environ.get("FENCEPOST_TRACEBACK"):
             raise
-        ended = (f"the checker raised {type(error).__name__}: {str(error)[:200]} (FENCEPOST_TRACEBACK=1 shows where; "
-                 "please report it)")
+        ended = (
+            f"the checker raised {type(error).__name__}: {str(error)[:200]} (FENCEPOST_TRACEBACK=1 shows where; "
+            "please report it)"
+        )
     if ended and outcome.violated:
         outcome.data["words"] = "a violation was found, but the check ended before it could be explained"
     if ended:
@@ -144,8 +158,12 @@ def run_check(request: CheckRequest, budget: Budget, watch: ProgressListener = N
         data["words"] = "\n".join(map(printable, reasons))
     printed = data["words"].splitlines()
     notes = [note for note in reasons if ended or printable(note) not in printed] + reading.notes + data["notes"]
-    return {"verdict": decide(outcome.violated, evidence), **data, "notes": [*dict.fromkeys(notes)],
-            "evidence": {**evidence.to_json(), "gaps": reasons}}
+    return {
+        "verdict": decide(outcome.violated, evidence),
+        **data,
+        "notes": [*dict.fromkeys(notes)],
+        "evidence": {**evidence.to_json(), "gaps": reasons},
+    }
 
 
 def lines_as_checked(request: CheckRequest) -> list[HistoryOp]:
@@ -164,8 +182,12 @@ def _lines(request: CheckRequest, reading: ReadContext) -> Iterator[HistoryOp]:
 
 
 def _check(
-    request: CheckRequest, options: dict[str, Any], reading: ReadContext, budget: Budget, watch: ProgressListener,
-        outcome: _PartialReport
+    request: CheckRequest,
+    options: dict[str, Any],
+    reading: ReadContext,
+    budget: Budget,
+    watch: ProgressListener,
+    outcome: _PartialReport,
 ) -> None:
     with _gc_disabled():
         watch.begin("reading", "lines")
@@ -184,8 +206,11 @@ def _check_options(request: CheckRequest) -> dict[str, Any]:
         raise InputError("--engine compiled: it was not built here; install with a C compiler, or remove --engine")
     if request.model not in MODELS:
         model = anomaly_models()[request.model]
-        bounds = [found for text in request.options
-                  if "staleness" in model.options and (found := _FRACTIONAL_STALENESS.fullmatch(text))]
+        bounds = [
+            found
+            for text in request.options
+            if "staleness" in model.options and (found := _FRACTIONAL_STALENESS.fullmatch(text))
+        ]
         options = model.read_options(text for text in request.options if all(text != found[0] for found in bounds))
         if bounds:
             options["staleness"] = Decimal(bounds[-1][1])
@@ -258,20 +283,28 @@ def _linearizability(
         operations = MODELS[request.model].read.read(calls, reading, request.per_key)
     outcome.evidence = evidence_of(operations, model, operations.failed)
     if reading.has_not_found_read and request.model in ("register", "cas-register") and _nil_after_write(operations):
-        outcome.evidence.gap(f"a read found nothing after a write had returned, but in {request.model} a read of nil "
-                             "matches any value; use --model etcd, where nil is a value")
+        outcome.evidence.gap(
+            f"a read found nothing after a write had returned, but in {request.model} a read of nil "
+            "matches any value; use --model etcd, where nil is a value"
+        )
     analysis = linearizable(
-        operations, model, per_key=not whole, budget=budget, engine=request.engine, require_evidence=False)
+        operations, model, per_key=not whole, budget=budget, engine=request.engine, require_evidence=False
+    )
     outcome.violated = analysis.verdict == INVALID
     if calls and (calls[0].clock.unit > 1 or reading.time_scale != 1):
         written = partial(_written_time, calls[0].clock, reading)
         analysis.counterexamples[:] = [
-            (part, _with_history_times(counterexample, written)) for part, counterexample in analysis.counterexamples]
+            (part, _with_history_times(counterexample, written)) for part, counterexample in analysis.counterexamples
+        ]
     outcome.evidence.gap(*(f"undecided within {undecided.reason}" for undecided in analysis.undecided))
     data = analysis.to_json()
     del data["verdict"]
-    outcome.data |= {**data, "words": analysis.explain() if request.explain else analysis.words(),
-                     "operations": len(calls), "judged": analysis.operations}
+    outcome.data |= {
+        **data,
+        "words": analysis.explain() if request.explain else analysis.words(),
+        "operations": len(calls),
+        "judged": analysis.operations,
+    }
 
 
 def _nil_after_write(operations: Sequence[Operation]) -> bool:
@@ -280,8 +313,10 @@ def _nil_after_write(operations: Sequence[Operation]) -> bool:
     for one in operations:
         if one.f == "write" and one.ret is not None and one.argument is not None:
             written[one.key] = min(one.ret, written.get(one.key, one.ret))
-    return any(one.f == "read" and one.ret is not None and one.result is None
-               and written.get(one.key, one.call) < one.call for one in operations)
+    return any(
+        one.f == "read" and one.ret is not None and one.result is None and written.get(one.key, one.call) < one.call
+        for one in operations
+    )
 
 
 def _written_time(clock: Clock, reading: ReadContext, moment: int) -> int:
@@ -297,13 +332,18 @@ def _with_history_times(value: Any, written: Callable[[int], int]) -> Any:
         return tuple([_with_history_times(part, written) for part in value])
     if isinstance(value, Counterexample | Frontier):
         return replace(
-            value, **{one.name: _with_history_times(getattr(value, one.name), written) for one in fields(value)})
+            value, **{one.name: _with_history_times(getattr(value, one.name), written) for one in fields(value)}
+        )
     return value
 
 
 def _anomalies(
-    request: CheckRequest, calls: list[Call], options: dict[str, Any], reading: ReadContext, budget: Budget,
-    outcome: _PartialReport
+    request: CheckRequest,
+    calls: list[Call],
+    options: dict[str, Any],
+    reading: ReadContext,
+    budget: Budget,
+    outcome: _PartialReport,
 ) -> None:
     with _gc_disabled():
         calls = interpret_calls(calls, reading, request.per_key, fields_read(request.model, options))
@@ -319,6 +359,9 @@ def _anomalies(
     del data["verdict"]
     anomalies = data.pop("anomalies")
     outcome.data |= {
-        **data, "engine": "inference", "words": report.words(),
+        **data,
+        "engine": "inference",
+        "words": report.words(),
         "violations": [anomaly for anomaly in anomalies if anomaly["allowed"] is None],
-        "allowed": [anomaly for anomaly in anomalies if anomaly["allowed"] is not None]}
+        "allowed": [anomaly for anomaly in anomalies if anomaly["allowed"] is not None],
+    }

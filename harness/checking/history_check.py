@@ -44,11 +44,21 @@ class HistoryResult:
 
 
 def check_history(
-    path: Path | str, model: str, *, format: str | None = None, per_key: bool | None = None,  # noqa: A002
-    initial: Any = None, only: Iterable[str] = (), fields: Mapping[str, str] | None = None,
-    functions: Mapping[str, str] | None = None, options: Iterable[str] | Mapping[str, Any] = (),
-    engine: Engine = "auto", timeout_s: float | None = TIMEOUT_S, memory_bytes: int | None = MEMORY_BYTES,
-    explain: bool = False, watch: ProgressListener = NO_PROGRESS,
+    path: Path | str,
+    model: str,
+    *,
+    format: str | None = None,
+    per_key: bool | None = None,  # noqa: A002
+    initial: Any = None,
+    only: Iterable[str] = (),
+    fields: Mapping[str, str] | None = None,
+    functions: Mapping[str, str] | None = None,
+    options: Iterable[str] | Mapping[str, Any] = (),
+    engine: Engine = "auto",
+    timeout_s: float | None = TIMEOUT_S,
+    memory_bytes: int | None = MEMORY_BYTES,
+    explain: bool = False,
+    watch: ProgressListener = NO_PROGRESS,
 ) -> HistoryResult:
     """Read a history in any format, and check it against a model that `fencepost check --models` lists.
 
@@ -63,8 +73,17 @@ def check_history(
     if isinstance(options, Mapping):
         options = [f"{name}={_option_text(value)}" for name, value in options.items() if value is not None]
     request = CheckRequest(
-        path, model, format, per_key, initial, _texts(only), engine, _texts(options), explain,
-        NameMapping(fields, functions))
+        path,
+        model,
+        format,
+        per_key,
+        initial,
+        _texts(only),
+        engine,
+        _texts(options),
+        explain,
+        NameMapping(fields, functions),
+    )
     started_s = time.monotonic()
     was_frozen = gc.get_freeze_count() > 0
     try:

@@ -12,31 +12,55 @@ if TYPE_CHECKING:
 
 #: Other common names for the models, for suggestions.
 MODEL_SYNONYMS = {
-    "linearizable-register": ("cas-register",), "compare-and-set": ("cas-register",), "cas": ("cas-register",),
-    "key-value": ("kv",), "map": ("kv",), "dict": ("kv",), "lock": ("mutex",), "append": ("list-append",),
-    "elle": ("list-append", "rw-register"), "txn": ("list-append", "rw-register"), "wr": ("rw-register",),
-    "log-append": ("log", "kafka"), "fifo": ("fifo-queue",),
+    "linearizable-register": ("cas-register",),
+    "compare-and-set": ("cas-register",),
+    "cas": ("cas-register",),
+    "key-value": ("kv",),
+    "map": ("kv",),
+    "dict": ("kv",),
+    "lock": ("mutex",),
+    "append": ("list-append",),
+    "elle": ("list-append", "rw-register"),
+    "txn": ("list-append", "rw-register"),
+    "wr": ("rw-register",),
+    "log-append": ("log", "kafka"),
+    "fifo": ("fifo-queue",),
 }
 #: The anomaly models of registers. `_FIELDS` has the extra fields that each anomaly model reads.
-_REGISTERS = ("sequential", "monotonic-reads", "read-your-writes", "monotonic-writes", "writes-follow-reads",
-              "bounded-staleness")
-_FIELDS = {"kafka": ("seek-to-beginning?", "rebalance-log"),
-           **dict.fromkeys(_REGISTERS, ("version", "expected_version")),
-           **dict.fromkeys(("pn-counter", "set-full"), ("final?", "final"))}
+_REGISTERS = (
+    "sequential",
+    "monotonic-reads",
+    "read-your-writes",
+    "monotonic-writes",
+    "writes-follow-reads",
+    "bounded-staleness",
+)
+_FIELDS = {
+    "kafka": ("seek-to-beginning?", "rebalance-log"),
+    **dict.fromkeys(_REGISTERS, ("version", "expected_version")),
+    **dict.fromkeys(("pn-counter", "set-full"), ("final?", "final")),
+}
 #: The models whose verdict does not depend on when operations began.
 _TIMELESS = (*_REGISTERS[:-1], "bank", "long-fork", "unique-ids", "g2")
 #: Names of isolation levels as people say them -> as Elle spells them.
 _LEVEL_SYNONYMS = {
-    "serializability": "serializable", "strict-serializability": "strict-serializable", "si": "snapshot-isolation",
-    "snapshot": "snapshot-isolation", "prefix-consistency": "prefix", "atomic-read": "read-atomic",
-    "committed-read": "read-committed", "causal": "strong-session-causal",
-    "causal-consistency": "strong-session-causal"}
+    "serializability": "serializable",
+    "strict-serializability": "strict-serializable",
+    "si": "snapshot-isolation",
+    "snapshot": "snapshot-isolation",
+    "prefix-consistency": "prefix",
+    "atomic-read": "read-atomic",
+    "committed-read": "read-committed",
+    "causal": "strong-session-causal",
+    "causal-consistency": "strong-session-causal",
+}
 
 
 def model_descriptions() -> list[tuple[str, str]]:
     """Return the name and the one-line description of every model."""
     return [(kind.name, kind.summary) for kind in MODELS.values()] + [
-        (name, model.description) for name, model in anomaly_models().items()]
+        (name, model.description) for name, model in anomaly_models().items()
+    ]
 
 
 def anomaly_models() -> "dict[str, AnomalyModel]":
@@ -53,13 +77,17 @@ def model_name(name: str) -> str:
     theirs = next((theirs for theirs in MODEL_ALIASES if theirs.name == name and theirs.ours), None)
     alias = theirs and f"for the {name} of {theirs.tool} use --model {theirs.ours} ({theirs.remark})"
     if level := _level(name):
-        raise InputError(f"--model {name}: this is an isolation level; use --model rw-register (or list-append) "
-                         f"--option consistency_models={level}" + (f"; {alias}" if alias else ""))
+        raise InputError(
+            f"--model {name}: this is an isolation level; use --model rw-register (or list-append) "
+            f"--option consistency_models={level}" + (f"; {alias}" if alias else "")
+        )
     if alias:
         raise InputError(f"--model {name}: there is no such model; {alias}; `fencepost check --models` lists them all")
     names = [known for known, _ in model_descriptions()]
-    raise InputError(f"--model {name}: there is no such model; "
-                     f"{did_you_mean(name, names, listed_by='fencepost check --models', other_words=MODEL_SYNONYMS)}")
+    raise InputError(
+        f"--model {name}: there is no such model; "
+        f"{did_you_mean(name, names, listed_by='fencepost check --models', other_words=MODEL_SYNONYMS)}"
+    )
 
 
 def _level(name: str) -> str | None:
@@ -88,4 +116,5 @@ def needs_real_time(model: str, options: dict[str, Any]) -> bool:
     if not levels or options.get("linearizable_keys"):
         return model not in _TIMELESS
     return "linearizable" in levels or any(
-        kind.endswith(consistency.REALTIME) for kind in consistency.forbidden(levels, options.get("anomalies", ())))
+        kind.endswith(consistency.REALTIME) for kind in consistency.forbidden(levels, options.get("anomalies", ()))
+    )

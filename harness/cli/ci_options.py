@@ -24,10 +24,13 @@ def _checked(context: click.Context, _: click.Parameter, path: Path | None) -> P
 
 #: The command must call `remove_junit` once it has accepted all arguments.
 junit_option = click.option(
-    "--junit", type=path_type(), metavar="FILE", callback=_checked, help="Also write the verdicts as JUnit XML.")
+    "--junit", type=path_type(), metavar="FILE", callback=_checked, help="Also write the verdicts as JUnit XML."
+)
 dask_option = click.option(
-    "--dask", metavar="ADDRESS|local",
-    help="Run on the Dask cluster with this scheduler. `local` starts --jobs workers on loopback.")
+    "--dask",
+    metavar="ADDRESS|local",
+    help="Run on the Dask cluster with this scheduler. `local` starts --jobs workers on loopback.",
+)
 
 
 @contextlib.contextmanager

@@ -14,9 +14,17 @@ def unmodelled_warnings(options: RunOptions) -> list[str]:
 def caveats(options: RunOptions) -> list[str]:
     """Return lines about all the user's properties that have no effect, those that may matter first."""
     harmless = [name for name in options.not_modelled if name not in options.may_decide and name not in options.plugins]
-    return [*unmodelled_warnings(options), *(f"{what}: {', '.join(unused)}" for what, unused in (
-        ("not modelled (accepted, without effect)", harmless),
-        ("unknown to Kafka (left to plug-ins)", options.plugins)) if unused)]
+    return [
+        *unmodelled_warnings(options),
+        *(
+            f"{what}: {', '.join(unused)}"
+            for what, unused in (
+                ("not modelled (accepted, without effect)", harmless),
+                ("unknown to Kafka (left to plug-ins)", options.plugins),
+            )
+            if unused
+        ),
+    ]
 
 
 def all_notes(cluster: ClusterUnderTest, options: RunOptions) -> tuple[str, ...]:

@@ -55,14 +55,20 @@ class Configuration:
     def without_effect(self) -> list[str]:
         """The properties that are accepted but not modelled."""
         clients = (self.topics, self.old_consumers, self.producers, self.consumers)
-        return [*self.cluster.given.without_effect, *self.ensemble.not_modelled,
-                *(name for given in clients for name in given.without_effect)]
+        return [
+            *self.cluster.given.without_effect,
+            *self.ensemble.not_modelled,
+            *(name for given in clients for name in given.without_effect),
+        ]
 
     @property
     def remarks(self) -> list[str]:
         """Notes for the user, one line each."""
-        return [remark for given in (self.cluster.given, self.ensemble, self.producers, self.consumers)
-                for remark in given.remarks]
+        return [
+            remark
+            for given in (self.cluster.given, self.ensemble, self.producers, self.consumers)
+            for remark in given.remarks
+        ]
 
 
 def describe_cluster(options: dict[str, Any]) -> Description:
@@ -76,8 +82,10 @@ def describe_cluster(options: dict[str, Any]) -> Description:
             raise InputError("--command-config: use it with --bootstrap-server")
         return read_cluster_files(paths)
     if paths:
-        raise InputError(f"{paths[0]}: cannot be used with --bootstrap-server, which reads everything from the "
-                         "cluster; give one of them")
+        raise InputError(
+            f"{paths[0]}: cannot be used with --bootstrap-server, which reads everything from the "
+            "cluster; give one of them"
+        )
     return _running_cluster(options["bootstrap_server"], options["command_config"])
 
 
@@ -111,8 +119,10 @@ def mode_of_nodes(nodes: Iterable[Node]) -> str | None:
     """Return the mode that the nodes' files imply, or None. Raises PropertyError if they imply different modes."""
     modes = {mode: source for source, properties in nodes if (mode := mode_of(properties)) is not None}
     if len(modes) > 1:
-        raise PropertyError(f"{modes['zk']}: a broker on ZooKeeper, but {modes['kraft']} has process.roles; "
-                            "give the files of one cluster")
+        raise PropertyError(
+            f"{modes['zk']}: a broker on ZooKeeper, but {modes['kraft']} has process.roles; "
+            "give the files of one cluster"
+        )
     return next(iter(modes), None)
 
 
@@ -130,8 +140,14 @@ def read_configuration(options: dict[str, Any], description: Description, mode: 
 
     def client(scope: str, given: list[Property]) -> GivenProperties:
         path = options[f"{scope}_properties"]
-        of_file = GivenProperties() if path is None else read(lambda: read_client(
-            path, scope, release, options["client_library"], options["spring_profile"]), GivenProperties())
+        of_file = (
+            GivenProperties()
+            if path is None
+            else read(
+                lambda: read_client(path, scope, release, options["client_library"], options["spring_profile"]),
+                GivenProperties(),
+            )
+        )
         return read(lambda: _with_options(of_file, given, scope, release), GivenProperties())
 
     def read_ensemble() -> GivenZooKeeper:
@@ -148,14 +164,19 @@ def read_configuration(options: dict[str, Any], description: Description, mode: 
     description.release = options.get("kafka_version") or description.release
     configuration = Configuration(
         read(lambda: given_cluster(description, mode, options["brokers"] is not None), GivenCluster())
-        if nodes else GivenCluster(),
+        if nodes
+        else GivenCluster(),
         read(read_ensemble, GivenZooKeeper()),
-        read(lambda: read_topic_properties(
-            named(options["topic_config"], "--topic-config", "min.insync.replicas=2")), GivenProperties()),
+        read(
+            lambda: read_topic_properties(named(options["topic_config"], "--topic-config", "min.insync.replicas=2")),
+            GivenProperties(),
+        ),
         read(lambda: read_old_consumer_properties(consumer_options(options)[0]), GivenProperties()),
         client("producer", named(options.get("producer_property", ()), "--producer-property", "transactional.id=app")),
         client("consumer", consumer_options(options)[1]),
-        nodes[0][0] if nodes else "options", description)
+        nodes[0][0] if nodes else "options",
+        description,
+    )
     if wrong:
         raise PropertyError(*dict.fromkeys(wrong))
     return configuration

@@ -43,8 +43,10 @@ class _InOrder(click.Group):
 
 
 @click.group(
-    cls=_InOrder, invoke_without_command=True,
-    context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100})
+    cls=_InOrder,
+    invoke_without_command=True,
+    context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
+)
 @click.version_option(__version__, prog_name="fencepost")
 @click.pass_context
 def cli(context: click.Context) -> None:
@@ -63,8 +65,24 @@ def cli(context: click.Context) -> None:
 
 
 for command in (
-    campaign, run, exec_command, cluster, real, conform, advise, report, replay, debug, shrink, check, convert, compare,
-    faults, bugs, soak, serve,
+    campaign,
+    run,
+    exec_command,
+    cluster,
+    real,
+    conform,
+    advise,
+    report,
+    replay,
+    debug,
+    shrink,
+    check,
+    convert,
+    compare,
+    faults,
+    bugs,
+    soak,
+    serve,
 ):
     cli.add_command(command)
 

@@ -14,10 +14,18 @@ Command = TypeVar("Command", bound=Callable[..., Any])
 
 def name_options(command: Command) -> Command:
     """Add `--field` and `--function`."""
-    field = click.option("--field", metavar="THEIRS=OURS", multiple=True,
-                         help="Rename a field of the input (Payload=value), or ignore it (Shard=ignore).")
-    function = click.option("--function", metavar="THEIRS=OURS", multiple=True,
-                            help="Rename a function of the input (save=write), or ignore it (stats=ignore).")
+    field = click.option(
+        "--field",
+        metavar="THEIRS=OURS",
+        multiple=True,
+        help="Rename a field of the input (Payload=value), or ignore it (Shard=ignore).",
+    )
+    function = click.option(
+        "--function",
+        metavar="THEIRS=OURS",
+        multiple=True,
+        help="Rename a function of the input (save=write), or ignore it (stats=ignore).",
+    )
     return field(function(command))
 
 

@@ -32,8 +32,14 @@ def with_missing_faults(spec: RunSpec) -> str:
 def bug_notes(spec: RunSpec) -> list[str]:
     """Return a note if a bug cannot show with the kinds of fault that are generated."""
     missing = missing_faults(spec)
-    return [f"--bug {' and '.join(spec.bugs)} needs faults that are not generated here ({', '.join(missing)}); add "
-            f"--faults {with_missing_faults(spec)}"] if missing else []
+    return (
+        [
+            f"--bug {' and '.join(spec.bugs)} needs faults that are not generated here ({', '.join(missing)}); add "
+            f"--faults {with_missing_faults(spec)}"
+        ]
+        if missing
+        else []
+    )
 
 
 def check_effects(spec: RunSpec, options: dict[str, Any], schedule: str) -> list[str]:
@@ -47,14 +53,19 @@ def check_effects(spec: RunSpec, options: dict[str, Any], schedule: str) -> list
     is_plain = options.get("workload_kind") == PLAIN
     if options.get("transaction_version") and not uses_transactions(spec):
         raise InputError(
-            "--transaction-version: --workload plain has no transactions; leave one of them out" if is_plain else
-            f"--transaction-version: the workload of {schedule} has no transactions; add --workload transactions")
+            "--transaction-version: --workload plain has no transactions; leave one of them out"
+            if is_plain
+            else f"--transaction-version: the workload of {schedule} has no transactions; add --workload transactions"
+        )
     if spec.workload is not None and not any(
-            each["f"] in _JOINS or (each["f"] == "txn" and "topics" in each) for each in spec.workload):
+        each["f"] in _JOINS or (each["f"] == "txn" and "topics" in each) for each in spec.workload
+    ):
         for given in consumer_options(options)[1]:
             if given.name in _OF_MEMBERS:
-                raise InputError(f"--consumer-property {given.name}: the workload of {schedule} has no consumer; "
-                                 "add a poll to it, or leave the property out")
+                raise InputError(
+                    f"--consumer-property {given.name}: the workload of {schedule} has no consumer; "
+                    "add a poll to it, or leave the property out"
+                )
     if not is_plain or _TRANSACTIONAL_ID not in spec.producer_properties:
         return []
     origin = spec.sources.get(_TRANSACTIONAL_ID, schedule)

@@ -11,10 +11,15 @@ from fencepost.harness.text.plain import say
 DEFAULT_STORE = Path("store")
 
 run_argument = click.argument(
-    "run_dir", metavar="[RUN_DIR]", type=FileOrName(completion.run_directories), required=False)
+    "run_dir", metavar="[RUN_DIR]", type=FileOrName(completion.run_directories), required=False
+)
 store_to_look_in = click.option(
-    "--store", type=click.Path(path_type=Path), default=DEFAULT_STORE, show_default=True,
-    help="Where to look for the latest run if RUN_DIR is not given.")
+    "--store",
+    type=click.Path(path_type=Path),
+    default=DEFAULT_STORE,
+    show_default=True,
+    help="Where to look for the latest run if RUN_DIR is not given.",
+)
 
 
 def chosen_run(given: Path | None, store: Path) -> Path:

@@ -78,8 +78,9 @@ class Name(_Value):
 
     def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
         before, comma, begun = incomplete.rpartition(",") if self._many else ("", "", incomplete)
-        return [CompletionItem(before + comma + name) for name in self._names(ctx)
-                if name.lower().startswith(begun.lower())]
+        return [
+            CompletionItem(before + comma + name) for name in self._names(ctx) if name.lower().startswith(begun.lower())
+        ]
 
 
 class FileOrName(click.Path):

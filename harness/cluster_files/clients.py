@@ -15,9 +15,10 @@ from fencepost.model.configuration.properties_file import Property, PropertyErro
 JAVA, LIBRDKAFKA = "java", "librdkafka"
 _OTHER_SCOPE = {"producer": "consumer", "consumer": "producer"}
 #: A file with one of these is meant for that client. Files for both often have others, such as session.timeout.ms.
-_TYPICAL = {"producer": {"acks", "enable.idempotence", "transactional.id", "key.serializer", "value.serializer"},
-            "consumer": {"group.id", "auto.offset.reset", "enable.auto.commit", "key.deserializer",
-                         "value.deserializer"}}
+_TYPICAL = {
+    "producer": {"acks", "enable.idempotence", "transactional.id", "key.serializer", "value.serializer"},
+    "consumer": {"group.id", "auto.offset.reset", "enable.auto.commit", "key.deserializer", "value.deserializer"},
+}
 
 
 def read_client(
@@ -63,19 +64,33 @@ def _check_scope(properties: Sequence[Property], scope: str, path: Path) -> None
 def _library(properties: Sequence[Property], scope: str, path: Path, notes: list[str]) -> str:
     """Return librdkafka if the file has a name that only librdkafka knows and none that it refuses, otherwise Java."""
     values = {item.name: item.value.lower() for item in properties}
-    own = [name for name in values if name in librdkafka.OWN_NAMES or (
-        name == "auto.offset.reset" and values[name] in ("smallest", "largest", "beginning", "end", "error"))]
+    own = [
+        name
+        for name in values
+        if name in librdkafka.OWN_NAMES
+        or (name == "auto.offset.reset" and values[name] in ("smallest", "largest", "beginning", "end", "error"))
+    ]
     javas = [name for name in values if name in librdkafka.JAVA_NAMES]
     renamed = [name for name in own if name.removeprefix("topic.") in (*librdkafka.RENAMED, "acks")]
     if javas and renamed:
-        raise PropertyError(f"{path}: {renamed[0]} is librdkafka's and {javas[0]} is Java's; say which client reads "
-                            f"the file: --client-library {JAVA} or {LIBRDKAFKA}")
+        raise PropertyError(
+            f"{path}: {renamed[0]} is librdkafka's and {javas[0]} is Java's; say which client reads "
+            f"the file: --client-library {JAVA} or {LIBRDKAFKA}"
+        )
     if own and not javas:
-        notes.append(f"{path}: read with librdkafka's names and defaults, because of {own[0]}; "
-                     f"--client-library {JAVA} says otherwise")
+        notes.append(
+            f"{path}: read with librdkafka's names and defaults, because of {own[0]}; "
+            f"--client-library {JAVA} says otherwise"
+        )
         return LIBRDKAFKA
-    if scope == "producer" and not javas and "enable.idempotence" not in values and (
-            values.get("acks", "all") in ("all", "-1")):
-        notes.append(f"{path}: Java's client is assumed, which is idempotent by default; librdkafka is not "
-                     f"(--client-library {LIBRDKAFKA})")
+    if (
+        scope == "producer"
+        and not javas
+        and "enable.idempotence" not in values
+        and (values.get("acks", "all") in ("all", "-1"))
+    ):
+        notes.append(
+            f"{path}: Java's client is assumed, which is idempotent by default; librdkafka is not "
+            f"(--client-library {LIBRDKAFKA})"
+        )
     return JAVA

@@ -53,8 +53,9 @@ from fencepost.model.configuration.properties_file import Property, PropertyErro
 
 _WANTED = (
     "a form that `--help` lists for --cluster-file, or copy these settings into a properties file and add --brokers: "
-    "process.roles and controller.quorum.voters, or zookeeper.connect; " + ", ".join((
-        REPLICATION, MIN_ISR, UNCLEAN, OFFSETS_REPLICATION, TRANSACTIONS_REPLICATION, TRANSACTIONS_MIN_ISR)))
+    "process.roles and controller.quorum.voters, or zookeeper.connect; "
+    + ", ".join((REPLICATION, MIN_ISR, UNCLEAN, OFFSETS_REPLICATION, TRANSACTIONS_REPLICATION, TRANSACTIONS_MIN_ISR))
+)
 _OPERATORS = {Form.STRIMZI: read_strimzi, Form.CONFLUENT_OPERATOR: read_confluent_operator}
 _CHARTS = {Form.HELM: read_helm, Form.CONFLUENT_HELM: read_confluent_helm}
 #: The forms that describe nodes.
@@ -111,8 +112,9 @@ def _folder(path: Path, notes: list[str]) -> list[File]:
         usable.remove(Form.TERRAFORM)
     taken = [file for file in files if file.form in usable]
     if not taken:
-        raise PropertyError(f"{path}: this folder has no file *.properties of a broker, and no other file that "
-                            "describes a cluster")
+        raise PropertyError(
+            f"{path}: this folder has no file *.properties of a broker, and no other file that describes a cluster"
+        )
     skipped = [file for file in listed if file not in {one.path for one in taken}]
     if skipped:
         notes.append(f"{path}: not read: {', '.join(file.name for file in skipped)}")
@@ -121,24 +123,29 @@ def _folder(path: Path, notes: list[str]) -> list[File]:
 
 def _declared(by_form: dict[Form, list[File]]) -> Description:
     """Return the cluster that the configuration files declare, as opposed to the output of Kafka's tools."""
-    documents = {form: [one for file in by_form[form] for one in file.documents if isinstance(one, dict)]
-                 for form in _OF_NODES}
+    documents = {
+        form: [one for file in by_form[form] for one in file.documents if isinstance(one, dict)] for form in _OF_NODES
+    }
     operated = {form: read(documents[form]) for form, read in _OPERATORS.items()}
     forms = [form for form in _OF_NODES if by_form[form] and (form not in operated or operated[form].nodes)]
     manifests = [one for form in (Form.KUBERNETES, *_OPERATORS) for one in documents[form]]
     if len(forms) > 1 and forms not in ([Form.COMPOSE, Form.ENVIRONMENT], [Form.SERVER, Form.ENVIRONMENT]):
         first, second = (by_form[form][0] for form in forms[:2])
-        raise PropertyError(f"{first.path} is {first.form.value} and {second.path} is {second.form.value}; both "
-                            "describe the nodes, so give one of them")
+        raise PropertyError(
+            f"{first.path} is {first.form.value} and {second.path} is {second.form.value}; both "
+            "describe the nodes, so give one of them"
+        )
     if forms and forms[0] in operated:
         return operated[forms[0]]
-    environments = [(file, read_environment(file.path, as_compose=Form.COMPOSE in forms))
-                    for file in by_form[Form.ENVIRONMENT]]
+    environments = [
+        (file, read_environment(file.path, as_compose=Form.COMPOSE in forms)) for file in by_form[Form.ENVIRONMENT]
+    ]
     shared = [variable for _, variables in environments for variable in variables]
     if Form.COMPOSE in forms:
         description = read_compose(
             [(file.path, one) for file in by_form[Form.COMPOSE] for one in file.documents if isinstance(one, dict)],
-            shared)
+            shared,
+        )
     elif forms and forms[0] in _CHARTS:
         description = _CHARTS[forms[0]](documents[forms[0]], str(by_form[forms[0]][0].path))
     elif Form.TERRAFORM in forms:
@@ -147,9 +154,13 @@ def _declared(by_form: dict[Form, list[File]]) -> Description:
         description = read_stateful_sets(manifests)
     elif Form.SERVER in forms:
         # The environment is that of every node and wins over its file, as in the images.
-        description = Description(has_node_files=True, nodes=[
-            (str(file.path), filled_in([*file.properties, *kafka_properties(shared)], shared))
-            for file in by_form[Form.SERVER]])
+        description = Description(
+            has_node_files=True,
+            nodes=[
+                (str(file.path), filled_in([*file.properties, *kafka_properties(shared)], shared))
+                for file in by_form[Form.SERVER]
+            ],
+        )
     else:
         description = Description([_container(*one) for one in environments], has_node_files=bool(environments))
     description.topics += [topic for one in operated.values() for topic in one.topics]
@@ -165,10 +176,14 @@ def _terraform(files: Sequence[File]) -> Description:
 
 def _container(file: File, variables: list[Property]) -> Node:
     of_clients = known_names("producer") | known_names("consumer")
-    if not any(item.name in server_fields() or (is_known_to_brokers(item.name) and item.name not in of_clients)
-               for item in kafka_properties(variables)):
-        raise PropertyError(f"{file.path}: there is no property in this file that a broker reads, such as "
-                            "KAFKA_NODE_ID=1; it seems to be the environment of another program")
+    if not any(
+        item.name in server_fields() or (is_known_to_brokers(item.name) and item.name not in of_clients)
+        for item in kafka_properties(variables)
+    ):
+        raise PropertyError(
+            f"{file.path}: there is no property in this file that a broker reads, such as "
+            "KAFKA_NODE_ID=1; it seems to be the environment of another program"
+        )
     return str(file.path), container_properties(variables)
 
 
@@ -179,8 +194,10 @@ def _add_described(files: Sequence[File], description: Description) -> None:
         described = read_described_topics(file.text, str(file.path), description.notes)
         own = read_described_configs(file.text, str(file.path))
         if not described and not own:
-            raise PropertyError(f"{file.path}: this output describes no broker and no topic; give that of "
-                                "`kafka-configs --describe --all --entity-type brokers`")
+            raise PropertyError(
+                f"{file.path}: this output describes no broker and no topic; give that of "
+                "`kafka-configs --describe --all --entity-type brokers`"
+            )
         for topic in described:
             # Without its first line the output says nothing about a topic's settings.
             is_partial = topic.partitions is None and topic.name in topics
@@ -189,15 +206,20 @@ def _add_described(files: Sequence[File], description: Description) -> None:
     for section in sections:
         if section.kind == "topic":
             topic = topics.get(section.name, Topic(section.name, origin=section.origin))
-            settings = {**({} if section.is_complete else dict(topic.settings)),
-                        **dict(reported_topic_settings(section.settings)), **dict.fromkeys(topic.unmodelled, "true")}
+            settings = {
+                **({} if section.is_complete else dict(topic.settings)),
+                **dict(reported_topic_settings(section.settings)),
+                **dict.fromkeys(topic.unmodelled, "true"),
+            }
             topics[topic.name] = replace(topic, settings=tuple(sorted(settings.items())))
     declared = {topic.name for topic in description.topics}
     description.topics = list(topics.values())
     description.notes += [
         f"{topic.origin}: kafka-configs does not show the replicas of topics such as {topic.name}, so the brokers' "
         "default is assumed; add the output of kafka-topics --describe"
-        for topic in description.topics if topic.replicas is None and topic.name not in declared][:1]
+        for topic in description.topics
+        if topic.replicas is None and topic.name not in declared
+    ][:1]
     of_brokers = [section for section in sections if section.kind == "broker"]
     description.is_reported = any(item.name == MIN_ISR for section in of_brokers for item, *_ in section.settings)
     if description.nodes:
@@ -205,11 +227,18 @@ def _add_described(files: Sequence[File], description: Description) -> None:
     elif of_brokers:
         _add_reported_brokers(of_brokers, description)
     says_something = any(topic.replicas or topic.settings for topic in description.topics) or any(
-        item.name in server_fields() for _, properties in description.nodes for item in properties)
-    if sections and not (says_something or description.is_whole or description.has_node_files or any(
-            section.is_complete for section in of_brokers)):
-        raise PropertyError(f"{files[0].path}: this output of kafka-configs shows no setting that decides about "
-                            "losses; describe the brokers with --all, or give their files, too")
+        item.name in server_fields() for _, properties in description.nodes for item in properties
+    )
+    if sections and not (
+        says_something
+        or description.is_whole
+        or description.has_node_files
+        or any(section.is_complete for section in of_brokers)
+    ):
+        raise PropertyError(
+            f"{files[0].path}: this output of kafka-configs shows no setting that decides about "
+            "losses; describe the brokers with --all, or give their files, too"
+        )
 
 
 def _overridden(properties: list[Property], sections: Sequence[Section]) -> list[Property]:
@@ -225,8 +254,10 @@ def _overridden(properties: list[Property], sections: Sequence[Section]) -> list
     for section in [*(section for section in sections if not section.name), *borrowed, *own]:
         fixed = IDENTITY if section in own else {*IDENTITY, RACK}
         reported = {item.name for item, *_ in section.settings if item.name in server_fields()}
-        properties = [*(item for item in properties if item.name not in reported),
-                      *(item for item in broker_properties(section.settings) if item.name not in fixed)]
+        properties = [
+            *(item for item in properties if item.name not in reported),
+            *(item for item in broker_properties(section.settings) if item.name not in fixed),
+        ]
     return properties
 
 
@@ -243,10 +274,13 @@ def _add_reported_brokers(sections: Sequence[Section], description: Description)
             key = "broker.id" if "zookeeper.connect" in values_of(properties) else "node.id"
             properties.append(Property(key, name, own[0].origin))
         description.nodes.append(
-            (f"{source} (broker {name})" if name else source, with_plain_listeners(properties, source)))
+            (f"{source} (broker {name})" if name else source, with_plain_listeners(properties, source))
+        )
     if not any(section.is_complete for section in sections):
-        description.notes.append(f"{source}: without --all, kafka-configs does not show the settings of the brokers' "
-                                 "files; Kafka's defaults are assumed for them")
+        description.notes.append(
+            f"{source}: without --all, kafka-configs does not show the settings of the brokers' "
+            "files; Kafka's defaults are assumed for them"
+        )
     elif len(names) == 1:
         description.notes.append(f"{source}: it describes one broker; all brokers are assumed to have its settings")
 
@@ -264,4 +298,5 @@ def _add_unknown_brokers(description: Description) -> None:
     description.nodes.append((source, properties))
     description.notes.append(
         f"{source}: it describes only topics; the other settings are assumed to be Kafka's defaults, with 3 "
-        "controllers or ZooKeeper servers and no racks; give the brokers' files, too")
+        "controllers or ZooKeeper servers and no racks; give the brokers' files, too"
+    )

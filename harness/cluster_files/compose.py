@@ -45,26 +45,38 @@ def read_compose(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -
     candidates = [service for service in services if is_node(service)]
     started = [service for service in candidates if not service.has_profile] or candidates
     if len(started) < len(candidates):
-        notes.append(f"{source}: left out, because only a profile starts them: "
-                     f"{', '.join(service.name for service in candidates if service.has_profile)}")
+        notes.append(
+            f"{source}: left out, because only a profile starts them: "
+            f"{', '.join(service.name for service in candidates if service.has_profile)}"
+        )
     ensemble = [service for service in services if is_zookeeper(service)]
     members = _largest_cluster(
-        [(service, _properties(service, bool(ensemble), notes)) for service in started], source, notes)
+        [(service, _properties(service, bool(ensemble), notes)) for service in started], source, notes
+    )
     if not any("broker" in roles_of(properties) for _, properties in members):
         names = ", ".join(service.name for service in services[:8]) or "none"
-        raise PropertyError(f"{source}: a Docker Compose file in which no service ({names}) has the image or the "
-                            "variables of a Kafka broker; give the file that has the brokers' settings")
-    notes += [f"{service.origin}: {service.name} is left out; it has neither the image nor the variables of a broker"
-              for service in services if service not in candidates and _NAMED_AS_A_NODE.fullmatch(service.name)]
+        raise PropertyError(
+            f"{source}: a Docker Compose file in which no service ({names}) has the image or the "
+            "variables of a Kafka broker; give the file that has the brokers' settings"
+        )
+    notes += [
+        f"{service.origin}: {service.name} is left out; it has neither the image nor the variables of a broker"
+        for service in services
+        if service not in candidates and _NAMED_AS_A_NODE.fullmatch(service.name)
+    ]
     for service, properties in members:
         if service.replicas > 1 and values_of(properties).get("process.roles"):
-            raise PropertyError(f"{service.origin}: the {service.replicas} replicas of {service.name} would have the "
-                                "same node.id; give each node its own service")
+            raise PropertyError(
+                f"{service.origin}: the {service.replicas} replicas of {service.name} would have the "
+                "same node.id; give each node its own service"
+            )
         note_storage(service, properties, bool(_mounted_file(service)), description)
         if service.replicas > 1:
             properties = [item for item in properties if item.name != "broker.id"]
-        description.nodes += [(f"{source} (service {service.name})", with_plain_listeners(properties, service.origin))
-                              for _ in range(service.replicas)]
+        description.nodes += [
+            (f"{source} (service {service.name})", with_plain_listeners(properties, service.origin))
+            for _ in range(service.replicas)
+        ]
     if not values_of(members[0][1]).get("process.roles"):
         count_ensemble(ensemble, members[0][1], description)
     description.release = oldest_release(service for service, _ in members)
@@ -75,19 +87,24 @@ def read_compose(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) -
 def _properties(service: Service, has_zookeeper: bool, notes: list[str]) -> list[Property]:
     """The properties with which the service's node starts."""
     for origin, path in service.missing_files:
-        raise PropertyError(f"{origin}: {path}, with settings of {service.name}, is not there; put it there, or give "
-                            "the output of `docker compose config`")
-    overrides = [Property(name, unquoted(value).rstrip("\"'"), service.origin)
-                 for name, value in _OVERRIDE.findall(interpolated(service.command, values_of(service.variables)))
-                 if "kafka-server-start" in service.command]
+        raise PropertyError(
+            f"{origin}: {path}, with settings of {service.name}, is not there; put it there, or give "
+            "the output of `docker compose config`"
+        )
+    overrides = [
+        Property(name, unquoted(value).rstrip("\"'"), service.origin)
+        for name, value in _OVERRIDE.findall(interpolated(service.command, values_of(service.variables)))
+        if "kafka-server-start" in service.command
+    ]
     return node_properties(service, _mounted_file(service), overrides, has_zookeeper, notes)
 
 
 def _mounted_file(service: Service) -> list[Property]:
     """The properties of a server.properties that is mounted into the container; none without one."""
     for target, path in service.mounts.items():
-        is_file = target.endswith("server.properties") or (target.endswith(".properties") and target in service.command
-                                                           and "kafka-server-start" in service.command)
+        is_file = target.endswith("server.properties") or (
+            target.endswith(".properties") and target in service.command and "kafka-server-start" in service.command
+        )
         if (is_file and not path.is_file()) or (target in _CONFIG_FOLDERS and not path.is_dir()):
             raise PropertyError(f"{service.origin}: {path}, with the settings of {service.name}, is not there")
         if is_file or (target in _CONFIG_FOLDERS and (path / "server.properties").is_file()):
@@ -101,20 +118,30 @@ def _largest_cluster(members: list[_Member], source: str, notes: list[str]) -> l
     for service, properties in members:
         values = values_of(properties)
         if values.get("process.roles"):
-            hosts = hosts_of(values.get("controller.quorum.voters") or values.get(
-                "controller.quorum.bootstrap.servers", ""))
+            hosts = hosts_of(
+                values.get("controller.quorum.voters") or values.get("controller.quorum.bootstrap.servers", "")
+            )
             keys = {service.name if host in ("localhost", "127.0.0.1") else host for host in hosts}
         else:
             connect = values["zookeeper.connect"]
             keys = {f"{host}/{connect.partition('/')[2]}" for host in hosts_of(connect)}
         joined = [cluster for cluster in clusters if cluster[0] & keys]
-        clusters = [*(cluster for cluster in clusters if not cluster[0] & keys), (
-            keys.union(*(known for known, _ in joined)),
-            [*(member for _, nodes in joined for member in nodes), (service, properties)])]
-    largest = max((nodes for _, nodes in clusters), default=[],
-                  key=lambda nodes: sum(one.replicas for one, properties in nodes if "broker" in roles_of(properties)))
+        clusters = [
+            *(cluster for cluster in clusters if not cluster[0] & keys),
+            (
+                keys.union(*(known for known, _ in joined)),
+                [*(member for _, nodes in joined for member in nodes), (service, properties)],
+            ),
+        ]
+    largest = max(
+        (nodes for _, nodes in clusters),
+        default=[],
+        key=lambda nodes: sum(one.replicas for one, properties in nodes if "broker" in roles_of(properties)),
+    )
     if len(clusters) > 1:
         taken = [service.name for service, _ in largest]
-        notes.append(f"{source}: it has {len(clusters)} clusters; that of {', '.join(taken)} is checked, and not "
-                     f"{', '.join(service.name for service, _ in members if service.name not in taken)}")
+        notes.append(
+            f"{source}: it has {len(clusters)} clusters; that of {', '.join(taken)} is checked, and not "
+            f"{', '.join(service.name for service, _ in members if service.name not in taken)}"
+        )
     return largest

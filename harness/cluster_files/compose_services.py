@@ -46,8 +46,9 @@ def read_services(files: Sequence[tuple[Path, Any]], given: Sequence[Property]) 
         for name, service in _services(path, document, values, 0).items():
             merged[name] = _merged(merged.get(name, {}), service)
     declared = {name: one for _, document in files for name, one in mapping_at(document, "volumes").items()}
-    return [_service(name, service, values, _volumes(service, merged, declared, values))
-            for name, service in merged.items()]
+    return [
+        _service(name, service, values, _volumes(service, merged, declared, values)) for name, service in merged.items()
+    ]
 
 
 def _dotenv(path: Path) -> list[Property]:
@@ -56,8 +57,9 @@ def _dotenv(path: Path) -> list[Property]:
 
 def _own_services(document: Any) -> dict[Text, Any]:
     services = mapping_at(document, "services") if "services" in document else document
-    return {name: service for name, service in services.items()
-            if isinstance(service, dict) and not name.startswith("x-")}
+    return {
+        name: service for name, service in services.items() if isinstance(service, dict) and not name.startswith("x-")
+    }
 
 
 def _services(path: Path, document: Any, values: Mapping[str, str], depth: int) -> dict[Text, Any]:
@@ -66,8 +68,9 @@ def _services(path: Path, document: Any, values: Mapping[str, str], depth: int) 
         for name in list_at(entry, "path") if isinstance(entry, dict) else [entry]:
             if isinstance(name, Text):
                 services |= _services(*_other_file(name, values, depth), values, depth + 1)
-    return services | {name: _extended(path, document, service, values, depth)
-                       for name, service in _own_services(document).items()}
+    return services | {
+        name: _extended(path, document, service, values, depth) for name, service in _own_services(document).items()
+    }
 
 
 def _path(name: Text, values: Mapping[str, str]) -> Path:
@@ -102,10 +105,14 @@ def _merged(base: Any, service: Any) -> Any:
     environment = at(service, "environment")
     if isinstance(environment, list):
         pairs = [(entry, *entry.partition("=")) for entry in environment if isinstance(entry, Text)]
-        listed = {Text(name.strip(), entry.source, entry.line): value if equals else None
-                  for entry, name, equals, value in pairs}
-        environment = {**listed, **{name: value for entry in environment if isinstance(entry, dict)
-                                    for name, value in entry.items()}}
+        listed = {
+            Text(name.strip(), entry.source, entry.line): value if equals else None
+            for entry, name, equals, value in pairs
+        }
+        environment = {
+            **listed,
+            **{name: value for entry in environment if isinstance(entry, dict) for name, value in entry.items()},
+        }
     added = {key: [*list_at(base, key), *list_at(service, key)] for key in ("env_file", "volumes", "tmpfs")}
     return overlaid(base, {**service, **added, "environment": environment if isinstance(environment, dict) else {}})
 
@@ -116,8 +123,10 @@ def _service(name: Text, service: Any, values: Mapping[str, str], volumes: dict[
     for entry in service["env_file"]:
         file = text_at(entry, "path") or text_at(entry)
         if file is not None and _path(file, values).is_file():
-            variables += [Property(item.name, interpolated(item.value, values), item.origin)
-                          for item in _dotenv(_path(file, values))]
+            variables += [
+                Property(item.name, interpolated(item.value, values), item.origin)
+                for item in _dotenv(_path(file, values))
+            ]
         elif file is not None and flag_at(entry, "required") is not False:
             missing.append((file.origin, _path(file, values)))
     for key, value in service["environment"].items():
@@ -127,12 +136,23 @@ def _service(name: Text, service: Any, values: Mapping[str, str], volumes: dict[
             variables.append(Property(str(key), unquoted(text.strip()), key.origin))
     words = [word for key in ("entrypoint", "command") for word in list_at(service, key) if isinstance(word, str)]
     scale = text_at(service, "deploy", "replicas") or text_at(service, "scale")
-    replicas = None if scale is None else count_at(
-        {"replicas": Text(interpolated(scale, values), scale.source, scale.line)}, "replicas")
+    replicas = (
+        None
+        if scale is None
+        else count_at({"replicas": Text(interpolated(scale, values), scale.source, scale.line)}, "replicas")
+    )
     return Service(
-        str(name), name.origin, image_of(UNSET.sub("", interpolated(text_at(service, "image") or "", values))),
-        variables, interpolated(" ".join(words), values), volumes, 1 if replicas is None else replicas,
-        _mounts(service, values), missing, bool(list_at(service, "profiles")))
+        str(name),
+        name.origin,
+        image_of(UNSET.sub("", interpolated(text_at(service, "image") or "", values))),
+        variables,
+        interpolated(" ".join(words), values),
+        volumes,
+        1 if replicas is None else replicas,
+        _mounts(service, values),
+        missing,
+        bool(list_at(service, "profiles")),
+    )
 
 
 def _mounts(service: Any, values: Mapping[str, str]) -> dict[str, Path]:
@@ -150,8 +170,9 @@ def _volumes(
     service: Any, services: Mapping[Text, Any], declared: Mapping[Text, Any], values: Mapping[str, str]
 ) -> dict[str, str | None]:
     """`Service.volumes`. `docker compose down` and `up` replace a volume without a name by an empty one."""
-    others = [at(services, name.partition(":")[0]) for name in list_at(service, "volumes_from")
-              if isinstance(name, Text)]
+    others = [
+        at(services, name.partition(":")[0]) for name in list_at(service, "volumes_from") if isinstance(name, Text)
+    ]
     volumes: dict[str, str | None] = {}
     for volume in (one for owner in (*others, service) for one in list_at(owner, "volumes")):
         host, target = (interpolated(text_at(volume, key) or "", values) for key in ("source", "target"))
@@ -162,5 +183,6 @@ def _volumes(
         if target and not _IS_A_FILE.search(target):
             is_tmpfs = "tmpfs" in kinds or is_in_memory(host or "/")
             volumes[target] = TMPFS if is_tmpfs else None if host else "on a volume without a name"
-    return volumes | {interpolated(entry, values).partition(":")[0]: TMPFS for entry in service["tmpfs"]
-                      if isinstance(entry, Text)}
+    return volumes | {
+        interpolated(entry, values).partition(":")[0]: TMPFS for entry in service["tmpfs"] if isinstance(entry, Text)
+    }

@@ -29,7 +29,8 @@ def is_confluents(top: Any) -> bool:
     if _KAFKA in values:
         # A service of a Compose file can have this name, and the charts of Kafka's companions have it for an address.
         return not any(at(values, _KAFKA, key) for key in ("environment", "env_file", "ports", "build")) and (
-            "image" not in values and "bootstrapServers" not in mapping_at(values, _KAFKA))
+            "image" not in values and "bootstrapServers" not in mapping_at(values, _KAFKA)
+        )
     has_image = (text_at(values, "image") or "").rpartition("/")[2].startswith("cp-")
     return text_at(values, "brokers") is not None and (has_image or _OVERRIDES in values or _ZOOKEEPER in values)
 
@@ -39,28 +40,38 @@ def read_confluent_helm(documents: Sequence[Any], source: str) -> Description:
     values = reduce(overlaid, map(_values, documents))
     kafka = mapping_at(values, _KAFKA)
     if flag_at(kafka, "enabled") is False:
-        raise PropertyError(f"{source}: {_KAFKA} is not enabled, so these values give no broker; give the files of "
-                            "the cluster that they use")
-    description = Description(is_whole=True, notes=[
-        f"{source}: read as values of Confluent's cp-helm-charts, with their defaults for the rest"])
+        raise PropertyError(
+            f"{source}: {_KAFKA} is not enabled, so these values give no broker; give the files of "
+            "the cluster that they use"
+        )
+    description = Description(
+        is_whole=True,
+        notes=[f"{source}: read as values of Confluent's cp-helm-charts, with their defaults for the rest"],
+    )
     description.release = image_of(f"cp-kafka:{text_at(kafka, 'imageTag') or _DEFAULT_TAG}").release
     # The chart turns each override into a variable, so the case and the separators of a name do not matter.
-    variables = [Property(f"KAFKA_{item.name.replace('.', '_').upper()}", item.value, item.origin)
-                 for item in yaml_properties(mapping_at(kafka, _OVERRIDES))]
+    variables = [
+        Property(f"KAFKA_{item.name.replace('.', '_').upper()}", item.value, item.origin)
+        for item in yaml_properties(mapping_at(kafka, _OVERRIDES))
+    ]
     settings = kafka_properties([*variables, *yaml_properties(mapping_at(kafka, "customEnv"))])
     disks = count_at(kafka, "persistence", "disksPerBroker", low=1) or 1
     if disks > 1:
         settings.append(Property("log.dirs", ",".join(f"/opt/kafka/data-{one}/logs" for one in range(disks)), source))
     if flag_at(kafka, "persistence", "enabled") is False:
         description.note_ephemeral(source, "the brokers", "on emptyDir")
-    connect = _read_ensemble(overlaid(mapping_at(kafka, _ZOOKEEPER), mapping_at(values, _ZOOKEEPER)), source,
-                             description)
+    connect = _read_ensemble(
+        overlaid(mapping_at(kafka, _ZOOKEEPER), mapping_at(values, _ZOOKEEPER)), source, description
+    )
     brokers = count_at(kafka, "brokers", low=1) or _DEFAULT_NODES
     description.nodes = counted_nodes(source, [(number, "", settings) for number in range(brokers)], connect)
     description.notes += [
         NoEffect(f"{key.origin}: this chart ignores {key} here; use {_KAFKA}.brokers and {_KAFKA}.{_OVERRIDES}")
-        for key in (*(key for key in values if key == _OVERRIDES),
-                    *(key for key in kafka if key in ("replicas", "replicaCount", "config")))]
+        for key in (
+            *(key for key in values if key == _OVERRIDES),
+            *(key for key in kafka if key in ("replicas", "replicaCount", "config")),
+        )
+    ]
     return description
 
 
@@ -69,8 +80,10 @@ def _read_ensemble(zookeeper: Any, source: str, description: Description) -> str
     if flag_at(zookeeper, "enabled") is False:
         return text_at(zookeeper, "url") or "zookeeper:2181"
     description.zookeepers = count_at(zookeeper, "servers", low=1) or _DEFAULT_NODES
-    description.zookeeper_properties = [_DEFAULT_TICK, *yaml_properties(
-        {key: value for key, value in zookeeper.items() if key in zookeeper_fields()})]
+    description.zookeeper_properties = [
+        _DEFAULT_TICK,
+        *yaml_properties({key: value for key, value in zookeeper.items() if key in zookeeper_fields()}),
+    ]
     if flag_at(zookeeper, "persistence", "enabled") is False:
         description.note_ephemeral(source, "the ZooKeeper servers", "on emptyDir")
     return "zookeeper:2181"

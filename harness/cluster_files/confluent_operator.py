@@ -49,8 +49,9 @@ def read_confluent_operator(documents: Sequence[Any]) -> Description:
     if kafka is not None:
         _read_cluster(kafka, controller, zookeeper, description)
     elif controller or zookeeper:
-        raise PropertyError(f"{origin_of(controller or zookeeper)}: there is no broker here; give the Kafka resource, "
-                            "too")
+        raise PropertyError(
+            f"{origin_of(controller or zookeeper)}: there is no broker here; give the Kafka resource, too"
+        )
     description.topics = [_topic(one) for one in found if kind_of(one) == "kafkatopic"]
     return description
 
@@ -58,8 +59,10 @@ def read_confluent_operator(documents: Sequence[Any]) -> Description:
 def _only(found: Sequence[Any], kind: str) -> Any:
     listed = [one for one in found if kind_of(one) == kind]
     if len(listed) > 1:
-        raise PropertyError(f"{origin_of(listed[1])}: a second {listed[1]['kind']} resource ({name_of(listed[1])}, "
-                            f"after {name_of(listed[0])}); give the resources of one cluster in one region")
+        raise PropertyError(
+            f"{origin_of(listed[1])}: a second {listed[1]['kind']} resource ({name_of(listed[1])}, "
+            f"after {name_of(listed[0])}); give the resources of one cluster in one region"
+        )
     return listed[0] if listed else None
 
 
@@ -75,8 +78,9 @@ def _read_cluster(kafka: Any, controller: Any, zookeeper: Any, description: Desc
     needs = mapping_at(kafka, "spec", "dependencies")
     is_kraft = "kRaftController" in needs or (controller is not None and zookeeper is None and "zookeeper" not in needs)
     factor = str(_THREE if brokers >= _THREE else 1)
-    defaults = [Property(name, factor, _OPERATOR) for name in (
-        REPLICATION, OFFSETS_REPLICATION, TRANSACTIONS_REPLICATION)]
+    defaults = [
+        Property(name, factor, _OPERATOR) for name in (REPLICATION, OFFSETS_REPLICATION, TRANSACTIONS_REPLICATION)
+    ]
     defaults += [Property(TRANSACTIONS_MIN_ISR, "1", _OPERATOR)] * (brokers < _THREE)
     settings = [*defaults, *_overrides(kafka, description)]
     members = [(number, "broker" if is_kraft else "", settings) for number in range(brokers)]
@@ -90,24 +94,32 @@ def _read_cluster(kafka: Any, controller: Any, zookeeper: Any, description: Desc
         members += [(_FIRST_CONTROLLER_ID + number, "controller", own) for number in range(_replicas(controller))]
     elif zookeeper is not None:
         description.zookeepers = _replicas(zookeeper)
-        description.zookeeper_properties = [item for item in _overrides(zookeeper, description)
-                                            if item.name in zookeeper_fields() or item.name in UNMODELLED]
+        description.zookeeper_properties = [
+            item
+            for item in _overrides(zookeeper, description)
+            if item.name in zookeeper_fields() or item.name in UNMODELLED
+        ]
     description.nodes, description.is_whole = counted_nodes(source, members, connect, absent), True
     description.release = image_of(text_at(kafka, "spec", "image", "application") or "").release
-    description.notes.append(f"{source}: where configOverrides has no value, replication factors of {factor} and "
-                             f"Kafka's default for {MIN_ISR} are assumed")
+    description.notes.append(
+        f"{source}: where configOverrides has no value, replication factors of {factor} and "
+        f"Kafka's default for {MIN_ISR} are assumed"
+    )
     _read_racks(kafka, settings, description)
 
 
 def _overrides(resource: Any, description: Description) -> list[Property]:
     entries = list_at(resource, "spec", "configOverrides", "server")
     if not all(isinstance(entry, Text) for entry in entries):
-        raise PropertyError(f"{origin_of(resource)}: configOverrides.server must be a list of texts, such as "
-                            f"- {MIN_ISR}=2")
+        raise PropertyError(
+            f"{origin_of(resource)}: configOverrides.server must be a list of texts, such as - {MIN_ISR}=2"
+        )
     properties = [item for entry in entries for item in parse_properties(entry.in_place, entry.source)]
     description.notes += [
         NoEffect(f"{key.origin}: the operator does not read spec.{key}; settings belong in spec.configOverrides.server")
-        for key in mapping_at(resource, "spec") if key in ("config", "configs", "configurationOverrides")]
+        for key in mapping_at(resource, "spec")
+        if key in ("config", "configs", "configurationOverrides")
+    ]
     return properties
 
 
@@ -118,8 +130,10 @@ def _read_racks(kafka: Any, settings: Sequence[Property], description: Descripti
         zones = count_at(assignment, "availabilityZoneCount", low=1)
         spread_over_zones(description, zones or ASSUMED_ZONES, origin_of(kafka))
         if zones is None:
-            description.notes.append(f"{origin_of(kafka)}: the file does not say which zones there are; "
-                                     f"{ASSUMED_ZONES} are assumed, with the nodes spread evenly")
+            description.notes.append(
+                f"{origin_of(kafka)}: the file does not say which zones there are; "
+                f"{ASSUMED_ZONES} are assumed, with the nodes spread evenly"
+            )
 
 
 def _topic(resource: Any) -> Topic:
@@ -127,4 +141,6 @@ def _topic(resource: Any) -> Topic:
         str(text_at(resource, "spec", "name") or name_of(resource)),
         count_at(resource, "spec", "partitionCount", low=1, high=MOST_PARTITIONS),
         count_at(resource, "spec", "replicas", low=1),
-        topic_settings(yaml_properties(mapping_at(resource, "spec", "configs"))), origin=origin_of(resource))
+        topic_settings(yaml_properties(mapping_at(resource, "spec", "configs"))),
+        origin=origin_of(resource),
+    )

@@ -38,7 +38,8 @@ _STARTS_A_BROKER = re.compile(r"kafka-server-start|docker/(?:run|launch)|run\.sh
 #: Containers that create topics or wait use Kafka's image, and often its variables.
 _IS_A_TOOL = re.compile(
     r"kafka-(?:topics|configs|acls|console|producer|consumer|verifiable|mirror|reassign|broker-api|ready)|connect-\w+"
-    r"|\bsleep\b|\btail\b|^(?:/bin/)?(?:ba)?sh$")
+    r"|\bsleep\b|\btail\b|^(?:/bin/)?(?:ba)?sh$"
+)
 #: In Apache's and Confluent's images, only these turn variables into properties. A command of one's own replaces them.
 _APPLIES_VARIABLES = re.compile(r"docker/(?:run|configure|launch)|KafkaDockerWrapper|\bd?ub (?:template|render)")
 _STARTS_ZOOKEEPER = re.compile(r"zookeeper-server-start|zkServer\.sh|start-zookeeper")
@@ -68,9 +69,14 @@ class Service:
 
 def is_zookeeper(service: Service) -> bool:
     """Whether the container runs a ZooKeeper server."""
-    return service.image.is_zookeeper or bool(_STARTS_ZOOKEEPER.search(service.command)) or (
-        not service.image.is_kafka and any(
-            item.name in ("ZOOKEEPER_CLIENT_PORT", "ZOO_MY_ID") for item in service.variables))
+    return (
+        service.image.is_zookeeper
+        or bool(_STARTS_ZOOKEEPER.search(service.command))
+        or (
+            not service.image.is_kafka
+            and any(item.name in ("ZOOKEEPER_CLIENT_PORT", "ZOO_MY_ID") for item in service.variables)
+        )
+    )
 
 
 def is_node(service: Service) -> bool:
@@ -86,15 +92,20 @@ def is_node(service: Service) -> bool:
         return False
     if image.is_kafka and (not command or _STARTS_A_BROKER.search(command)):
         return True
-    is_described = "zookeeper.connect" in values and (image.is_kafka or bool(values.keys() & {
-        "broker.id", "listeners", "advertised.listeners", "advertised.host.name"}))
+    is_described = "zookeeper.connect" in values and (
+        image.is_kafka
+        or bool(values.keys() & {"broker.id", "listeners", "advertised.listeners", "advertised.host.name"})
+    )
     return is_described or "process.roles" in values
 
 
 def oldest_release(services: Iterable[Service]) -> str | None:
     """The oldest release of Kafka that the images' tags show."""
-    return min(filter(None, (service.image.release for service in services)), default=None,
-               key=lambda release: [int(part) for part in release.split(".")])
+    return min(
+        filter(None, (service.image.release for service in services)),
+        default=None,
+        key=lambda release: [int(part) for part in release.split(".")],
+    )
 
 
 def note_storage(service: Service, properties: Sequence[Property], has_file: bool, description: Description) -> None:
@@ -123,8 +134,10 @@ def node_properties(
     is_bypassed = service.image.maker in (APACHE, CONFLUENT) and not _APPLIES_VARIABLES.search(service.command)
     if "kafka-server-start" in service.command and (file or overrides or not variables or is_bypassed):
         if not file and not overrides:
-            raise PropertyError(f"{service.origin}: {service.name} starts Kafka with a file inside its image"
-                                f"{', so its variables have no effect' * bool(variables)}; give that file instead")
+            raise PropertyError(
+                f"{service.origin}: {service.name} starts Kafka with a file inside its image"
+                f"{', so its variables have no effect' * bool(variables)}; give that file instead"
+            )
         example = [Property(name, value, "Kafka's example file") for name, value in EXAMPLE_FILE.items()]
         properties = file or example
     elif file:
@@ -136,8 +149,11 @@ def node_properties(
     names = values_of(properties).keys()
     if maker == DEBEZIUM and "process.roles" in names and not names & _OF_THE_QUORUM:
         properties.append(_own_quorum(properties, service))
-    return properties if names & {"process.roles", "zookeeper.connect"} else (
-        _without_identity(service, properties, has_zookeeper, notes))
+    return (
+        properties
+        if names & {"process.roles", "zookeeper.connect"}
+        else (_without_identity(service, properties, has_zookeeper, notes))
+    )
 
 
 def _own_quorum(properties: list[Property], service: Service) -> Property:
@@ -157,15 +173,24 @@ def maker_of(service: Service) -> str:
 def _note_image(service: Service, notes: list[str]) -> None:
     source, maker = service.origin.partition(" line ")[0], maker_of(service)
     if service.image.maker is None:
-        notes.append(f"{source}: the image {service.image.name or 'of the brokers'} is not known; it is assumed to "
-                     f"work as {maker}'s does")
+        notes.append(
+            f"{source}: the image {service.image.name or 'of the brokers'} is not known; it is assumed to "
+            f"work as {maker}'s does"
+        )
     used = {item.origin for item in kafka_properties(service.variables, maker)}
     other_maker = APACHE if maker == BITNAMI else BITNAMI
-    ignored = [item.name for item in service.variables if item.origin not in used and any(
-        one.name in server_fields() for one in kafka_properties([item], other_maker))]
+    ignored = [
+        item.name
+        for item in service.variables
+        if item.origin not in used and any(one.name in server_fields() for one in kafka_properties([item], other_maker))
+    ]
     if ignored:
-        notes.append(NoEffect(f"{source}: {maker}'s image ignores {', '.join(ignored)}; its variables begin with "
-                              f"{'KAFKA_CFG_' if maker == BITNAMI else 'KAFKA_, without CFG_'}"))
+        notes.append(
+            NoEffect(
+                f"{source}: {maker}'s image ignores {', '.join(ignored)}; its variables begin with "
+                f"{'KAFKA_CFG_' if maker == BITNAMI else 'KAFKA_, without CFG_'}"
+            )
+        )
     if any("RACK_COMMAND" in item.name for item in service.variables):
         notes.append(f"{source}: the racks come from a command, which is not run; no racks are assumed")
 
@@ -177,9 +202,12 @@ def _with_values(properties: list[Property]) -> Iterator[Property]:
         if unset is None:
             yield from [item] if item.value else []
         elif item.name in server_fields().keys() - {"super.users"} | {"process.roles", "node.id", RACK} or (
-                item.name in IDENTITY - {"broker.id"} and UNSET.fullmatch(item.value)):
-            raise PropertyError(f"{item.origin}: {item.name} needs the variable {unset[1]}, which has no value; set it "
-                                "in .env beside the Compose file, or in a file for --env-file")
+            item.name in IDENTITY - {"broker.id"} and UNSET.fullmatch(item.value)
+        ):
+            raise PropertyError(
+                f"{item.origin}: {item.name} needs the variable {unset[1]}, which has no value; set it "
+                "in .env beside the Compose file, or in a file for --env-file"
+            )
         elif item.name in IDENTITY - {"broker.id"}:
             yield Property(item.name, re.sub(r":\0\w+\0", ":1", item.value).replace("\0", ""), item.origin)
 
@@ -191,11 +219,15 @@ def _without_identity(
     image = service.image
     is_apaches_default = image.maker == APACHE and not kafka_properties(service.variables, APACHE)
     if is_apaches_default or image.name == "confluent-local":
-        properties = [*(Property(name, value, f"{image.maker}'s image") for name, value in EXAMPLE_FILE.items()),
-                      *properties]
+        properties = [
+            *(Property(name, value, f"{image.maker}'s image") for name, value in EXAMPLE_FILE.items()),
+            *properties,
+        ]
     elif image.maker is None and not any(item.name in server_fields() for item in properties):
-        raise PropertyError(f"{service.origin}: the settings of {service.name} are not in KAFKA_ variables, and its "
-                            "image is not known; give its server.properties instead")
+        raise PropertyError(
+            f"{service.origin}: the settings of {service.name} are not in KAFKA_ variables, and its "
+            "image is not known; give its server.properties instead"
+        )
     identity = {"zookeeper.connect": "zookeeper:2181"}
     if not has_zookeeper and maker_of(service) != WURSTMEISTER:
         own_id = {"node.id": "1"} if node_id_of(properties) is None else {}
@@ -203,9 +235,11 @@ def _without_identity(
         if not values_of(properties).keys() & _OF_THE_QUORUM:
             properties = [*properties, _own_quorum(properties, service)]
     is_usual = is_apaches_default or image.name == "confluent-local"
-    notes.append(f"{service.origin}: {service.name} sets neither process.roles nor zookeeper.connect; "
-                 f"{'its image makes it' if is_usual else 'it is assumed to be'} a broker "
-                 f"{'and controller' if 'process.roles' in identity else 'on ZooKeeper'}")
+    notes.append(
+        f"{service.origin}: {service.name} sets neither process.roles nor zookeeper.connect; "
+        f"{'its image makes it' if is_usual else 'it is assumed to be'} a broker "
+        f"{'and controller' if 'process.roles' in identity else 'on ZooKeeper'}"
+    )
     return [*properties, *(Property(name, value, service.origin) for name, value in identity.items())]
 
 
@@ -224,9 +258,12 @@ def count_ensemble(ensemble: list[Service], broker: list[Property], description:
     values = {re.sub("^ZOO(KEEPER)?_", "", item.name): item for item in first.variables if item.name.startswith("ZOO")}
     listed = re.findall(r"[^\s;,]+:\d+:\d+[^\s;,]*", values["SERVERS"].value) if "SERVERS" in values else []
     description.zookeepers = sum("observer" not in server for server in listed) or sum(
-        service.replicas for service in named or ensemble)
+        service.replicas for service in named or ensemble
+    )
     description.zookeeper_properties = [
         Property(name, values[variable].value, values[variable].origin)
-        for variable, name in _ZOOKEEPER_VARIABLES.items() if variable in values and values[variable].value.isdigit()]
+        for variable, name in _ZOOKEEPER_VARIABLES.items()
+        if variable in values and values[variable].value.isdigit()
+    ]
     for service in named or ensemble:
         _note_place(service, zookeeper_directories(service.image, service.variables), description)

@@ -10,10 +10,14 @@ from fencepost.model.configuration.properties_file import Property, PropertyErro
 
 _HEADER = re.compile(
     r"^[ \t]*(?:(?P<scope>All|Dynamic|Default|Quota|SCRAM credential) +)?configs? +for +(?P<kind>[\w-]+?)s?"
-    r"(?:[ :]+(?P<name>\S*?))?(?: +in the cluster)? +are\b:?(?P<rest>.*)$", re.IGNORECASE | re.MULTILINE)
+    r"(?:[ :]+(?P<name>\S*?))?(?: +in the cluster)? +are\b:?(?P<rest>.*)$",
+    re.IGNORECASE | re.MULTILINE,
+)
 _ENTRY = re.compile(
     r"^[ \t]*(?P<name>[\w.-]+)=(?P<value>.*?)[ \t]sensitive=(?P<sensitive>true|false)"
-    r"(?:[ \t]+synonyms=\{(?P<source>\w*).*)?[ \t]*$", re.IGNORECASE | re.MULTILINE)
+    r"(?:[ \t]+synonyms=\{(?P<source>\w*).*)?[ \t]*$",
+    re.IGNORECASE | re.MULTILINE,
+)
 _NAME = re.compile(r"[ \t]+([\w.]+)=")
 
 
@@ -34,7 +38,8 @@ class Section:
 def is_described(text: str) -> bool:
     """Return whether any line of the text is output of this command."""
     return _HEADER.search(text) is not None or (
-        "sensitive=" in text.lower() and any(entry["source"] is not None for entry in _ENTRY.finditer(text)))
+        "sensitive=" in text.lower() and any(entry["source"] is not None for entry in _ENTRY.finditer(text))
+    )
 
 
 def read_described_configs(text: str, source: str) -> list[Section]:
@@ -49,21 +54,31 @@ def read_described_configs(text: str, source: str) -> list[Section]:
         if header := _HEADER.match(line):
             name = (header["name"] or "").strip("'\"")
             is_default = name == "<default>" or (header["scope"] or "").lower() == "default"
-            sections.append(Section(
-                header["kind"].lower().removeprefix("default-"), "" if is_default else name,
-                (header["scope"] or "").lower() == "all", origin,
-                [Reported(item, False) for item in listed_settings(header["rest"].strip(), origin)]))
+            sections.append(
+                Section(
+                    header["kind"].lower().removeprefix("default-"),
+                    "" if is_default else name,
+                    (header["scope"] or "").lower() == "all",
+                    origin,
+                    [Reported(item, False) for item in listed_settings(header["rest"].strip(), origin)],
+                )
+            )
         elif entry := _ENTRY.match(line):
             if len(sections) == 1 and "TOPIC" in (entry["source"] or "").upper():
-                raise PropertyError(f"{origin}: no earlier line names the topic of this setting; give the "
-                                    "whole output of kafka-configs --describe")
+                raise PropertyError(
+                    f"{origin}: no earlier line names the topic of this setting; give the "
+                    "whole output of kafka-configs --describe"
+                )
             if entry["sensitive"].lower() == "false" and entry["value"].strip() != "null":
                 item = Property(entry["name"].lower(), entry["value"].strip(), origin)
                 is_default = entry["source"] is not None and entry["source"].upper() in ("", "DEFAULT_CONFIG")
-                sections[-1].settings.append(Reported(
-                    item, is_default, (entry["source"] or "").upper() == "DYNAMIC_DEFAULT_BROKER_CONFIG"))
+                sections[-1].settings.append(
+                    Reported(item, is_default, (entry["source"] or "").upper() == "DYNAMIC_DEFAULT_BROKER_CONFIG")
+                )
         elif len(sections) > 1 and (cut := _NAME.match(line)) and cut[1] in (*server_fields(), *TOPIC_PROPERTIES):
-            raise PropertyError(f"{origin}: the line of {cut[1]} is cut off; save the output of kafka-configs "
-                                "--describe again")
-    return [section for section in sections if section.kind in ("broker", "topic")
-            and (section.settings or section.name)]
+            raise PropertyError(
+                f"{origin}: the line of {cut[1]} is cut off; save the output of kafka-configs --describe again"
+            )
+    return [
+        section for section in sections if section.kind in ("broker", "topic") and (section.settings or section.name)
+    ]

@@ -9,9 +9,12 @@ from fencepost.model.configuration.cluster.unmodelled import OBSERVERS
 from fencepost.model.configuration.properties_file import Property, PropertyError
 
 _START = re.compile(
-    r"^[^\S\n]*Topic:[^\S\n]*[\w.-]+[^\S\n]+(?:TopicId|PartitionCount|Partition):", re.IGNORECASE | re.MULTILINE)
-_LABELS = ("TopicId|Topic|PartitionCount|ReplicationFactor|Configs|Partition|Leader|Adding Replicas|Removing Replicas"
-           "|Replicas|Isr|Offline|LastKnownElr|Elr|Observers|LiveObservers|MarkedForDeletion")
+    r"^[^\S\n]*Topic:[^\S\n]*[\w.-]+[^\S\n]+(?:TopicId|PartitionCount|Partition):", re.IGNORECASE | re.MULTILINE
+)
+_LABELS = (
+    "TopicId|Topic|PartitionCount|ReplicationFactor|Configs|Partition|Leader|Adding Replicas|Removing Replicas"
+    "|Replicas|Isr|Offline|LastKnownElr|Elr|Observers|LiveObservers|MarkedForDeletion"
+)
 _LABEL = re.compile(rf"(?:^|\s)({_LABELS}):", re.IGNORECASE)
 _NUMBER = re.compile(r"\d{1,10}", re.ASCII)
 #: A comma begins a new setting only before `name=`: values such as `compact,delete` have commas, too.
@@ -55,8 +58,10 @@ def read_described_topics(text: str, source: str, notes: list[str]) -> list[Topi
     topics = [_topic(name, one) for name, one in seen.items() if one.fields.get("markedfordeletion") != "true"]
     partial = [topic.name for topic in topics if len(topic.placement) != topic.partitions]
     if partial:
-        notes.append(f"{source}: lines are missing for {len(partial)} of {len(topics)} topics, first {partial[0]}; "
-                     "partitions and settings that are not shown are not checked")
+        notes.append(
+            f"{source}: lines are missing for {len(partial)} of {len(topics)} topics, first {partial[0]}; "
+            "partitions and settings that are not shown are not checked"
+        )
     return topics
 
 
@@ -81,8 +86,9 @@ def _numbers(fields: dict[str, str], label: str, origin: str, low: int = 0, high
     """Return the numbers in a field. Raises PropertyError unless there are `low` to `high` of them."""
     words = fields.get(label.lower(), "?").replace(",", " ").split()
     if not low <= len(words) <= high or not all(map(_NUMBER.fullmatch, words)):
-        raise PropertyError(f"{origin}: {label} is missing or is no number; save the output of kafka-topics "
-                            "--describe again")
+        raise PropertyError(
+            f"{origin}: {label} is missing or is no number; save the output of kafka-topics --describe again"
+        )
     return tuple(map(int, words))
 
 
@@ -92,8 +98,12 @@ def _partition(fields: dict[str, str], origin: str) -> Partition:
     adding = _numbers(fields, "Adding Replicas", origin) if "adding replicas" in fields else ()
     replicas = tuple(one for one in _numbers(fields, "Replicas", origin, 1) if one in isr or one not in adding)
     is_offline = fields.get("leader", "").lower() in ("none", "-1")
-    return Partition(_numbers(fields, "Partition", origin, 1, 1)[0], replicas, isr,
-                     None if is_offline else _numbers(fields, "Leader", origin, 1, 1)[0])
+    return Partition(
+        _numbers(fields, "Partition", origin, 1, 1)[0],
+        replicas,
+        isr,
+        None if is_offline else _numbers(fields, "Leader", origin, 1, 1)[0],
+    )
 
 
 def _topic(name: str, seen: _Seen) -> Topic:
@@ -114,5 +124,6 @@ def _topic(name: str, seen: _Seen) -> Topic:
 def listed_settings(text: str, origin: str) -> list[Property]:
     """The properties of a list `name=value,name=value`."""
     parts = _SETTING.split(text)
-    return [Property(name.lower(), value.strip(" ,"), origin)
-            for name, value in zip(parts[1::2], parts[2::2], strict=True)]
+    return [
+        Property(name.lower(), value.strip(" ,"), origin) for name, value in zip(parts[1::2], parts[2::2], strict=True)
+    ]

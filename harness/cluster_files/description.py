@@ -25,14 +25,29 @@ MOST_PARTITIONS = 10_000_000
 ASSUMED_ZONES = 3
 #: Listener settings. Images, charts and operators complete these when they start a node, and no answer depends on
 #: them, so they are replaced instead of checked.
-_OF_LISTENERS = frozenset((
-    "listeners", "advertised.listeners", "listener.security.protocol.map", "inter.broker.listener.name",
-    "security.inter.broker.protocol", "controller.listener.names", "control.plane.listener.name",
-    "early.start.listeners"))
+_OF_LISTENERS = frozenset(
+    (
+        "listeners",
+        "advertised.listeners",
+        "listener.security.protocol.map",
+        "inter.broker.listener.name",
+        "security.inter.broker.protocol",
+        "controller.listener.names",
+        "control.plane.listener.name",
+        "early.start.listeners",
+    )
+)
 #: The properties that identify a node and its metadata store.
-IDENTITY = frozenset((
-    "process.roles", "node.id", "broker.id", "controller.quorum.voters", "controller.quorum.bootstrap.servers",
-    "zookeeper.connect"))
+IDENTITY = frozenset(
+    (
+        "process.roles",
+        "node.id",
+        "broker.id",
+        "controller.quorum.voters",
+        "controller.quorum.bootstrap.servers",
+        "zookeeper.connect",
+    )
+)
 #: reserved.broker.max.id. ZooKeeper generates the ids above it, and Kafka refuses them in a file.
 _MOST_GIVEN_ID = 1000
 _FLOAT = re.compile(r"-?\d{1,19}(\.\d{1,19})?e\+?\d{1,2}|-?\d{1,19}\.0", re.ASCII)
@@ -77,14 +92,17 @@ class Description:
     @property
     def ephemeral_lines(self) -> list[str]:
         """Say whose logs are where, in one sentence for each place."""
-        return [f"the logs of {joined(list(dict.fromkeys(whose for _, whose in nodes)))} are {place}"
-                for place, nodes in self.ephemeral.items()]
+        return [
+            f"the logs of {joined(list(dict.fromkeys(whose for _, whose in nodes)))} are {place}"
+            for place, nodes in self.ephemeral.items()
+        ]
 
     @property
     def placed_brokers(self) -> tuple[int, ...]:
         """The ids of the brokers that have a replica of some topic, sorted."""
-        return tuple(sorted(
-            {broker for topic in self.topics for partition in topic.placement for broker in partition.replicas}))
+        return tuple(
+            sorted({broker for topic in self.topics for partition in topic.placement for broker in partition.replicas})
+        )
 
 
 def values_of(properties: Iterable[Property]) -> dict[str, str]:
@@ -112,14 +130,22 @@ def with_plain_listeners(properties: Sequence[Property], origin: str) -> list[Pr
         kept.append(Property("broker.id.generation.enable", "false", origin))
     if not values.get("process.roles") and values.get("zookeeper.metadata.migration.enable", "").lower() != "true":
         return kept
-    listeners = [listener for role, listener in (("broker", "PLAINTEXT://:9092"), ("controller", "CONTROLLER://:9093"))
-                 if role in roles]
-    return [*kept, Property("listeners", ",".join(listeners), origin),
-            Property("controller.listener.names", "CONTROLLER", origin)]
+    listeners = [
+        listener
+        for role, listener in (("broker", "PLAINTEXT://:9092"), ("controller", "CONTROLLER://:9093"))
+        if role in roles
+    ]
+    return [
+        *kept,
+        Property("listeners", ",".join(listeners), origin),
+        Property("controller.listener.names", "CONTROLLER", origin),
+    ]
 
 
 def counted_nodes(
-    source: str, members: Sequence[tuple[int, str, Sequence[Property]]], zookeeper_connect: str = "zookeeper:2181",
+    source: str,
+    members: Sequence[tuple[int, str, Sequence[Property]]],
+    zookeeper_connect: str = "zookeeper:2181",
     other_voters: int = 0,
 ) -> list[Node]:
     """Build the nodes for a form that only counts them. members: (id, process.roles, settings); no roles: ZooKeeper.
@@ -131,18 +157,25 @@ def counted_nodes(
     voters = ",".join(f"{node_id}@node-{node_id}:9093" for node_id in ids)
     nodes = []
     for node_id, roles, settings in members:
-        identity = {"process.roles": roles, "node.id": str(node_id), "controller.quorum.voters": voters} if roles else {
-            "broker.id": str(node_id), "zookeeper.connect": zookeeper_connect}
-        properties = [*(item for item in settings if item.name not in IDENTITY),
-                      *(Property(name, value, source) for name, value in identity.items())]
+        identity = (
+            {"process.roles": roles, "node.id": str(node_id), "controller.quorum.voters": voters}
+            if roles
+            else {"broker.id": str(node_id), "zookeeper.connect": zookeeper_connect}
+        )
+        properties = [
+            *(item for item in settings if item.name not in IDENTITY),
+            *(Property(name, value, source) for name, value in identity.items()),
+        ]
         nodes.append((f"{source} (node {node_id})", with_plain_listeners(properties, source)))
     return nodes
 
 
 def spread_over_zones(description: Description, zones: int, origin: str) -> None:
     """Assign the brokers to made-up racks in turn, and likewise the dedicated controllers."""
-    ranked = sorted((properties for _, properties in description.nodes),
-                    key=lambda properties: "controller" not in roles_of(properties))
+    ranked = sorted(
+        (properties for _, properties in description.nodes),
+        key=lambda properties: "controller" not in roles_of(properties),
+    )
     for is_broker in (True, False):
         for index, properties in enumerate(one for one in ranked if ("broker" in roles_of(one)) == is_broker):
             properties.append(Property(RACK, f"zone-{index % zones + 1}", origin))
@@ -157,8 +190,9 @@ def yaml_properties(mapping: Mapping[Text, Any]) -> list[Property]:
     properties = []
     for key, value in mapping.items():
         if isinstance(value, dict):
-            raise PropertyError(f"{key.origin}: {key}: must be one property with its value, such as "
-                                "min.insync.replicas: 2")
+            raise PropertyError(
+                f"{key.origin}: {key}: must be one property with its value, such as min.insync.replicas: 2"
+            )
         if value is not None:
             text = ",".join(map(str, value)) if isinstance(value, list) else value.strip()
             properties.append(Property(str(key), kafka_value(key, text), key.origin))
@@ -178,6 +212,11 @@ def topic_settings(properties: Iterable[Property]) -> tuple[tuple[str, str], ...
     """`Topic.settings` from all of a topic's properties. Raises PropertyError for a value that Kafka refuses."""
     listed = list(properties)
     modelled = read_topic_properties(item for item in listed if item.name in TOPIC_PROPERTIES).modelled
-    return tuple(sorted({
-        *((name, value.lower() if value.isalpha() else str(int(value))) for name, value in modelled.items()),
-        *((item.name, "true") for item in listed if item.name in OF_TOPICS and is_unmodelled(item))}))
+    return tuple(
+        sorted(
+            {
+                *((name, value.lower() if value.isalpha() else str(int(value))) for name, value in modelled.items()),
+                *((item.name, "true") for item in listed if item.name in OF_TOPICS and is_unmodelled(item)),
+            }
+        )
+    )

@@ -42,12 +42,15 @@ def given_cluster(description: Description, mode: str, has_broker_count: bool) -
     given = cluster.given
     if not description.has_node_files:
         given.remarks[:] = [line for line in given.remarks if "so Kafka would not start with it" not in line]
-    description.notes += [f"{line}, which is ephemeral storage; the simulation keeps a disk over a restart"
-                          for line in description.ephemeral_lines]
+    description.notes += [
+        f"{line}, which is ephemeral storage; the simulation keeps a disk over a restart"
+        for line in description.ephemeral_lines
+    ]
     description.notes += _refused_writes(given.modelled, description.release)
     if mode == "zk" and any(0 <= one - FIRST_CONTROLLER_ID < MAX_CONTROLLERS for one in cluster.broker_ids):
-        description.notes.append(f"the model keeps the ids from {FIRST_CONTROLLER_ID} for controllers, so the run "
-                                 "counts the brokers from 1")
+        description.notes.append(
+            f"the model keeps the ids from {FIRST_CONTROLLER_ID} for controllers, so the run counts the brokers from 1"
+        )
         cluster = replace(cluster, broker_ids=())
     if description.zookeepers is not None:
         given.remarks[:] = [line for line in given.remarks if "zookeeper.connect" not in line]
@@ -63,17 +66,28 @@ def _refused_writes(values: dict[str, str], release: str | None) -> list[str]:
     fewest = min(int(values.get(REPLICATION, 1)), int(values.get(OFFSETS_REPLICATION, _DEFAULT_OFFSETS_REPLICATION)))
     if (version_of(release) or MIN_ISR_CAPPED) >= MIN_ISR_CAPPED or int(values.get(MIN_ISR, 1)) <= fewest:
         return []
-    return [f"Kafka {release} refuses acks=all for topics with fewer replicas than {MIN_ISR}; `run` and `campaign` "
-            "follow 3.7 and later, which accept it"]
+    return [
+        f"Kafka {release} refuses acks=all for topics with fewer replicas than {MIN_ISR}; `run` and `campaign` "
+        "follow 3.7 and later, which accept it"
+    ]
 
 
 def real_racks(description: Description) -> dict[int, str]:
     """Broker id -> its rack, for the brokers whose id and rack are known and not assumed."""
-    racks = {node_id_of(properties): next((item for item in reversed(properties) if item.name == RACK), None)
-             for _, properties in description.nodes if "broker" in roles_of(properties)}
-    return {} if description.has_assumed_racks else {
-        node_id: rack.value for node_id, rack in racks.items()
-        if node_id is not None and rack is not None and rack.value and rack.origin != ASSUMED}
+    racks = {
+        node_id_of(properties): next((item for item in reversed(properties) if item.name == RACK), None)
+        for _, properties in description.nodes
+        if "broker" in roles_of(properties)
+    }
+    return (
+        {}
+        if description.has_assumed_racks
+        else {
+            node_id: rack.value
+            for node_id, rack in racks.items()
+            if node_id is not None and rack is not None and rack.value and rack.origin != ASSUMED
+        }
+    )
 
 
 def _with_real_offsets_topic(description: Description) -> list[Node]:
@@ -83,8 +97,10 @@ def _with_real_offsets_topic(description: Description) -> list[Node]:
         return description.nodes
     stated = {values_of(properties).get(OFFSETS_REPLICATION) for _, properties in description.nodes} - {None}
     if stated - {str(topic.replicas)}:
-        description.notes.append(f"{topic.origin}: {OFFSETS_TOPIC} has a replication factor of {topic.replicas}; that "
-                                 f"counts, and not {OFFSETS_REPLICATION}")
+        description.notes.append(
+            f"{topic.origin}: {OFFSETS_TOPIC} has a replication factor of {topic.replicas}; that "
+            f"counts, and not {OFFSETS_REPLICATION}"
+        )
     real = Property(OFFSETS_REPLICATION, str(topic.replicas), topic.origin)
     return [(name, [*properties, real]) for name, properties in description.nodes]
 
@@ -104,18 +120,27 @@ def _within_brokers(nodes: list[Node], description: Description) -> list[Node]:
             return [item]
         if (item.name, item.value) == (OFFSETS_REPLICATION, str(_DEFAULT_OFFSETS_REPLICATION)):
             return []  # Kafka's default applies; the model then reports that no group can work
-        notes.append(NoEffect(f"{item.origin}: with {item.name}={item.value} Kafka cannot create a topic, because the "
-                              f"number of brokers is {count}; {count} is simulated"))
+        notes.append(
+            NoEffect(
+                f"{item.origin}: with {item.name}={item.value} Kafka cannot create a topic, because the "
+                f"number of brokers is {count}; {count} is simulated"
+            )
+        )
         return [replace(item, value=str(count))]
 
     too_large = [topic for topic in description.topics if (topic.replicas or 0) > count]
     if too_large:
-        notes.append(f"{too_large[0].origin}: {len(too_large)} topics, first {too_large[0].name}, have more replicas "
-                     f"than there are brokers; a replication factor of {count} is simulated")
-        description.topics = [replace(topic, replicas=count) if (topic.replicas or 0) > count else topic
-                              for topic in description.topics]
-    return [(name, [one for item in {item.name: item for item in properties}.values() for one in fitted(item)])
-            for name, properties in nodes]
+        notes.append(
+            f"{too_large[0].origin}: {len(too_large)} topics, first {too_large[0].name}, have more replicas "
+            f"than there are brokers; a replication factor of {count} is simulated"
+        )
+        description.topics = [
+            replace(topic, replicas=count) if (topic.replicas or 0) > count else topic for topic in description.topics
+        ]
+    return [
+        (name, [one for item in {item.name: item for item in properties}.values() for one in fitted(item)])
+        for name, properties in nodes
+    ]
 
 
 def _with_placed_brokers(cluster: GivenCluster, description: Description) -> GivenCluster:
@@ -125,16 +150,19 @@ def _with_placed_brokers(cluster: GivenCluster, description: Description) -> Giv
     if cluster.brokers is not None:
         if needed <= cluster.brokers:
             return cluster
-        description.notes.append(f"the topics show {needed} brokers and the files {cluster.brokers}; {needed} are "
-                                 "simulated, without racks")
+        description.notes.append(
+            f"the topics show {needed} brokers and the files {cluster.brokers}; {needed} are simulated, without racks"
+        )
         return replace(cluster, brokers=needed, broker_ids=(), racks=(), controller_racks=())
     if not needed:
         return cluster
     offsets = int(cluster.given.modelled.get(OFFSETS_REPLICATION, _DEFAULT_OFFSETS_REPLICATION))
-    brokers = max(needed, cluster.replicas, offsets, 0 if ids else 3,
-                  (cluster.controllers or 3) if cluster.combined else 0)
+    brokers = max(
+        needed, cluster.replicas, offsets, 0 if ids else 3, (cluster.controllers or 3) if cluster.combined else 0
+    )
     if ids:
-        description.notes.append(f"the number of brokers, {brokers}, is taken from the replicas of the topics; "
-                                 "--brokers changes it")
+        description.notes.append(
+            f"the number of brokers, {brokers}, is taken from the replicas of the topics; --brokers changes it"
+        )
     has_own_ids = len(ids) == brokers and ids[-1] < FIRST_CONTROLLER_ID
     return replace(cluster, brokers=brokers, broker_ids=ids if has_own_ids else ())

@@ -81,25 +81,42 @@ class File:
 _EMPTY = "an empty file"
 _TEMPLATE = "a template (Helm, Jinja) that is not rendered"
 #: Unsupported forms, each with a pattern that identifies it.
-_BY_A_LINE = tuple((name, re.compile(pattern, re.MULTILINE)) for name, pattern in (
-    ("a shell script", r"\A#! ?/"),
-    ("XML or HTML", r"\A\s*<[?!\w]"),
-    ("a Dockerfile", r"^FROM \S+( +(?i:as) \S+)?$"),
-    ("a JAAS file", r"^(?:Kafka)?(?:Server|Client) *\{"),
-    ("HCL of another program than Terraform", r'^\w+(?: +"[^"\n]*")* +\{ *$'),
-    ("a key or certificate in PEM", r"\A\s*-----BEGIN "),
-    ("a log of Kafka's", r"^\[\d{4}-\d\d-\d\d [\d:,.]+\] (?:INFO|WARN|ERROR|DEBUG) "),
-    ("a systemd unit", r"^\[(?:Unit|Service)\]$"),
-    ("an Ansible inventory", r"^\[[\w-]+:(?:vars|children)\]$|^\S+ +ansible_\w+="),
-))
+_BY_A_LINE = tuple(
+    (name, re.compile(pattern, re.MULTILINE))
+    for name, pattern in (
+        ("a shell script", r"\A#! ?/"),
+        ("XML or HTML", r"\A\s*<[?!\w]"),
+        ("a Dockerfile", r"^FROM \S+( +(?i:as) \S+)?$"),
+        ("a JAAS file", r"^(?:Kafka)?(?:Server|Client) *\{"),
+        ("HCL of another program than Terraform", r'^\w+(?: +"[^"\n]*")* +\{ *$'),
+        ("a key or certificate in PEM", r"\A\s*-----BEGIN "),
+        ("a log of Kafka's", r"^\[\d{4}-\d\d-\d\d [\d:,.]+\] (?:INFO|WARN|ERROR|DEBUG) "),
+        ("a systemd unit", r"^\[(?:Unit|Service)\]$"),
+        ("an Ansible inventory", r"^\[[\w-]+:(?:vars|children)\]$|^\S+ +ansible_\w+="),
+    )
+)
 _TERRAFORM = re.compile(
     r'^[ \t]*(?:(?:resource|module|variable|provider|data|output)(?:[ \t]+"?[\w-]+"?)+|terraform|locals)[ \t]*\{',
-    re.MULTILINE)
+    re.MULTILINE,
+)
 #: The first line of values for Terraform's variables. No property of Kafka or ZooKeeper has such a name.
 _TERRAFORM_VALUE = re.compile(r'[a-z][a-z\d_]*\s*=\s*(?:<<|["\[{])|[a-z][a-z\d]*_[a-z\d_]+\s*=')
 #: Keys of services in Helm values. Compose refuses them.
-_NOT_OF_SERVICES = {"enabled", "imageTag", "tag", "replicaCount", "replicas", "brokers", "servers", "persistence",
-                    "resources", "config", "configurationOverrides", "env", "imagePullPolicy"}
+_NOT_OF_SERVICES = {
+    "enabled",
+    "imageTag",
+    "tag",
+    "replicaCount",
+    "replicas",
+    "brokers",
+    "servers",
+    "persistence",
+    "resources",
+    "config",
+    "configurationOverrides",
+    "env",
+    "imagePullPolicy",
+}
 #: Properties files of other programs, each with the name prefixes that identify it.
 _BY_A_NAME = (
     ("a log4j configuration", ("log4j.", "rootLogger.", "appender.")),
@@ -153,8 +170,14 @@ def recognize(path: Path) -> File:
 
 def _is_terraform(text: str, lines: list[str], path: Path) -> bool:
     """A block inside a script or YAML does not count. Variables can have any name, so their suffix does."""
-    first = next((line.strip() for line in re.sub(r"(?s)\A\s*/\*.*?\*/", "", "\n".join(lines)).split("\n")
-                  if line.strip() and not line.lstrip().startswith("//")), "")
+    first = next(
+        (
+            line.strip()
+            for line in re.sub(r"(?s)\A\s*/\*.*?\*/", "", "\n".join(lines)).split("\n")
+            if line.strip() and not line.lstrip().startswith("//")
+        ),
+        "",
+    )
     if re.match(r"\w+[^=:]*\{", first):
         return _TERRAFORM.search(text) is not None
     has_properties = "<<" not in text and re.search(r"(?m)^[a-z]+\.[\w.]+ *=|^(?:export )?KAFKA_", text)
@@ -213,8 +236,8 @@ def _is_compose(top: dict[Any, Any]) -> bool:
         services = top
         is_shaped = bool(top) and all(text_at(top, key, "image") or at(top, key, "build") for key in top)
     return is_shaped and not any(
-        mapping_at(services, name).keys() & _NOT_OF_SERVICES or mapping_at(services, name, "image")
-        for name in services)
+        mapping_at(services, name).keys() & _NOT_OF_SERVICES or mapping_at(services, name, "image") for name in services
+    )
 
 
 def _of_lines(lines: list[str], text: str, source: str) -> Form | str:
@@ -228,8 +251,11 @@ def _of_lines(lines: list[str], text: str, source: str) -> Form | str:
     is_a_node = "process.roles" in names or {"zookeeper.connect", "broker.id"} <= set(names)
     if not is_a_node:
         if variables:
-            is_script = any(re.search(r"\bdocker |\.sh\b|^(?:if|fi|for|exec|set|cd)\b", line)
-                            for line in lines if not _VARIABLE.fullmatch(line))
+            is_script = any(
+                re.search(r"\bdocker |\.sh\b|^(?:if|fi|for|exec|set|cd)\b", line)
+                for line in lines
+                if not _VARIABLE.fullmatch(line)
+            )
             return "a shell script" if is_script else Form.ENVIRONMENT
         if any(_SECTION.fullmatch(line) for line in lines):
             return "an INI file or an Ansible inventory"
@@ -261,16 +287,20 @@ def _of_names(names: set[str], is_a_node: bool) -> Form | str | None:
     if {"version", "cluster.id"} <= names and not is_a_node:
         return "a log directory's meta.properties"
     # Old clients and Kafka's companion programs also have `listeners` and `zookeeper.connect`.
-    if is_a_node or any(not name.startswith(("listeners", "zookeeper.", "port", "host.name", "ssl.", "sasl."))
-                        for name in of_brokers - of_clients):
+    if is_a_node or any(
+        not name.startswith(("listeners", "zookeeper.", "port", "host.name", "ssl.", "sasl."))
+        for name in of_brokers - of_clients
+    ):
         return Form.SERVER
     for other, beginnings in _BY_A_NAME:
         if any(name.startswith(beginnings) for name in names):
             return other
     if (names & of_clients) - of_brokers:
         return Form.CLIENT
-    if any(name in known_zookeeper_names() or name in zookeeper_fields() or re.fullmatch(r"server\.\d+", name)
-           for name in names - of_brokers):
+    if any(
+        name in known_zookeeper_names() or name in zookeeper_fields() or re.fullmatch(r"server\.\d+", name)
+        for name in names - of_brokers
+    ):
         return Form.ZOOKEEPER
     if of_brokers - of_clients:
         return Form.SERVER

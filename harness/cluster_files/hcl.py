@@ -20,8 +20,16 @@ _MOST_STEPS, _MOST_ITEMS = 200_000, 10_000
 _ESCAPES = {"n": "\n", "t": "\t", "r": "\r"}
 _INTERPOLATION = re.compile(r"(?<!\$)\$\{~?((?:[^{}]|\{[^{}]*\})*?)~?\}")
 _OPERATORS: dict[str, Callable[[Any, Any], Any]] = {
-    "+": operator.add, "-": operator.sub, "*": operator.mul, "/": operator.truediv, "%": operator.mod,
-    "<": operator.lt, ">": operator.gt, "<=": operator.le, ">=": operator.ge}
+    "+": operator.add,
+    "-": operator.sub,
+    "*": operator.mul,
+    "/": operator.truediv,
+    "%": operator.mod,
+    "<": operator.lt,
+    ">": operator.gt,
+    "<=": operator.le,
+    ">=": operator.ge,
+}
 
 
 class NotKnown(Exception):
@@ -43,8 +51,11 @@ class Expression:
 
     def parts(self) -> list["Expression"]:
         """The subtrees, without punctuation and comments."""
-        return [Expression(child, self.source, self.names) for child in self.tree.children
-                if getattr(child, "data", "new_line_or_comment") != "new_line_or_comment"]
+        return [
+            Expression(child, self.source, self.names)
+            for child in self.tree.children
+            if getattr(child, "data", "new_line_or_comment") != "new_line_or_comment"
+        ]
 
     def word(self) -> str:
         """The text of a name, a number or a label."""
@@ -66,7 +77,7 @@ class Block:
 
     def inner(self, *labels: str) -> list["Block"]:
         """The blocks in it whose labels begin like this."""
-        return [block for block in self.blocks if block.labels[:len(labels)] == labels]
+        return [block for block in self.blocks if block.labels[: len(labels)] == labels]
 
 
 def parse_hcl(text: str, source: str) -> Block:
@@ -237,7 +248,7 @@ class Evaluator:
         *variables, collection = intro.parts()
         found = []
         for pair in self.pairs(collection):
-            names = dict(zip((one.word() for one in variables), pair[-len(variables):], strict=True))
+            names = dict(zip((one.word() for one in variables), pair[-len(variables) :], strict=True))
             if all(self.value(one.parts()[0].given(names)) is True for one in condition):
                 found.append(body.given(names))
         return found
@@ -252,18 +263,28 @@ class Evaluator:
     def _of_function_call(self, own: Expression, name: Expression, *rest: Expression) -> Any:
         arguments = [self.value(one) for one in rest[-1].parts()] if rest else []
         functions: dict[str, Callable[..., Any]] = {
-            "length": len, "tostring": as_text, "tonumber": float, "tolist": list, "toset": list, "tomap": dict,
-            "trimspace": str.strip, "chomp": str.rstrip, "min": min, "max": max,
+            "length": len,
+            "tostring": as_text,
+            "tonumber": float,
+            "tolist": list,
+            "toset": list,
+            "tomap": dict,
+            "trimspace": str.strip,
+            "chomp": str.rstrip,
+            "min": min,
+            "max": max,
             "values": lambda mapping: list(mapping.values()),
             "range": lambda end: list(range(min(int(end), _MOST_ITEMS + 1))),
-            "slice": lambda items, start, end: items[int(start):int(end)],
+            "slice": lambda items, start, end: items[int(start) : int(end)],
             "concat": lambda *lists: [item for items in lists for item in items],
             "merge": lambda *maps: {key: one for mapping in maps for key, one in (mapping or {}).items()},
             "lookup": lambda mapping, key, *default: mapping.get(key, *default),
             "join": lambda separator, items: separator.join(as_text(self.value(item)) for item in items),
             "format": lambda form, *values: re.sub("%[dv]", "%s", form) % tuple(map(as_text, values)),
-            "jsonencode": lambda value: json.dumps(self._whole(value)), "file": self._file,
-            "templatefile": lambda path, names: self._rendered(self._file(path), own.given(names))}
+            "jsonencode": lambda value: json.dumps(self._whole(value)),
+            "file": self._file,
+            "templatefile": lambda path, names: self._rendered(self._file(path), own.given(names)),
+        }
         if name.word() not in functions:
             raise NotKnown(f"the function {name.word()}")
         return functions[name.word()](*arguments)

@@ -51,12 +51,26 @@ _OLD_VALUES = {
 _OVERRIDES = ("extraConfig", "extraConfigYaml", "overrideConfiguration", "secretConfig")
 #: Keys that only this chart has.
 _OWN_KEYS = (
-    ("kraft",), ("overrideConfiguration",), ("extraConfigYaml",), ("externalZookeeper",), ("listeners", "client"),
-    ("listeners", "interbroker"), ("controller", "controllerOnly"), ("controller", "overrideConfiguration"),
-    ("provisioning", "topics"), ("defaultReplicationFactor",), ("offsetsTopicReplicationFactor",))
+    ("kraft",),
+    ("overrideConfiguration",),
+    ("extraConfigYaml",),
+    ("externalZookeeper",),
+    ("listeners", "client"),
+    ("listeners", "interbroker"),
+    ("controller", "controllerOnly"),
+    ("controller", "overrideConfiguration"),
+    ("provisioning", "topics"),
+    ("defaultReplicationFactor",),
+    ("offsetsTopicReplicationFactor",),
+)
 #: Keys that other charts have too.
-_COMMON_KEYS = (("controller", "replicaCount"), ("broker", "replicaCount"), ("zookeeper", "replicaCount"),
-                ("extraConfig",), ("extraEnvVars",))
+_COMMON_KEYS = (
+    ("controller", "replicaCount"),
+    ("broker", "replicaCount"),
+    ("zookeeper", "replicaCount"),
+    ("extraConfig",),
+    ("extraEnvVars",),
+)
 #: Keys with which other charts count their nodes or configure them. This chart would ignore them.
 _FOREIGN_KEYS = ("replicas", "brokers", "imageTag", "env", "environment", "serverProperties", "statefulset", "cluster")
 _Members = list[tuple[int, str, Sequence[Property]]]
@@ -98,8 +112,11 @@ def read_helm(documents: Sequence[Any], source: str) -> Description:
         for key in ("existingSecretConfig", "extraEnvVarsCM", "extraEnvVarsSecret"):
             if (name := text_at(group, key)) is not None:
                 description.notes.append(f"{name.origin}: {key} is assumed to hold no setting that matters here")
-    is_new = any(key in values for key in ("controller", "broker", "sasl", *_OVERRIDES)) or bool(
-        mapping_at(values, "listeners")) or not any(key in values for key in ("replicaCount", *_OLD_VALUES))
+    is_new = (
+        any(key in values for key in ("controller", "broker", "sasl", *_OVERRIDES))
+        or bool(mapping_at(values, "listeners"))
+        or not any(key in values for key in ("replicaCount", *_OLD_VALUES))
+    )
     members = (_new_layout if is_new else _old_layout)(values, source, description.notes)
     if not any(roles != "controller" for _, roles, _ in members):
         raise PropertyError(f"{source}: these values give no broker; set broker.replicaCount")
@@ -108,14 +125,20 @@ def read_helm(documents: Sequence[Any], source: str) -> Description:
         servers = [host for entry in list_at(values, "externalZookeeper", "servers") for host in str(entry).split(",")]
         is_external = flag_at(values, "zookeeper", "enabled") is False or (is_new and servers)
         if is_external and len(servers) < 2:
-            description.notes.append(f"{source}: the size of the external ZooKeeper ensemble is not here; 3 servers "
-                                     "are assumed")
-        description.zookeepers = (len(servers) if len(servers) > 1 else 3) if is_external else (
-            count_at(values, "zookeeper", "replicaCount", low=1) or 1)
+            description.notes.append(
+                f"{source}: the size of the external ZooKeeper ensemble is not here; 3 servers are assumed"
+            )
+        description.zookeepers = (
+            (len(servers) if len(servers) > 1 else 3)
+            if is_external
+            else (count_at(values, "zookeeper", "replicaCount", low=1) or 1)
+        )
     if text_at(values, "brokerRackAssignment") or flag_at(values, "brokerRackAwareness", "enabled"):
         spread_over_zones(description, ASSUMED_ZONES, source)
-        description.notes.append(f"{source}: the values do not say which zones there are; {ASSUMED_ZONES} are assumed, "
-                                 "with the nodes spread evenly")
+        description.notes.append(
+            f"{source}: the values do not say which zones there are; {ASSUMED_ZONES} are assumed, "
+            "with the nodes spread evenly"
+        )
     if flag_at(values, "provisioning", "enabled"):
         description.topics = [_topic(topic, values, source) for topic in list_at(values, "provisioning", "topics")]
     _note_unread(values, is_new, description.notes)
@@ -130,8 +153,11 @@ def _note_ephemeral(values: Any, is_new: bool, source: str, description: Descrip
         (values, "the brokers", not is_new),
         (at(values, "controller"), "the controllers", is_new and not has_zookeepers),
         (at(values, "broker"), "the brokers", is_new and count_at(values, "broker", "replicaCount")),
-        (at(values, "zookeeper"), "the ZooKeeper servers",
-         has_zookeepers and flag_at(values, "zookeeper", "enabled") is not False),
+        (
+            at(values, "zookeeper"),
+            "the ZooKeeper servers",
+            has_zookeepers and flag_at(values, "zookeeper", "enabled") is not False,
+        ),
     ):
         if has_nodes and flag_at(group, "persistence", "enabled") is False:
             description.note_ephemeral(source, whose, "on emptyDir")
@@ -148,8 +174,11 @@ def _old_layout(values: Any, source: str, notes: list[str]) -> _Members:
         for key, (name, default) in _OLD_VALUES.items():
             text = text_at(values, key)
             # The chart writes large numbers as _10000, to keep Helm from making floats of them.
-            settings.append(Property(name, default, _CHART) if text is None else
-                            Property(name, kafka_value(name, text.strip().lstrip("_")), text.origin))
+            settings.append(
+                Property(name, default, _CHART)
+                if text is None
+                else Property(name, kafka_value(name, text.strip().lstrip("_")), text.origin)
+            )
         settings += _environment(values)
     is_kraft = flag_at(values, "kraft", "enabled")
     if is_kraft is None:
@@ -157,29 +186,39 @@ def _old_layout(values: Any, source: str, notes: list[str]) -> _Members:
         if not is_kraft and not _has_zookeeper(values):
             notes.append(f"{source}: ZooKeeper is assumed, the default up to chart 21; kraft.enabled says otherwise")
     first = count_at(values, "minId") or count_at(values, "minBrokerId") or 0
-    return [(first + index, "broker,controller" if is_kraft else "", settings)
-            for index in range(count_at(values, "replicaCount", low=1) or 1)]
+    return [
+        (first + index, "broker,controller" if is_kraft else "", settings)
+        for index in range(count_at(values, "replicaCount", low=1) or 1)
+    ]
 
 
 def _new_layout(values: Any, source: str, notes: list[str]) -> _Members:
     notes.append(f"{source}: read as values of Bitnami's chart 24 or newer, with its defaults for the rest")
     is_kraft = flag_at(values, "kraft", "enabled") is not False and not flag_at(
-        values, "broker", "zookeeperMigrationMode")
-    roles = {"controller": "controller" if flag_at(values, "controller", "controllerOnly") else "broker,controller",
-             "broker": "broker" if is_kraft else ""}
+        values, "broker", "zookeeperMigrationMode"
+    )
+    roles = {
+        "controller": "controller" if flag_at(values, "controller", "controllerOnly") else "broker,controller",
+        "broker": "broker" if is_kraft else "",
+    }
     members: _Members = []
-    for group, default_count, default_first in (("controller", 3, 0), ("broker", 0, 100))[0 if is_kraft else 1:]:
+    for group, default_count, default_first in (("controller", 3, 0), ("broker", 0, 100))[0 if is_kraft else 1 :]:
         own = mapping_at(values, group)
         variables = [*_environment(values), *_environment(own)]
         if variables:
-            notes.append(f"{variables[0].origin}: extraEnvVars are applied; images from 2023 ignore them with chart 24 "
-                         "and newer")
-        settings = [*(_properties(at(own, "config")) or _properties(at(values, "config"))),
-                    *(item for key in _OVERRIDES for part in (values, own) for item in _properties(at(part, key))),
-                    *variables]
+            notes.append(
+                f"{variables[0].origin}: extraEnvVars are applied; images from 2023 ignore them with chart 24 and newer"
+            )
+        settings = [
+            *(_properties(at(own, "config")) or _properties(at(values, "config"))),
+            *(item for key in _OVERRIDES for part in (values, own) for item in _properties(at(part, key))),
+            *variables,
+        ]
         count, first = count_at(own, "replicaCount"), count_at(own, "minId", high=2**30)
-        members += [((default_first if first is None else first) + index, roles[group], settings)
-                    for index in range(default_count if count is None else count)]
+        members += [
+            ((default_first if first is None else first) + index, roles[group], settings)
+            for index in range(default_count if count is None else count)
+        ]
     if is_kraft and not any("controller" in roles for _, roles, _ in members):
         if not _has_zookeeper(values):
             raise PropertyError(f"{source}: these values give no controller; set controller.replicaCount")
@@ -195,8 +234,11 @@ def _properties(value: Any) -> list[Property]:
         return yaml_properties(value or {})
     text = value.in_place
     if "=" not in value and "{{" not in value:
-        return [item for document in yaml_documents(text, value.source) for item in yaml_properties(
-            document if isinstance(document, dict) else {})]
+        return [
+            item
+            for document in yaml_documents(text, value.source)
+            for item in yaml_properties(document if isinstance(document, dict) else {})
+        ]
     return parse_properties(text, value.source)
 
 
@@ -207,8 +249,11 @@ def _environment(values: Any) -> list[Property]:
         if name is not None:
             # A value from a Secret is refused later, but only if the setting matters.
             variables.append(Property(str(name), "(valueFrom)" if value is None else value.strip(), name.origin))
-    return [item for item in kafka_properties(variables, BITNAMI)
-            if item.value != "(valueFrom)" or item.name in server_fields()]
+    return [
+        item
+        for item in kafka_properties(variables, BITNAMI)
+        if item.value != "(valueFrom)" or item.name in server_fields()
+    ]
 
 
 def _topic(topic: Any, values: Any, source: str) -> Topic:
@@ -216,21 +261,35 @@ def _topic(topic: Any, values: Any, source: str) -> Topic:
     if name is None:
         raise PropertyError(f"{source}: each of provisioning.topics needs a name")
     partitions = count_at(topic, "partitions", low=1, high=MOST_PARTITIONS) or count_at(
-        values, "provisioning", "numPartitions", low=1, high=MOST_PARTITIONS)
+        values, "provisioning", "numPartitions", low=1, high=MOST_PARTITIONS
+    )
     replicas = count_at(topic, "replicationFactor", low=1) or count_at(
-        values, "provisioning", "replicationFactor", low=1)
-    return Topic(str(name), partitions or 1, replicas or 1,
-                 topic_settings(yaml_properties(mapping_at(topic, "config"))), origin=name.origin)
+        values, "provisioning", "replicationFactor", low=1
+    )
+    return Topic(
+        str(name),
+        partitions or 1,
+        replicas or 1,
+        topic_settings(yaml_properties(mapping_at(topic, "config"))),
+        origin=name.origin,
+    )
 
 
 def _note_unread(values: Any, is_new: bool, notes: list[str]) -> None:
     """Name the values that look like settings and have no effect in this chart."""
     squeezed = {name.replace(".", "") for name in server_fields()}
     old = {"replicaCount", *_OLD_VALUES}
-    keys = [key for key in values if (is_new or key not in old) and (
-        key in old or key == "configurationOverrides" or key.lower().replace(".", "") in squeezed)]
-    keys = [key for key in keys if key not in ("authorizerClassName", "superUsers", "allowEveryoneIfNoAclFound",
-                                               "interBrokerProtocolVersion")]
+    keys = [
+        key
+        for key in values
+        if (is_new or key not in old)
+        and (key in old or key == "configurationOverrides" or key.lower().replace(".", "") in squeezed)
+    ]
+    keys = [
+        key
+        for key in keys
+        if key not in ("authorizerClassName", "superUsers", "allowEveryoneIfNoAclFound", "interBrokerProtocolVersion")
+    ]
     if keys:
         place = "overrideConfiguration or extraConfig" if is_new else "extraEnvVars"
         notes.append(NoEffect(f"{keys[0].origin}: this chart ignores {', '.join(keys)}; settings belong in {place}"))

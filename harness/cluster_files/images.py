@@ -11,7 +11,8 @@ _KAFKAS = ("kafka", "kafka-native", *_CONFLUENTS)
 #: Companion programs of Kafka. Their containers often have KAFKA_ variables too.
 _COMPANIONS = re.compile(
     r"\b(?:ui|connect|registry|rest|proxy|exporter|manager|cmak|kafdrop|akhq|kowl|console|ksql\w*|control-center|"
-    r"cruise|mirror\w*|replicator|burrow|kcat|kafkacat|eagle|monitor\w*|magic|lenses|minion|kminion|zoonavigator)\b")
+    r"cruise|mirror\w*|replicator|burrow|kcat|kafkacat|eagle|monitor\w*|magic|lenses|minion|kminion|zoonavigator)\b"
+)
 #: Confluent Platform's major release -> Kafka's release at its minor release 0. Minor releases advance together.
 _PLATFORMS = {4: (1, 0), 5: (2, 0), 6: (2, 6), 7: (3, 0), 8: (4, 0)}
 _RELEASE = re.compile(r"v?(\d{1,2})\.(\d{1,2})(\.\d{1,2})?(?!\d)", re.ASCII)

@@ -17,7 +17,7 @@ def interpolated(text: str, values: Mapping[str, str], depth: int = 0) -> str:
         end = _closing_brace(text, match.end()) if match[3] else match.end() - 1
         if end is None:
             break
-        parts.append(text[position:match.start()])
+        parts.append(text[position : match.start()])
         position = end + 1
         if match[1]:
             parts.append("$")
@@ -25,7 +25,7 @@ def interpolated(text: str, values: Mapping[str, str], depth: int = 0) -> str:
         name, operator = match[2] or match[3], match[4] or ""
         is_set = bool(values.get(name)) if operator.startswith(":") else name in values
         if operator.endswith("+" if is_set else "-"):
-            parts.append(interpolated(text[match.end():end], values, depth + 1))
+            parts.append(interpolated(text[match.end() : end], values, depth + 1))
         elif not operator.endswith("+"):
             parts.append(values[name] if is_set else f"\0{name}\0")
     return "".join([*parts, text[position:]])

@@ -12,8 +12,14 @@ def resources(documents: Sequence[Any], kinds: Sequence[str] = (), group: str = 
     kinds: in lower case; empty for all. group: a part of their apiVersion.
     """
     found = [item for document in documents for item in (list_at(document, "items") or [document])]
-    return [item for item in found if kind_of(item) and (not kinds or kind_of(item) in kinds)
-            and (version := text_at(item, "apiVersion")) and group in version]
+    return [
+        item
+        for item in found
+        if kind_of(item)
+        and (not kinds or kind_of(item) in kinds)
+        and (version := text_at(item, "apiVersion"))
+        and group in version
+    ]
 
 
 def kind_of(resource: Any) -> str:

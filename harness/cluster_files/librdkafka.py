@@ -15,29 +15,85 @@ _DELIVERY, _REQUEST = "delivery.timeout.ms", "request.timeout.ms"
 _LARGEST = 2**31 - 1
 #: librdkafka's names of the modelled properties -> Java's names.
 RENAMED = {
-    "request.required.acks": "acks", "message.send.max.retries": "retries", "message.timeout.ms": _DELIVERY,
-    "max.in.flight": _IN_FLIGHT, "fetch.wait.max.ms": "fetch.max.wait.ms",
-    "topic.metadata.refresh.interval.ms": "metadata.max.age.ms", "auto.commit.enable": "enable.auto.commit"}
+    "request.required.acks": "acks",
+    "message.send.max.retries": "retries",
+    "message.timeout.ms": _DELIVERY,
+    "max.in.flight": _IN_FLIGHT,
+    "fetch.wait.max.ms": "fetch.max.wait.ms",
+    "topic.metadata.refresh.interval.ms": "metadata.max.age.ms",
+    "auto.commit.enable": "enable.auto.commit",
+}
 #: Names that Java's clients do not have.
-OWN_NAMES = frozenset((
-    *RENAMED, "metadata.broker.list", "queue.buffering.max.ms", "queue.buffering.max.messages",
-    "queue.buffering.max.kbytes", "batch.num.messages", "compression.codec", "delivery.report.only.error",
-    "enable.gapless.guarantee", "socket.timeout.ms", "socket.keepalive.enable", "socket.nagle.disable",
-    "statistics.interval.ms", "api.version.request", "broker.version.fallback", "broker.address.family",
-    "sasl.mechanisms", "sasl.username", "sasl.password", "ssl.ca.location", "ssl.certificate.location",
-    "ssl.key.location", "enable.ssl.certificate.verification", "enable.auto.offset.store", "enable.partition.eof",
-    "queued.min.messages", "queued.max.messages.kbytes", "fetch.message.max.bytes", "fetch.error.backoff.ms",
-    "log.connection.close", "sticky.partitioning.linger.ms", "topic.request.required.acks", "topic.acks"))
+OWN_NAMES = frozenset(
+    (
+        *RENAMED,
+        "metadata.broker.list",
+        "queue.buffering.max.ms",
+        "queue.buffering.max.messages",
+        "queue.buffering.max.kbytes",
+        "batch.num.messages",
+        "compression.codec",
+        "delivery.report.only.error",
+        "enable.gapless.guarantee",
+        "socket.timeout.ms",
+        "socket.keepalive.enable",
+        "socket.nagle.disable",
+        "statistics.interval.ms",
+        "api.version.request",
+        "broker.version.fallback",
+        "broker.address.family",
+        "sasl.mechanisms",
+        "sasl.username",
+        "sasl.password",
+        "ssl.ca.location",
+        "ssl.certificate.location",
+        "ssl.key.location",
+        "enable.ssl.certificate.verification",
+        "enable.auto.offset.store",
+        "enable.partition.eof",
+        "queued.min.messages",
+        "queued.max.messages.kbytes",
+        "fetch.message.max.bytes",
+        "fetch.error.backoff.ms",
+        "log.connection.close",
+        "sticky.partitioning.linger.ms",
+        "topic.request.required.acks",
+        "topic.acks",
+    )
+)
 #: Names of Java's clients with which librdkafka does not start.
-JAVA_NAMES = frozenset((
-    "key.serializer", "value.serializer", "key.deserializer", "value.deserializer", "sasl.jaas.config", "buffer.memory",
-    "max.block.ms", "max.request.size", "max.poll.records", "fetch.max.wait.ms", "ssl.truststore.location",
-    "partitioner.class", "interceptor.classes", "default.api.timeout.ms"))
+JAVA_NAMES = frozenset(
+    (
+        "key.serializer",
+        "value.serializer",
+        "key.deserializer",
+        "value.deserializer",
+        "sasl.jaas.config",
+        "buffer.memory",
+        "max.block.ms",
+        "max.request.size",
+        "max.poll.records",
+        "fetch.max.wait.ms",
+        "ssl.truststore.location",
+        "partitioner.class",
+        "interceptor.classes",
+        "default.api.timeout.ms",
+    )
+)
 #: Names with the same meaning in both clients. Not metadata.max.age.ms: in librdkafka it is a cache's lifetime.
 _SHARED = {
     "producer": ("acks", "retries", _IDEMPOTENCE, _IN_FLIGHT, _DELIVERY, _REQUEST, "transactional.id"),
-    "consumer": ("session.timeout.ms", "heartbeat.interval.ms", "max.poll.interval.ms", "enable.auto.commit",
-                 "auto.offset.reset", "isolation.level", "group.protocol", "fetch.max.wait.ms")}
+    "consumer": (
+        "session.timeout.ms",
+        "heartbeat.interval.ms",
+        "max.poll.interval.ms",
+        "enable.auto.commit",
+        "auto.offset.reset",
+        "isolation.level",
+        "group.protocol",
+        "fetch.max.wait.ms",
+    ),
+}
 _OF_BOTH = ("retry.backoff.ms", "retry.backoff.max.ms")
 _FLAGS = {"true": "true", "t": "true", "1": "true", "false": "false", "f": "false", "0": "false"}
 _RESETS = {"smallest": "earliest", "beginning": "earliest", "largest": "latest", "end": "latest", "error": "none"}

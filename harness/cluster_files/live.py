@@ -43,8 +43,10 @@ _FEATURES = {"eligible.leader.replicas.version": ELR, "kraft.version": DYNAMIC_Q
 
 
 def read_running_cluster(
-    bootstrap: Sequence[str], security: Mapping[str, Any], watch: ProgressListener = NO_PROGRESS,
-        timeout_s: float = TIMEOUT_S
+    bootstrap: Sequence[str],
+    security: Mapping[str, Any],
+    watch: ProgressListener = NO_PROGRESS,
+    timeout_s: float = TIMEOUT_S,
 ) -> Description:
     """Read the cluster. bootstrap: HOST:PORT each. security: see `command_config`.
 
@@ -84,8 +86,10 @@ class _Reader:
         values = values_of(next(iter(settings.values())))
         description = Description(is_whole=True, notes=self._notes, topics=list(self._topics(metadata.topics)))
         if all(topic.name != OFFSETS_TOPIC for topic in description.topics):
-            self._notes.append(f"{self._source}: {OFFSETS_TOPIC} does not exist yet, or this user may not describe it; "
-                               "topics that the user may not describe are not listed")
+            self._notes.append(
+                f"{self._source}: {OFFSETS_TOPIC} does not exist yet, or this user may not describe it; "
+                "topics that the user may not describe are not listed"
+            )
         elif values.get("authorizer.class.name"):
             self._notes.append(f"{self._source}: topics that this user may not describe are not listed")
         self._add_brokers_that_are_down(settings, racks, description.placed_brokers)
@@ -95,10 +99,13 @@ class _Reader:
         else:
             connect_string = values.get("zookeeper.connect", "")
             if not zookeeper_servers(connect_string):
-                raise InputError(f"{self._source}: the brokers show neither process.roles nor zookeeper.connect, so "
-                                 "their controllers are not known; give their files with --cluster-file instead")
+                raise InputError(
+                    f"{self._source}: the brokers show neither process.roles nor zookeeper.connect, so "
+                    "their controllers are not known; give their files with --cluster-file instead"
+                )
             description.nodes = counted_nodes(
-                self._source, [(broker, "", own) for broker, own in settings.items()], connect_string)
+                self._source, [(broker, "", own) for broker, own in settings.items()], connect_string
+            )
         description.release = self._release()
         return description
 
@@ -114,60 +121,94 @@ class _Reader:
             target = "the cluster" if broker is None else f"broker {broker}"
             raise InputError(
                 f"{self._source}: {target} did not answer {type(request).__name__.removesuffix('Request')} "
-                f"({name_of(failure)}); each broker must be reachable at the address that it advertises") from None
+                f"({name_of(failure)}); each broker must be reachable at the address that it advertises"
+            ) from None
 
     def _refusal(self, what: str, code: int, right: str) -> InputError:
         name = name_of(for_code(code)())
-        remedy = f"this user needs the right {right}" if "AUTHORIZATION" in name else (
-            "try again, or give the cluster's files with --cluster-file")
+        remedy = (
+            f"this user needs the right {right}"
+            if "AUTHORIZATION" in name
+            else ("try again, or give the cluster's files with --cluster-file")
+        )
         return InputError(f"{self._source}: {what} cannot be read ({name}); {remedy}")
 
     def _reported(self, result: Any) -> list[Reported]:
-        return [Reported(Property(config.name, config.value, self._source),
-                         config.config_source == _DEFAULT_CONFIG or bool(config.is_default))
-                for config in result.configs if config.value is not None and not config.is_sensitive]
+        return [
+            Reported(
+                Property(config.name, config.value, self._source),
+                config.config_source == _DEFAULT_CONFIG or bool(config.is_default),
+            )
+            for config in result.configs
+            if config.value is not None and not config.is_sensitive
+        ]
 
     def _broker_settings(self, broker: int) -> list[Property]:
         request = DescribeConfigsRequest(resources=[(_BROKER, str(broker), None)], include_synonyms=False)
         for result in self._ask(request, broker).results:
             if result.error_code:
                 raise self._refusal(
-                    f"the settings of broker {broker}", result.error_code, "DescribeConfigs on the cluster")
+                    f"the settings of broker {broker}", result.error_code, "DescribeConfigs on the cluster"
+                )
             reported = self._reported(result)
             if any(item.name == MIN_ISR for item, *_ in reported):
                 self._names.append({item.name for item, *_ in reported})
                 return broker_properties(reported)
-        raise InputError(f"{self._source}: broker {broker} does not show {MIN_ISR}; a hosted service may hide its "
-                         "settings, so give what you know of them with --cluster-file instead")
+        raise InputError(
+            f"{self._source}: broker {broker} does not show {MIN_ISR}; a hosted service may hide its "
+            "settings, so give what you know of them with --cluster-file instead"
+        )
 
     def _topics(self, listed: Sequence[Any]) -> Iterator[Topic]:
         for topic in listed:
             if topic.error_code not in (0, _UNKNOWN_TOPIC, _LEADER_NOT_AVAILABLE):
                 raise self._refusal(f"the topic {topic.name}", topic.error_code, "Describe on it")
-        placements = {topic.name: tuple(sorted((
-            Partition(one.partition_index, tuple(one.replica_nodes), tuple(one.isr_nodes),
-                      None if one.leader_id < 0 else one.leader_id)
-            for one in topic.partitions), key=lambda partition: partition.number))
-            for topic in listed if topic.partitions}
+        placements = {
+            topic.name: tuple(
+                sorted(
+                    (
+                        Partition(
+                            one.partition_index,
+                            tuple(one.replica_nodes),
+                            tuple(one.isr_nodes),
+                            None if one.leader_id < 0 else one.leader_id,
+                        )
+                        for one in topic.partitions
+                    ),
+                    key=lambda partition: partition.number,
+                )
+            )
+            for topic in listed
+            if topic.partitions
+        }
         names = sorted(placements)
         self._watch.begin("reading settings", "topics", len(names))
         for first in range(0, len(names), _TOPICS_PER_REQUEST):
             self._watch.at(first)
-            batch = names[first:first + _TOPICS_PER_REQUEST]
-            results = {result.resource_name: result for result in self._ask(DescribeConfigsRequest(
-                resources=[(_TOPIC, name, [*TOPIC_PROPERTIES, *OF_TOPICS]) for name in batch],
-                include_synonyms=False)).results}
+            batch = names[first : first + _TOPICS_PER_REQUEST]
+            results = {
+                result.resource_name: result
+                for result in self._ask(
+                    DescribeConfigsRequest(
+                        resources=[(_TOPIC, name, [*TOPIC_PROPERTIES, *OF_TOPICS]) for name in batch],
+                        include_synonyms=False,
+                    )
+                ).results
+            }
             for name in batch:
                 result, placement = results.get(name), placements[name]
                 if result is not None and result.error_code == _UNKNOWN_TOPIC:
                     continue  # deleted in the meantime
                 if result is not None and result.error_code:
-                    raise self._refusal(f"the settings of the topic {name}", result.error_code,
-                                        "DescribeConfigs on all topics")
+                    raise self._refusal(
+                        f"the settings of the topic {name}", result.error_code, "DescribeConfigs on all topics"
+                    )
                 settings = () if result is None else reported_topic_settings(self._reported(result))
                 if MIN_ISR not in dict(settings):
-                    raise InputError(f"{self._source}: the topic {name} does not show {MIN_ISR}; give the cluster's "
-                                     "files with --cluster-file instead")
+                    raise InputError(
+                        f"{self._source}: the topic {name} does not show {MIN_ISR}; give the cluster's "
+                        "files with --cluster-file instead"
+                    )
                 yield Topic(name, len(placement), usual_replicas(placement), settings, placement, self._source)
 
     def _add_brokers_that_are_down(
@@ -177,8 +218,9 @@ class _Reader:
         down = [broker for broker in placed if broker not in racks]
         known: dict[int, str | None] = {}
         if down and DescribeClusterRequest.API_KEY in api_keys(self._client):
-            response = self._ask(DescribeClusterRequest(
-                include_cluster_authorized_operations=False, include_fenced_brokers=True))
+            response = self._ask(
+                DescribeClusterRequest(include_cluster_authorized_operations=False, include_fenced_brokers=True)
+            )
             known = {broker.broker_id: broker.rack for broker in response.brokers}
         model = next(iter(settings))
         sizes = Counter(rack for rack in racks.values() if rack)
@@ -187,37 +229,48 @@ class _Reader:
             if not rack and sizes:
                 rack, origin = min(sorted(sizes), key=sizes.__getitem__), ASSUMED
                 sizes[rack] += 1
-            settings[broker] = [*(item for item in settings[model] if item.name != RACK),
-                                *([Property(RACK, rack, origin)] if rack else [])]
-            self._notes.append(f"{self._source}: broker {broker} is down; it is simulated as running, with the "
-                               f"settings of broker {model}{f', in rack {rack}' if origin == ASSUMED else ''}")
+            settings[broker] = [
+                *(item for item in settings[model] if item.name != RACK),
+                *([Property(RACK, rack, origin)] if rack else []),
+            ]
+            self._notes.append(
+                f"{self._source}: broker {broker} is down; it is simulated as running, with the "
+                f"settings of broker {model}{f', in rack {rack}' if origin == ASSUMED else ''}"
+            )
 
     def _kraft_members(
         self, settings: dict[int, list[Property]], has_racks: bool
     ) -> list[tuple[int, str, Sequence[Property]]]:
         self._watch.begin("reading the quorum")
         voters = self._voters()
-        versions = self._ask(ApiVersionsRequest(
-            client_software_name="fencepost", client_software_version="1", min_version=3))
-        enabled = [_FEATURES[feature.name] for feature in versions.finalized_features or ()
-                   if feature.name in _FEATURES and feature.max_version_level > 0]
+        versions = self._ask(
+            ApiVersionsRequest(client_software_name="fencepost", client_software_version="1", min_version=3)
+        )
+        enabled = [
+            _FEATURES[feature.name]
+            for feature in versions.finalized_features or ()
+            if feature.name in _FEATURES and feature.max_version_level > 0
+        ]
         # An upgraded cluster has no eligible leader replicas, although a new one of its release would.
         features = [Property(name, str(name in enabled).lower(), self._source) for name in sorted({ELR, *enabled})]
         members: list[tuple[int, str, Sequence[Property]]] = [
             (broker, "broker,controller" if broker in voters else "broker", [*own, *features])
-            for broker, own in sorted(settings.items())]
+            for broker, own in sorted(settings.items())
+        ]
         isolated = [voter for voter in voters if voter not in settings]
         if isolated:
             self._notes.append(
                 f"{self._source}: brokers do not show the settings of the controllers {', '.join(map(str, isolated))}; "
-                f"those of broker {members[0][0]} are assumed{', and no rack' if has_racks else ''}")
+                f"those of broker {members[0][0]} are assumed{', and no rack' if has_racks else ''}"
+            )
         common = [item for item in members[0][2] if item.name not in (RACK, "log.dirs")]
         return [*members, *((voter, "controller", common) for voter in isolated)]
 
     def _voters(self) -> list[int]:
         asked = DescribeQuorumRequest.TopicData(
             topic_name="__cluster_metadata",
-            partitions=[DescribeQuorumRequest.TopicData.PartitionData(partition_index=0)])
+            partitions=[DescribeQuorumRequest.TopicData.PartitionData(partition_index=0)],
+        )
         response = self._ask(DescribeQuorumRequest(topics=[asked]))
         partitions = [partition for topic in response.topics for partition in topic.partitions]
         code = response.error_code or next((one.error_code for one in partitions), 0)

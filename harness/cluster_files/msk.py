@@ -52,9 +52,14 @@ class _Names:
 _RESOURCE = _Names("number_of_broker_nodes", "client_subnets", "instance_type")
 #: A part of a module's source -> its names.
 _MODULES = {
-    "msk-kafka-cluster": _Names("number_of_broker_nodes", "broker_node_client_subnets", "broker_node_instance_type",
-                                "configuration_server_properties"),
-    "msk-apache-kafka-cluster": _Names("broker_per_zone", "subnet_ids", "broker_instance_type", "properties", True)}
+    "msk-kafka-cluster": _Names(
+        "number_of_broker_nodes",
+        "broker_node_client_subnets",
+        "broker_node_instance_type",
+        "configuration_server_properties",
+    ),
+    "msk-apache-kafka-cluster": _Names("broker_per_zone", "subnet_ids", "broker_instance_type", "properties", True),
+}
 #: The resource of a topic -> its attributes for the partitions and the settings.
 _TOPICS = {"aws_msk_topic": ("partition_count", "configs"), "kafka_topic": ("partitions", "config")}
 
@@ -69,22 +74,32 @@ def read_msk(files: Sequence[tuple[Path, str]]) -> Description | None:
     if not clusters:
         return None
     if len(clusters) > 1:
-        raise PropertyError(f"{clusters[1][0].origin}: a second MSK cluster ({clusters[1][0].labels[-1]}, after "
-                            f"{clusters[0][0].labels[-1]}); give the file of one cluster")
+        raise PropertyError(
+            f"{clusters[1][0].origin}: a second MSK cluster ({clusters[1][0].labels[-1]}, after "
+            f"{clusters[0][0].labels[-1]}); give the file of one cluster"
+        )
     description = Description(is_whole=True)
     _read_cluster(module, *clusters[0], description)
     # If the folder has other clusters, the topics in its other files may be theirs.
     own = module.blocks if len(_clusters(module.blocks)) == 1 else module.given
-    description.topics = [topic for kind in _TOPICS for block in own.inner("resource", kind)
-                          for topic in _topics(module, block)]
+    description.topics = [
+        topic for kind in _TOPICS for block in own.inner("resource", kind) for topic in _topics(module, block)
+    ]
     return description
 
 
 def _clusters(blocks: Block) -> list[tuple[Block, _Names]]:
-    return [*((block, _RESOURCE) for block in blocks.inner("resource", "aws_msk_cluster")),
-            *((block, names) for block in blocks.inner("module") for part, names in _MODULES.items()
-              if "source" in block.attributes and part in block.attributes["source"].word()
-              and "serverless" not in block.attributes["source"].word())]
+    return [
+        *((block, _RESOURCE) for block in blocks.inner("resource", "aws_msk_cluster")),
+        *(
+            (block, names)
+            for block in blocks.inner("module")
+            for part, names in _MODULES.items()
+            if "source" in block.attributes
+            and part in block.attributes["source"].word()
+            and "serverless" not in block.attributes["source"].word()
+        ),
+    ]
 
 
 def _count(module: Module, block: Block, name: str, high: int = 1000) -> int | None:
@@ -109,21 +124,33 @@ def _read_cluster(module: Module, cluster: Block, names: _Names, description: De
     except NotKnown:
         is_express = False
     is_tiered = (module.get(cluster, "storage_mode", as_text) or "").upper() == "TIERED"
-    defaults = {REPLICATION: min(zones, brokers, 3), MIN_ISR: 2 if zones > 2 else 1,
-                UNCLEAN: not (is_tiered or is_express), "auto.create.topics.enable": False,
-                **dict.fromkeys((OFFSETS_REPLICATION, TRANSACTIONS_REPLICATION), min(brokers, 3))}
-    settings = [*(Property(name, as_text(value), _SERVICE) for name, value in defaults.items()),
-                *_configuration(module, cluster, names, description.notes)]
-    description.unmodelled += [Property(name, "true", cluster.origin)
-                               for name, is_on in ((TIERED_BROKERS, is_tiered), (MSK_EXPRESS, is_express)) if is_on]
+    defaults = {
+        REPLICATION: min(zones, brokers, 3),
+        MIN_ISR: 2 if zones > 2 else 1,
+        UNCLEAN: not (is_tiered or is_express),
+        "auto.create.topics.enable": False,
+        **dict.fromkeys((OFFSETS_REPLICATION, TRANSACTIONS_REPLICATION), min(brokers, 3)),
+    }
+    settings = [
+        *(Property(name, as_text(value), _SERVICE) for name, value in defaults.items()),
+        *_configuration(module, cluster, names, description.notes),
+    ]
+    description.unmodelled += [
+        Property(name, "true", cluster.origin)
+        for name, is_on in ((TIERED_BROKERS, is_tiered), (MSK_EXPRESS, is_express))
+        if is_on
+    ]
     is_kraft = "kraft" in version.lower() or (version_of(version) or (0, 0)) >= (4, 0)
     members = [(number, "broker" if is_kraft else "", settings) for number in range(1, brokers + 1)]
     first = max(_FIRST_CONTROLLER_ID, brokers + 1)
     members += [(first + number, "controller", settings) for number in range(_QUORUM * is_kraft)]
     description.nodes, description.zookeepers = counted_nodes(source, members), None if is_kraft else _QUORUM
     spread_over_zones(description, zones, cluster.origin)
-    description.notes.append(f"{source}: MSK is assumed to run {_QUORUM} " + (
-        "controllers with the brokers' configuration" if is_kraft else "ZooKeeper servers") + ", spread over the zones")
+    description.notes.append(
+        f"{source}: MSK is assumed to run {_QUORUM} "
+        + ("controllers with the brokers' configuration" if is_kraft else "ZooKeeper servers")
+        + ", spread over the zones"
+    )
 
 
 def _length(value: Any) -> int:
@@ -142,47 +169,71 @@ def _zones(module: Module, group: Block, name: str, brokers: int, notes: list[st
         return zones
     zones = 3 if brokers % 2 else 2
     if brokers % 6 == 0:
-        notes.append(f"{group.origin}: the files do not show how many {name} there are; 2 zones are assumed, the "
-                     "weaker case; list the subnets to change that")
+        notes.append(
+            f"{group.origin}: the files do not show how many {name} there are; 2 zones are assumed, the "
+            "weaker case; list the subnets to change that"
+        )
     return zones
 
 
 def _configuration(module: Module, cluster: Block, names: _Names, notes: list[str]) -> list[Property]:
     """The user's settings. A configuration counts only if the cluster refers to it."""
+
     def properties(text: Any) -> list[Property]:
         if isinstance(text, Text):
             return parse_properties(text.in_place, text.source)
         return parse_properties(as_text(text), f"the server_properties of {cluster.origin},")
 
-    reference = next((info.attributes.get("arn") for info in cluster.inner("configuration_info")),
-                     cluster.attributes.get("configuration_arn"))
+    reference = next(
+        (info.attributes.get("arn") for info in cluster.inner("configuration_info")),
+        cluster.attributes.get("configuration_arn"),
+    )
     if cluster.inner("dynamic", "configuration_info"):
-        reference = next((content.attributes.get("arn") for block in cluster.inner("dynamic", "configuration_info")
-                          for content in block.inner("content")), None)
+        reference = next(
+            (
+                content.attributes.get("arn")
+                for block in cluster.inner("dynamic", "configuration_info")
+                for content in block.inner("content")
+            ),
+            None,
+        )
     if reference is None:
-        notes += [NoEffect(f"{block.origin}: this {_CONFIGURATION} has no effect; name its arn in the cluster's "
-                           "configuration_info") for block in module.given.inner("resource", _CONFIGURATION)]
+        notes += [
+            NoEffect(
+                f"{block.origin}: this {_CONFIGURATION} has no effect; name its arn in the cluster's configuration_info"
+            )
+            for block in module.given.inner("resource", _CONFIGURATION)
+        ]
         return _mapping(module, cluster, names.properties)
     named = re.match(rf"(?:\$\{{)?{_CONFIGURATION}\.([\w-]+)", reference.word())
     found = module.blocks.inner("resource", _CONFIGURATION, named[1]) if named else []
     if not found:
-        raise PropertyError(f"{reference.origin}: the cluster's configuration is not in these files; give the file "
-                            f"with its {_CONFIGURATION}, and refer to that resource here")
-    notes += [f"{revision.origin}: revision {revision.word()} is assumed to be the configuration in these files; use "
-              "latest_revision to be sure" for info in cluster.inner("configuration_info")
-              if (revision := info.attributes.get("revision")) and revision.word().isdigit()]
+        raise PropertyError(
+            f"{reference.origin}: the cluster's configuration is not in these files; give the file "
+            f"with its {_CONFIGURATION}, and refer to that resource here"
+        )
+    notes += [
+        f"{revision.origin}: revision {revision.word()} is assumed to be the configuration in these files; use "
+        "latest_revision to be sure"
+        for info in cluster.inner("configuration_info")
+        if (revision := info.attributes.get("revision")) and revision.word().isdigit()
+    ]
     return module.get(found[-1], "server_properties", properties) or []
 
 
 def _mapping(module: Module, block: Block, name: str) -> list[Property]:
     """The properties of an attribute that is a map, or a map in JSON."""
+
     def properties(value: Any) -> list[Property]:
         try:
             pairs = module.evaluator.pairs(json.loads(value) if isinstance(value, str) else value)
         except ValueError:
             raise NotKnown("valid JSON") from None
-        return [Property(str(key), as_text(text).strip(), getattr(one, "origin", block.origin))
-                for key, one in pairs if (text := module.evaluator.value(one)) is not None]
+        return [
+            Property(str(key), as_text(text).strip(), getattr(one, "origin", block.origin))
+            for key, one in pairs
+            if (text := module.evaluator.value(one)) is not None
+        ]
 
     return module.get(block, name, properties) or []
 
@@ -193,6 +244,13 @@ def _topics(module: Module, block: Block) -> list[Topic]:
         instances = list(module.instances(block))
     except (NotKnown, TypeError, ValueError) as error:
         raise not_known(block, "the number of these topics", error) from None
-    return [Topic(str(module.get(own, "name", as_text) or block.labels[-1]),
-                  _count(module, own, partitions, MOST_PARTITIONS), _count(module, own, "replication_factor"),
-                  topic_settings(_mapping(module, own, settings)), origin=block.origin) for own in instances]
+    return [
+        Topic(
+            str(module.get(own, "name", as_text) or block.labels[-1]),
+            _count(module, own, partitions, MOST_PARTITIONS),
+            _count(module, own, "replication_factor"),
+            topic_settings(_mapping(module, own, settings)),
+            origin=block.origin,
+        )
+        for own in instances
+    ]

@@ -31,12 +31,16 @@ def weak_partitions(topics: Iterable[Topic], racks: Mapping[int, str], min_isr: 
     for topic in topics:
         minimum = int(dict(topic.settings).get(MIN_ISR, min_isr))
         for partition in topic.placement:
-            for kind, problem in (*_of_replicas(partition, topic, minimum), *_of_racks(partition, racks, minimum),
-                                  *_of_racks_in_sync(partition, racks)):
+            for kind, problem in (
+                *_of_replicas(partition, topic, minimum),
+                *_of_racks(partition, racks, minimum),
+                *_of_racks_in_sync(partition, racks),
+            ):
                 found.setdefault((kind, topic.name, problem), []).append(partition.number)
     ranked = sorted(found, key=lambda key: (KINDS.index(key[0]), key[1:]))
-    return tuple(WeakPartitions(kind, name, tuple(sorted(found[kind, name, problem])), problem)
-                 for kind, name, problem in ranked)
+    return tuple(
+        WeakPartitions(kind, name, tuple(sorted(found[kind, name, problem])), problem) for kind, name, problem in ranked
+    )
 
 
 def weak_lines(found: Sequence[WeakPartitions]) -> list[str]:
@@ -44,9 +48,11 @@ def weak_lines(found: Sequence[WeakPartitions]) -> list[str]:
     named: dict[str, list[str]] = {}
     for weak in found:
         named.setdefault(weak.problem, []).extend(f"{weak.topic}-{number}" for number in weak.partitions)
-    return [f"{', '.join(names[:_MOST_NAMED])}"
-            f"{f' and {len(names) - _MOST_NAMED:,} more' if len(names) > _MOST_NAMED else ''}: {problem}"
-            for problem, names in named.items()]
+    return [
+        f"{', '.join(names[:_MOST_NAMED])}"
+        f"{f' and {len(names) - _MOST_NAMED:,} more' if len(names) > _MOST_NAMED else ''}: {problem}"
+        for problem, names in named.items()
+    ]
 
 
 def _of_replicas(partition: Partition, topic: Topic, minimum: int) -> Iterator[tuple[str, str]]:
@@ -54,8 +60,10 @@ def _of_replicas(partition: Partition, topic: Topic, minimum: int) -> Iterator[t
     if partition.leader is None:
         yield "offline", "offline, there is no leader"
     elif in_sync < min(minimum, replicas):
-        yield "below-min-isr", (f"{in_sync} of {replicas} replicas in sync, fewer than {MIN_ISR}={minimum}, so writes "
-                                "with acks=all fail")
+        yield (
+            "below-min-isr",
+            (f"{in_sync} of {replicas} replicas in sync, fewer than {MIN_ISR}={minimum}, so writes with acks=all fail"),
+        )
     elif in_sync < replicas:
         yield "shrunk-isr", f"only {in_sync} of {replicas} replicas in sync"
     if topic.replicas is not None and replicas < topic.replicas:
@@ -73,8 +81,13 @@ def _of_racks(partition: Partition, racks: Mapping[int, str], minimum: int) -> I
     if most == replicas and len(sizes) > 1:
         yield "one-rack", f"all {replicas} replicas in rack {rack}"
     elif replicas - most < minimum <= replicas - fewest:
-        yield "rack-below-min-isr", (f"{most} of {replicas} replicas in rack {rack}, whose loss leaves fewer than "
-                                     f"{MIN_ISR}={minimum}; an even placement would not")
+        yield (
+            "rack-below-min-isr",
+            (
+                f"{most} of {replicas} replicas in rack {rack}, whose loss leaves fewer than "
+                f"{MIN_ISR}={minimum}; an even placement would not"
+            ),
+        )
 
 
 def _of_racks_in_sync(partition: Partition, racks: Mapping[int, str]) -> Iterator[tuple[str, str]]:

@@ -40,8 +40,11 @@ class Container:
         """Yield (mount, volume) for the pod's volumes in this container and in the init containers."""
         volumes = {text_at(volume, "name"): volume for volume in list_at(self.pod, "volumes")}
         for container in (self.own, *list_at(self.pod, "initContainers")):
-            yield from ((mount, volumes[name]) for mount in list_at(container, "volumeMounts")
-                        if (name := text_at(mount, "name")) in volumes)
+            yield from (
+                (mount, volumes[name])
+                for mount in list_at(container, "volumeMounts")
+                if (name := text_at(mount, "name")) in volumes
+            )
 
     def commands(self) -> list[Text]:
         """The words of the commands of the init containers, then of this container."""
@@ -53,11 +56,22 @@ def containers_of(workload: Any, maps: ConfigMaps) -> list[Container]:
     pod, name = at(workload, "spec", "template", "spec"), name_of(workload)
     replicas = count_at(workload, "spec", "replicas")
     return [
-        Container(Service(
-            name, origin_of(workload), image_of(text_at(own, "image") or ""), _variables(own, name, 0, maps),
-            " ".join(_words(own)), _volumes(own, pod, workload), 1 if replicas is None else replicas),
-            workload, own, pod)
-        for own in list_at(pod, "containers")]
+        Container(
+            Service(
+                name,
+                origin_of(workload),
+                image_of(text_at(own, "image") or ""),
+                _variables(own, name, 0, maps),
+                " ".join(_words(own)),
+                _volumes(own, pod, workload),
+                1 if replicas is None else replicas,
+            ),
+            workload,
+            own,
+            pod,
+        )
+        for own in list_at(pod, "containers")
+    ]
 
 
 def _words(container: Any) -> list[Text]:
@@ -72,8 +86,11 @@ def _variables(container: Any, workload: str, ordinal: int, maps: ConfigMaps) ->
             variables[name] = Property(name, str(value or "").strip(), key.origin)
     for entry in list_at(container, "env"):
         if (own := text_at(entry, "name")) is not None:
-            value = expanded(text_at(entry, "value") or "", variables) if at(entry, "valueFrom") is None else (
-                _value_from(entry["valueFrom"], workload, ordinal, maps))
+            value = (
+                expanded(text_at(entry, "value") or "", variables)
+                if at(entry, "valueFrom") is None
+                else (_value_from(entry["valueFrom"], workload, ordinal, maps))
+            )
             variables[own] = Property(str(own), value.strip(), own.origin)
     return list(variables.values())
 
@@ -94,12 +111,18 @@ def _value_from(source: Any, workload: str, ordinal: int, maps: ConfigMaps) -> s
 
 
 def _volumes(container: Any, pod: Any, workload: Any) -> dict[str, str | None]:
-    places = {text_at(volume, "name"): _place(volume) for volume in list_at(pod, "volumes")
-              if not any(at(volume, kind) for kind in ("configMap", "secret", "projected", "downwardAPI"))}
+    places = {
+        text_at(volume, "name"): _place(volume)
+        for volume in list_at(pod, "volumes")
+        if not any(at(volume, kind) for kind in ("configMap", "secret", "projected", "downwardAPI"))
+    }
     # A claim template replaces a volume of the same name.
     places |= {text_at(claim, "metadata", "name"): None for claim in list_at(workload, "spec", "volumeClaimTemplates")}
-    return {str(target): places[name] for mount in list_at(container, "volumeMounts")
-            if (target := text_at(mount, "mountPath")) and (name := text_at(mount, "name")) in places}
+    return {
+        str(target): places[name]
+        for mount in list_at(container, "volumeMounts")
+        if (target := text_at(mount, "mountPath")) and (name := text_at(mount, "name")) in places
+    }
 
 
 def _place(volume: Any) -> str | None:

@@ -31,8 +31,14 @@ def broker_properties(settings: Iterable[Reported]) -> list[Property]:
     """
     listed = [setting for setting in settings if setting.item.value]
     values = {item.name: item.value for item, *_ in listed}
-    deciding = {*unmodelled_risks([item for item, *_ in listed], "zk"), *IDENTITY, RACK, "log.dirs", "metadata.log.dir",
-                "auto.create.topics.enable"}
+    deciding = {
+        *unmodelled_risks([item for item, *_ in listed], "zk"),
+        *IDENTITY,
+        RACK,
+        "log.dirs",
+        "metadata.log.dir",
+        "auto.create.topics.enable",
+    }
     if values.get("process.roles"):
         deciding -= {"broker.id"} if "node.id" in values else set()
     else:

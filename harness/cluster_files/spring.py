@@ -17,11 +17,17 @@ from fencepost.model.configuration.properties_file import Property, PropertyErro
 
 #: Spring's own names that matter, in canonical form -> Kafka's.
 _NAMES = {
-    "acks": "acks", "retries": "retries", "transactionidprefix": "transactional.id",
-    "autooffsetreset": "auto.offset.reset", "enableautocommit": "enable.auto.commit",
-    "fetchmaxwait": "fetch.max.wait.ms", "heartbeatinterval": "heartbeat.interval.ms",
-    "isolationlevel": "isolation.level", "maxpollrecords": "max.poll.records",
-    "maxpollinterval": "max.poll.interval.ms"}
+    "acks": "acks",
+    "retries": "retries",
+    "transactionidprefix": "transactional.id",
+    "autooffsetreset": "auto.offset.reset",
+    "enableautocommit": "enable.auto.commit",
+    "fetchmaxwait": "fetch.max.wait.ms",
+    "heartbeatinterval": "heartbeat.interval.ms",
+    "isolationlevel": "isolation.level",
+    "maxpollrecords": "max.poll.records",
+    "maxpollinterval": "max.poll.interval.ms",
+}
 _MATTER = frozenset((*_NAMES.values(), *client_fields()))
 _UNITS_MS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 _DURATION = re.compile(r"(?:pt?)?(\d{1,12})(ms|s|m|h|d)", re.ASCII | re.IGNORECASE)
@@ -42,9 +48,7 @@ def _canonical(name: str) -> str:
     return re.sub(r"[^a-z0-9]", "", name.lower())
 
 
-def read_spring(
-    path: Path, scope: str, profiles: Sequence[str], notes: list[str]
-) -> tuple[list[Property], list[str]]:
+def read_spring(path: Path, scope: str, profiles: Sequence[str], notes: list[str]) -> tuple[list[Property], list[str]]:
     """(the properties of the application's producers or consumers under Kafka's names, the names that are not used).
 
     scope: "producer" or "consumer". profiles: the active ones; if empty, those of spring.profiles.active.
@@ -52,11 +56,15 @@ def read_spring(
     """
     settings = _active(path, profiles, notes)
     if any(name.startswith("springcloudstream") for name in settings):
-        raise PropertyError(f"{path}: this seems to be a configuration of Spring Cloud Stream, whose binder has other "
-                            f"defaults and is not read; give the {scope}'s settings as a properties file")
+        raise PropertyError(
+            f"{path}: this seems to be a configuration of Spring Cloud Stream, whose binder has other "
+            f"defaults and is not read; give the {scope}'s settings as a properties file"
+        )
     if not any(name.startswith("springkafka") for name in settings):
-        raise PropertyError(f"{path}: a Spring configuration without spring.kafka settings for the active profiles; "
-                            "give the file that has them, or --spring-profile")
+        raise PropertyError(
+            f"{path}: a Spring configuration without spring.kafka settings for the active profiles; "
+            "give the file that has them, or --spring-profile"
+        )
     layers: tuple[list[Property], ...] = ([], [], [])
     unused = []
     for canonical, item in settings.items():
@@ -79,8 +87,10 @@ def read_spring(
     properties = [item for layer in layers for item in layer]
     for item in settings.values() if scope == "producer" and all(one.name != "acks" for one in properties) else ():
         if re.search(r"[._-]acks$", item.name, re.IGNORECASE) and not re.search("consumer|streams|admin", item.name):
-            raise PropertyError(f"{item.origin}: {item.name}: Spring does not hand this to its producers; if your code "
-                                "does, write it as spring.kafka.producer.acks")
+            raise PropertyError(
+                f"{item.origin}: {item.name}: Spring does not hand this to its producers; if your code "
+                "does, write it as spring.kafka.producer.acks"
+            )
     return properties, unused
 
 
@@ -101,13 +111,15 @@ def _value(name: str, text: str) -> str:
 
 def _resolved(item: Property, settings: _Document, notes: list[str]) -> str:
     """The value with placeholders filled in, from the files or by their defaults."""
+
     def value(match: re.Match[str]) -> str:
         other = settings.get(_canonical(match[1]))
         if other is None and match[2] is None:
             if "transaction" in item.name.lower():  # any text will do
                 return match[1]
-            raise PropertyError(f"{item.origin}: {item.name} needs {match[1]}, which is not in the file; write the "
-                                "value in its place")
+            raise PropertyError(
+                f"{item.origin}: {item.name} needs {match[1]}, which is not in the file; write the value in its place"
+            )
         if other is None:
             notes.append(f"{item.origin}: {match[1]} is assumed not to be set, so its default applies")
         return match[2] if other is None else other.value
@@ -123,15 +135,23 @@ def _active(path: Path, given: Sequence[str], notes: list[str]) -> _Document:
     documents = _documents(path)
     common = {name: item for document in documents if _condition(document) is None for name, item in document.items()}
     named = common.get("springprofilesactive")
-    profiles = [name.strip() for text in given or ([_resolved(named, common, notes)] if named else ["default"])
-                for name in text.split(",")]
-    beside = [file for profile in profiles for suffix in (".yaml", ".yml", ".properties")
-              if (file := path.parent / f"{path.stem}-{profile}{suffix}").is_file()]
+    profiles = [
+        name.strip()
+        for text in given or ([_resolved(named, common, notes)] if named else ["default"])
+        for name in text.split(",")
+    ]
+    beside = [
+        file
+        for profile in profiles
+        for suffix in (".yaml", ".yml", ".properties")
+        if (file := path.parent / f"{path.stem}-{profile}{suffix}").is_file()
+    ]
     documents += [document for file in beside for document in _documents(file)]
     conditions = [condition for document in documents if (condition := _condition(document)) is not None]
     for profile in profiles if given else ():
         if not any(profile in re.findall(r"[\w.-]+", condition.value) for condition in conditions) and not any(
-                file.stem == f"{path.stem}-{profile}" for file in beside):
+            file.stem == f"{path.stem}-{profile}" for file in beside
+        ):
             raise PropertyError(f"--spring-profile {profile}: {path} has no document for it, and no file beside it")
     settings: _Document = {}
     skipped = []
@@ -141,11 +161,16 @@ def _active(path: Path, given: Sequence[str], notes: list[str]) -> _Document:
             settings |= document
         elif any(name.startswith("springkafka") for name in document):
             skipped.append(condition.value)
-    skipped += [file.stem.removeprefix(f"{path.stem}-") for file in sorted(path.parent.glob(f"{path.stem}-*"))
-                if file.suffix in (".yaml", ".yml", ".properties") and file not in beside]
+    skipped += [
+        file.stem.removeprefix(f"{path.stem}-")
+        for file in sorted(path.parent.glob(f"{path.stem}-*"))
+        if file.suffix in (".yaml", ".yml", ".properties") and file not in beside
+    ]
     if skipped or beside:
-        notes.append(f"{path}: the active profile is {', '.join(profiles)}"
-                     + (f"; --spring-profile chooses another ({', '.join(skipped)})" if skipped else ""))
+        notes.append(
+            f"{path}: the active profile is {', '.join(profiles)}"
+            + (f"; --spring-profile chooses another ({', '.join(skipped)})" if skipped else "")
+        )
     return settings
 
 
@@ -156,10 +181,14 @@ def _condition(document: _Document) -> Property | None:
 def _holds(condition: Property, profiles: Sequence[str]) -> bool:
     """Whether an expression such as `a, b`, `a | b` or `a & !b` holds."""
     if "(" in condition.value:
-        raise PropertyError(f"{condition.origin}: profile expressions with parentheses are not read; give the settings "
-                            "of the active profile in a file of their own")
-    return any(all((term.strip(" !") in profiles) != term.strip().startswith("!") for term in choice.split("&"))
-               for choice in re.split(r"[,|]", condition.value))
+        raise PropertyError(
+            f"{condition.origin}: profile expressions with parentheses are not read; give the settings "
+            "of the active profile in a file of their own"
+        )
+    return any(
+        all((term.strip(" !") in profiles) != term.strip().startswith("!") for term in choice.split("&"))
+        for choice in re.split(r"[,|]", condition.value)
+    )
 
 
 def _documents(path: Path) -> list[_Document]:
@@ -170,8 +199,12 @@ def _documents(path: Path) -> list[_Document]:
     else:
         listed, lines = [], 0
         for part in re.split(r"^[#!]---[ \t]*$", re.sub(r"(?m)^export ", "", text), flags=re.MULTILINE):
-            listed.append([Property(item.name, unquoted(item.value), item.origin)
-                           for item in parse_properties("\n" * lines + part, source)])
+            listed.append(
+                [
+                    Property(item.name, unquoted(item.value), item.origin)
+                    for item in parse_properties("\n" * lines + part, source)
+                ]
+            )
             lines += part.count("\n")
     return [{_canonical(item.name): item for item in properties} for properties in listed]
 

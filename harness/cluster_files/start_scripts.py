@@ -36,11 +36,17 @@ def script_settings(scripts: Sequence[Text], variables: Sequence[Property]) -> t
         for name, value in _VARIABLE.findall(text):
             exported.append(Property(name, _plain(value, known), origin))
             known[name] = _agreed(item for item in exported if item.name == name)[0]
-        found = [Property(name, _plain(value, known), origin) for name, value in _SETTING.findall(text)
-                 if is_known_to_brokers(name) or name in OF_BROKERS]
+        found = [
+            Property(name, _plain(value, known), origin)
+            for name, value in _SETTING.findall(text)
+            if is_known_to_brokers(name) or name in OF_BROKERS
+        ]
         settings += found
-        settings += [Property(name, HIDDEN, origin) for name in _DECIDING.findall(text.replace("\\.", "."))
-                     if all(item.name != name for item in found)]
+        settings += [
+            Property(name, HIDDEN, origin)
+            for name in _DECIDING.findall(text.replace("\\.", "."))
+            if all(item.name != name for item in found)
+        ]
     return _agreed(exported), _agreed(settings)
 
 
@@ -60,7 +66,7 @@ def _plain(value: str, known: Mapping[str, Property]) -> str:
 
     text = _SHELL_VARIABLE.sub(replaced, unquoted(value))
     computed = re.search(r"[$`]", text)
-    return text if computed is None else text[:computed.start()] + HIDDEN
+    return text if computed is None else text[: computed.start()] + HIDDEN
 
 
 def _agreed(items: Iterable[Property]) -> list[Property]:

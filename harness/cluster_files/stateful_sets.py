@@ -63,8 +63,10 @@ def read_stateful_sets(documents: Sequence[Any]) -> Description:
     containers = _containers(documents, maps)
     ensemble = [one.service for one in containers if is_zookeeper(one.service)]
     nodes = {id(one.workload): one for one in reversed(containers) if _runs_kafka(one, maps)}
-    groups = [(one, [_pod(one, ordinal, maps, bool(ensemble), description) for ordinal in range(one.service.replicas)])
-              for one in reversed(nodes.values())]
+    groups = [
+        (one, [_pod(one, ordinal, maps, bool(ensemble), description) for ordinal in range(one.service.replicas)])
+        for one in reversed(nodes.values())
+    ]
     first, (properties, *_) = groups[0]
     _check_one_cluster(groups)
     connect = values_of(properties).get("zookeeper.connect", "zookeeper:2181")
@@ -75,8 +77,9 @@ def read_stateful_sets(documents: Sequence[Any]) -> Description:
     racks = [item for _, pods in groups for pod in pods for item in pod if item.name == RACK and HIDDEN in item.value]
     if racks:
         spread_over_zones(description, ASSUMED_ZONES, racks[0].origin)
-        description.notes.append(f"{racks[0].origin}: the racks are computed; {ASSUMED_ZONES} are assumed, with the "
-                                 "nodes spread evenly")
+        description.notes.append(
+            f"{racks[0].origin}: the racks are computed; {ASSUMED_ZONES} are assumed, with the nodes spread evenly"
+        )
     description.release = oldest_release(one.service for one, _ in groups)
     description.topics = list(dict.fromkeys(_topics(documents, maps)))
     return description
@@ -93,8 +96,14 @@ def _topics(documents: Sequence[Any], maps: ConfigMaps) -> Iterator[Topic]:
 def _scripts(container: Container, maps: ConfigMaps) -> list[Text]:
     """The scripts from ConfigMaps that the commands name, then the words of the commands."""
     commands = container.commands()
-    return [*(text for name, text in _mounted(container, maps)
-              if name.endswith(".sh") and any(name in word for word in commands)), *commands]
+    return [
+        *(
+            text
+            for name, text in _mounted(container, maps)
+            if name.endswith(".sh") and any(name in word for word in commands)
+        ),
+        *commands,
+    ]
 
 
 def _config_maps(documents: Sequence[Any]) -> ConfigMaps:
@@ -102,8 +111,12 @@ def _config_maps(documents: Sequence[Any]) -> ConfigMaps:
 
 
 def _containers(documents: Sequence[Any], maps: ConfigMaps) -> list[Container]:
-    return [container for workload in resources(documents, _WORKLOADS) for container in containers_of(workload, maps)
-            if container.service.replicas]
+    return [
+        container
+        for workload in resources(documents, _WORKLOADS)
+        for container in containers_of(workload, maps)
+        if container.service.replicas
+    ]
 
 
 def _runs_kafka(container: Container, maps: ConfigMaps) -> bool:
@@ -136,15 +149,21 @@ def _pod(
     exported, settings = script_settings(scripts, variables)
     variables = list({item.name: item for item in (*variables, *exported)}.values())
     file = filled_in(_server_file(container, files, " ".join(scripts)), variables)
-    service = replace(container.service, command=" ".join(scripts), variables=[
-        replace(item, value=item.value.replace(HIDDEN, "${}")) for item in variables])
+    service = replace(
+        container.service,
+        command=" ".join(scripts),
+        variables=[replace(item, value=item.value.replace(HIDDEN, "${}")) for item in variables],
+    )
     given = [replace(item, value=item.value.replace(HIDDEN, "${}")) for item in (*file, *settings)]
-    properties = node_properties(service, given[:len(file)], given[len(file):], has_zookeeper, description.notes)
+    properties = node_properties(service, given[: len(file)], given[len(file) :], has_zookeeper, description.notes)
     if file and service.image.maker == BITNAMI:
         # Whether the image applies variables to a mounted file depends on its age.
         stated = values_of(properties)
-        properties += [item for item in kafka_properties(service.variables, BITNAMI)
-                       if item.name in IDENTITY and item.name not in stated]
+        properties += [
+            item
+            for item in kafka_properties(service.variables, BITNAMI)
+            if item.name in IDENTITY and item.name not in stated
+        ]
     properties = _visible(properties)
     note_storage(service, properties, bool(file), description)
     return properties
@@ -162,11 +181,14 @@ def _check_complete(container: Container, maps: ConfigMaps, description: Descrip
     for reference in named:
         name = text_at(reference, "name")
         if name is not None and name not in maps and not flag_at(reference, "optional"):
-            raise PropertyError(f"{name.origin}: the ConfigMap {name} may hold settings of {container.service.name}; "
-                                "give it, too")
-    description.notes += [f"{name.origin}: the Secret {name} is assumed to hold no setting that matters here"
-                          for source in list_at(container.own, "envFrom")
-                          if (name := text_at(source, "secretRef", "name"))]
+            raise PropertyError(
+                f"{name.origin}: the ConfigMap {name} may hold settings of {container.service.name}; give it, too"
+            )
+    description.notes += [
+        f"{name.origin}: the Secret {name} is assumed to hold no setting that matters here"
+        for source in list_at(container.own, "envFrom")
+        if (name := text_at(source, "secretRef", "name"))
+    ]
 
 
 def _server_file(container: Container, files: Sequence[tuple[str, Text]], script: str) -> list[Property]:
@@ -174,8 +196,10 @@ def _server_file(container: Container, files: Sequence[tuple[str, Text]], script
     if len(found) > 1:
         found = [(name, text) for name, text in found if name in script] or found
     if len(found) > 1:
-        raise PropertyError(f"{container.service.origin}: {container.service.name} mounts {found[0][0]} and "
-                            f"{found[1][0]}; give the files with which its nodes start instead")
+        raise PropertyError(
+            f"{container.service.origin}: {container.service.name} mounts {found[0][0]} and "
+            f"{found[1][0]}; give the files with which its nodes start instead"
+        )
     return [item for _, text in found for item in parse_properties(text.in_place, text.source)]
 
 
@@ -187,8 +211,10 @@ def _visible(properties: Sequence[Property]) -> list[Property]:
         if not is_computed:
             kept.append(item)
         elif item.name in _MATTERS:
-            raise PropertyError(f"{item.origin}: the value of {item.name} is computed or in a Secret or ConfigMap that "
-                                "is not given; give the ConfigMap, or the nodes' server.properties instead")
+            raise PropertyError(
+                f"{item.origin}: the value of {item.name} is computed or in a Secret or ConfigMap that "
+                "is not given; give the ConfigMap, or the nodes' server.properties instead"
+            )
         elif item.name == RACK:
             kept.append(replace(item, value=HIDDEN))
         elif item.name in ("log.dirs", "log.dir", "metadata.log.dir", "zookeeper.connect", _BOOTSTRAP):
@@ -206,8 +232,10 @@ def _check_one_cluster(groups: Sequence[_Group]) -> None:
     stated = [(container.service, store(pods[0])) for container, pods in groups if store(pods[0])]
     other = next((service for service, its in stated if its != stated[0][1]), None)
     if other is not None:
-        raise PropertyError(f"{other.origin}: {other.name} and {stated[0][0].name} have different controllers or "
-                            "ZooKeeper servers; give the manifests of one cluster")
+        raise PropertyError(
+            f"{other.origin}: {other.name} and {stated[0][0].name} have different controllers or "
+            "ZooKeeper servers; give the manifests of one cluster"
+        )
 
 
 def _members(groups: Sequence[_Group]) -> tuple[list[tuple[int, str, Sequence[Property]]], int]:
@@ -224,10 +252,16 @@ def _members(groups: Sequence[_Group]) -> tuple[list[tuple[int, str, Sequence[Pr
     controllers = [number for number, pod in enumerate(pods) if "controller" in roles_of(pod)]
     voters = values[_VOTERS].strip(", ").count(",") + 1 if _VOTERS in values else len(controllers)
     if not voters or 0 < len(controllers) < voters:
-        raise PropertyError(f"{origin}: the quorum needs {voters or 'some'} controllers, and these manifests have "
-                            f"{len(controllers)}; give those of the controllers, too")
+        raise PropertyError(
+            f"{origin}: the quorum needs {voters or 'some'} controllers, and these manifests have "
+            f"{len(controllers)}; give those of the controllers, too"
+        )
     dynamic = [Property(DYNAMIC_QUORUM, "true", origin)] if _BOOTSTRAP in values and _VOTERS not in values else []
-    roles = [roles_of(pod) - ({"controller"} if number in controllers[voters:] else set())
-             for number, pod in enumerate(pods)]
-    return [(number, ",".join(sorted(own)), [*pod, *dynamic])
-            for number, (pod, own) in enumerate(zip(pods, roles, strict=True)) if own], 0 if controllers else voters
+    roles = [
+        roles_of(pod) - ({"controller"} if number in controllers[voters:] else set()) for number, pod in enumerate(pods)
+    ]
+    return [
+        (number, ",".join(sorted(own)), [*pod, *dynamic])
+        for number, (pod, own) in enumerate(zip(pods, roles, strict=True))
+        if own
+    ], 0 if controllers else voters

@@ -15,11 +15,17 @@ Volumes = Mapping[str, str | None]
 TMPFS, NO_VOLUME = "on tmpfs", "in the container, outside any volume"
 KAFKAS_DIRECTORY = "/tmp/kafka-logs"
 #: Where each vendor's image keeps the logs without log.dirs.
-_DIRECTORIES = {CONFLUENT: "/var/lib/kafka/data", BITNAMI: "/bitnami/kafka/data", WURSTMEISTER: "/kafka/kafka-logs",
-                DEBEZIUM: "/kafka/data/1"}
+_DIRECTORIES = {
+    CONFLUENT: "/var/lib/kafka/data",
+    BITNAMI: "/bitnami/kafka/data",
+    WURSTMEISTER: "/kafka/kafka-logs",
+    DEBEZIUM: "/kafka/data/1",
+}
 #: A part of the name of a ZooKeeper image -> its folders for snapshots and for the transaction log.
-_OF_ZOOKEEPER = {"confluentinc/": ("/var/lib/zookeeper/data", "/var/lib/zookeeper/log"),
-                 "bitnami": ("/bitnami/zookeeper/data",) * 2}
+_OF_ZOOKEEPER = {
+    "confluentinc/": ("/var/lib/zookeeper/data", "/var/lib/zookeeper/log"),
+    "bitnami": ("/bitnami/zookeeper/data",) * 2,
+}
 _OF_OFFICIAL_ZOOKEEPER = ("/data", "/datalog")
 _REMOVAL = re.compile(r"\brm((?: +-[\w-]+)+)((?: +[\"']?[/$][^\s;&|]*)+)")
 COMMENT = re.compile(r"(?:^|\s)#.*")
@@ -46,18 +52,25 @@ def note_host_storage(description: Description) -> None:
             description.note_ephemeral(source, source, f"{TMPFS} ({directory})")
         if values_of(properties).keys() & {"log.dirs", "log.dir"}:
             temporary += [source for directory in directories if _is_under(directory, "/tmp")]
-    description.notes += [f"{source}: the logs are under /tmp, which is assumed to last; many systems keep it on tmpfs "
-                          "or empty it at boot" for source in temporary[:1]]
+    description.notes += [
+        f"{source}: the logs are under /tmp, which is assumed to last; many systems keep it on tmpfs "
+        "or empty it at boot"
+        for source in temporary[:1]
+    ]
 
 
 def zookeeper_directories(image: Image, variables: Sequence[Property]) -> list[str]:
     """Return the folders of a ZooKeeper server's data; none if its image is not known."""
     reference, values = f"{image.owner}/{image.name}", values_of(variables)
     is_official = image.name == "zookeeper" and image.owner.rpartition("/")[2] in ("", "library", "docker.io")
-    defaults = next((folders for part, folders in _OF_ZOOKEEPER.items() if part in reference),
-                    _OF_OFFICIAL_ZOOKEEPER if is_official else ())
-    return [values.get(f"ZOO_{name}") or values.get(f"ZOOKEEPER_{name}") or default
-            for name, default in zip(("DATA_DIR", "DATA_LOG_DIR"), defaults, strict=False)]
+    defaults = next(
+        (folders for part, folders in _OF_ZOOKEEPER.items() if part in reference),
+        _OF_OFFICIAL_ZOOKEEPER if is_official else (),
+    )
+    return [
+        values.get(f"ZOO_{name}") or values.get(f"ZOOKEEPER_{name}") or default
+        for name, default in zip(("DATA_DIR", "DATA_LOG_DIR"), defaults, strict=False)
+    ]
 
 
 def with_image_volumes(image: Image, volumes: Volumes) -> Volumes:
@@ -68,17 +81,32 @@ def with_image_volumes(image: Image, volumes: Volumes) -> Volumes:
     elif image.name == "cp-zookeeper":
         declared = _OF_ZOOKEEPER["confluentinc/"]
     mounted = set(map(posixpath.normpath, volumes))
-    return {**volumes, **{folder: "on the image's own volume, not on the one above it"
-                          for folder in declared if folder not in mounted and not volatile_place([folder], volumes)}}
+    return {
+        **volumes,
+        **{
+            folder: "on the image's own volume, not on the one above it"
+            for folder in declared
+            if folder not in mounted and not volatile_place([folder], volumes)
+        },
+    }
 
 
 def deleted_place(directories: Sequence[str], command: str) -> str | None:
     """Say which directory the command empties with `rm -r`, or return None."""
-    removed = [re.sub(r"[\"']", "", word).removesuffix("*")
-               for options, words in _REMOVAL.findall(COMMENT.sub("", command))
-               if "r" in options.lower().replace("--force", "") for word in words.split()]
-    return next((f"deleted by the start command ({directory})" for directory in directories
-                 if any(path.startswith("/") and _is_under(directory, path) for path in removed)), None)
+    removed = [
+        re.sub(r"[\"']", "", word).removesuffix("*")
+        for options, words in _REMOVAL.findall(COMMENT.sub("", command))
+        if "r" in options.lower().replace("--force", "")
+        for word in words.split()
+    ]
+    return next(
+        (
+            f"deleted by the start command ({directory})"
+            for directory in directories
+            if any(path.startswith("/") and _is_under(directory, path) for path in removed)
+        ),
+        None,
+    )
 
 
 def volatile_place(directories: Sequence[str], volumes: Volumes) -> str | None:

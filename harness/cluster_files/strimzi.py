@@ -22,8 +22,18 @@ from fencepost.model.configuration.properties_file import Property, PropertyErro
 
 _KINDS = ("kafka", "kafkanodepool", "kafkatopic")
 #: The operator ignores these in `config` (KafkaClusterSpec.FORBIDDEN_PREFIXES), as far as they matter here.
-_IGNORED = ("broker.id", "broker.rack", "node.id", "process.roles", "log.dir", "authorizer.", "super.user",
-            "zookeeper.connect", "zookeeper.metadata.migration.enable", "controller.quorum.voters")
+_IGNORED = (
+    "broker.id",
+    "broker.rack",
+    "node.id",
+    "process.roles",
+    "log.dir",
+    "authorizer.",
+    "super.user",
+    "zookeeper.connect",
+    "zookeeper.metadata.migration.enable",
+    "controller.quorum.voters",
+)
 _ROLES = ("broker", "controller")
 
 
@@ -40,16 +50,23 @@ def read_strimzi(documents: Sequence[Any]) -> Description:
     found = own_resources(documents)
     clusters = [resource for resource in found if kind_of(resource) == "kafka"]
     if len(clusters) > 1:
-        raise PropertyError(f"{origin_of(clusters[1])}: a second Kafka resource ({name_of(clusters[1])}, after "
-                            f"{name_of(clusters[0])}); give the resources of one cluster")
+        raise PropertyError(
+            f"{origin_of(clusters[1])}: a second Kafka resource ({name_of(clusters[1])}, after "
+            f"{name_of(clusters[0])}); give the resources of one cluster"
+        )
     description = Description()
     if clusters:
         own = (None, name_of(clusters[0]))
-        others = [one for one in found if one is not clusters[0]
-                  and text_at(one, "metadata", "labels", "strimzi.io/cluster") not in own]
+        others = [
+            one
+            for one in found
+            if one is not clusters[0] and text_at(one, "metadata", "labels", "strimzi.io/cluster") not in own
+        ]
         if others:
-            description.notes.append(f"{origin_of(others[0])}: {len(others)} resources, first {name_of(others[0])}, "
-                                     f"are labelled for another cluster than {own[1]} and are left out")
+            description.notes.append(
+                f"{origin_of(others[0])}: {len(others)} resources, first {name_of(others[0])}, "
+                f"are labelled for another cluster than {own[1]} and are left out"
+            )
             left_out = set(map(id, others))
             found = [one for one in found if id(one) not in left_out]
     pools = [resource for resource in found if kind_of(resource) == "kafkanodepool"]
@@ -65,22 +82,29 @@ def _read_cluster(cluster: Any, pools: list[Any], description: Description) -> N
     source, kafka = cluster["kind"].source, at(cluster, "spec", "kafka")
     if not isinstance(kafka, dict):
         raise PropertyError(f"{origin_of(cluster)}: this Kafka resource has no spec.kafka; give the whole resource")
-    annotations = {name: (text_at(cluster, "metadata", "annotations", f"strimzi.io/{name}") or "").lower()
-                   for name in ("kraft", "node-pools")}
+    annotations = {
+        name: (text_at(cluster, "metadata", "annotations", f"strimzi.io/{name}") or "").lower()
+        for name in ("kraft", "node-pools")
+    }
     on_zookeeper = at(cluster, "spec", "zookeeper") is not None and annotations["kraft"] != "enabled"
     settings = _settings(kafka, description.notes)
-    members = list(_members(pools, settings, on_zookeeper, description)
-                   ) if annotations["node-pools"] != "disabled" else []
+    members = (
+        list(_members(pools, settings, on_zookeeper, description)) if annotations["node-pools"] != "disabled" else []
+    )
     if not members:
         replicas = count_at(kafka, "replicas", low=1)
         if replicas is None:
-            raise PropertyError(f"{origin_of(cluster)}: the nodes of {name_of(cluster)} are not here; give its "
-                                "KafkaNodePool resources, too")
+            raise PropertyError(
+                f"{origin_of(cluster)}: the nodes of {name_of(cluster)} are not here; give its "
+                "KafkaNodePool resources, too"
+            )
         own = [*settings, *_storage(kafka, "the brokers", description)]
         members = [(node_id, "" if on_zookeeper else "broker,controller", own) for node_id in range(replicas)]
         if not on_zookeeper:
-            description.notes.append(f"{source}: neither spec.zookeeper nor a KafkaNodePool is here; {replicas} nodes "
-                                     "that are both broker and controller are assumed")
+            description.notes.append(
+                f"{source}: neither spec.zookeeper nor a KafkaNodePool is here; {replicas} nodes "
+                "that are both broker and controller are assumed"
+            )
     for role in () if on_zookeeper else _ROLES:
         if not any(role in roles for _, roles, _ in members):
             raise PropertyError(f"{origin_of(cluster)}: no KafkaNodePool has the role {role}; give all pools")
@@ -101,8 +125,9 @@ def _settings(kafka: Any, notes: list[str]) -> list[Property]:
         where = next(key for key in kafka if key == "config").origin
         raise PropertyError(f"{where}: config must be a mapping, with lines such as min.insync.replicas: 2")
     given = yaml_properties(mapping_at(kafka, "config"))
-    ignored = [item for item in given
-               if item.name.startswith(_IGNORED) and item.name != "zookeeper.connection.timeout.ms"]
+    ignored = [
+        item for item in given if item.name.startswith(_IGNORED) and item.name != "zookeeper.connection.timeout.ms"
+    ]
     notes += [f"{item.origin}: Strimzi ignores {item.name} in config" for item in ignored]
     return [item for item in given if item not in ignored]
 
@@ -111,19 +136,25 @@ def _members(
     pools: list[Any], settings: list[Property], on_zookeeper: bool, description: Description
 ) -> Iterator[tuple[int, str, list[Property]]]:
     """The nodes of the pools. Those without an id in the status of their pool get the lowest free ones."""
-    known = [[count_at({"nodeIds": one}, "nodeIds", high=2**31 - 1) for one in list_at(pool, "status", "nodeIds")]
-             for pool in pools]
+    known = [
+        [count_at({"nodeIds": one}, "nodeIds", high=2**31 - 1) for one in list_at(pool, "status", "nodeIds")]
+        for pool in pools
+    ]
     taken = {node_id for ids in known for node_id in ids}
     free = (node_id for node_id in range(2**31) if node_id not in taken)
     for pool, ids in zip(pools, known, strict=True):
         roles = {str(role).strip().lower() for role in list_at(pool, "spec", "roles")}
         replicas = count_at(pool, "spec", "replicas")
         if replicas is None or not roles or not roles <= set(_ROLES):
-            raise PropertyError(f"{origin_of(pool)}: the KafkaNodePool {name_of(pool)} needs spec.replicas, and "
-                                "spec.roles with broker, controller or both")
+            raise PropertyError(
+                f"{origin_of(pool)}: the KafkaNodePool {name_of(pool)} needs spec.replicas, and "
+                "spec.roles with broker, controller or both"
+            )
         if on_zookeeper and "broker" not in roles:
-            description.notes.append(f"{origin_of(pool)}: the cluster is still on ZooKeeper, so the controllers of "
-                                     f"{name_of(pool)} are left out")
+            description.notes.append(
+                f"{origin_of(pool)}: the cluster is still on ZooKeeper, so the controllers of "
+                f"{name_of(pool)} are left out"
+            )
             continue
         storage = _storage(at(pool, "spec"), f"the nodes of {name_of(pool)}", description)
         own = [*settings, *(storage if "broker" in roles else ())]
@@ -151,8 +182,10 @@ def _read_racks(kafka: Any, description: Description) -> None:
         description.notes.append(f"{key.origin}: racks are hosts; each broker is assumed to have its own host")
     else:
         spread_over_zones(description, ASSUMED_ZONES, key.origin)
-        description.notes.append(f"{key.origin}: the file does not say which zones there are; {ASSUMED_ZONES} are "
-                                 "assumed, with the nodes spread evenly")
+        description.notes.append(
+            f"{key.origin}: the file does not say which zones there are; {ASSUMED_ZONES} are "
+            "assumed, with the nodes spread evenly"
+        )
 
 
 def _topic(resource: Any) -> Topic:
@@ -160,4 +193,6 @@ def _topic(resource: Any) -> Topic:
         str(text_at(resource, "spec", "topicName") or name_of(resource)),
         count_at(resource, "spec", "partitions", low=1, high=MOST_PARTITIONS),
         count_at(resource, "spec", "replicas", low=1),
-        topic_settings(yaml_properties(mapping_at(resource, "spec", "config"))), origin=origin_of(resource))
+        topic_settings(yaml_properties(mapping_at(resource, "spec", "config"))),
+        origin=origin_of(resource),
+    )

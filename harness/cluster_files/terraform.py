@@ -25,20 +25,30 @@ class Module:
     def __init__(self, files: Sequence[tuple[Path, str]]) -> None:
         parsed = {path.resolve(): parse_hcl(text, str(path)) for path, text in files}
         folder = next((path for path, _ in files if parsed[path.resolve()].blocks), files[0][0]).parent
-        beside = [parse_hcl(read_text(path), str(path)) for pattern in ("*.tf", "terraform.tfvars", "*.auto.tfvars")
-                  for path in sorted(folder.glob(pattern)) if path.resolve() not in parsed and path.is_file()]
+        beside = [
+            parse_hcl(read_text(path), str(path))
+            for pattern in ("*.tf", "terraform.tfvars", "*.auto.tfvars")
+            for path in sorted(folder.glob(pattern))
+            if path.resolve() not in parsed and path.is_file()
+        ]
         self.given = Block((), str(files[0][0]), {}, [block for file in parsed.values() for block in file.blocks])
         every = [*beside, *parsed.values()]
         self.blocks = Block((), "", {}, [block for file in every for block in file.blocks])
-        variables = {block.labels[-1]: block.attributes["default"] for block in self.blocks.inner("variable")
-                     if "default" in block.attributes}
+        variables = {
+            block.labels[-1]: block.attributes["default"]
+            for block in self.blocks.inner("variable")
+            if "default" in block.attributes
+        }
         roots: dict[str, Any] = {
             "var": {**variables, **{name: value for file in every for name, value in file.attributes.items()}},
             "local": {name: one for block in self.blocks.inner("locals") for name, one in block.attributes.items()},
             "path": dict.fromkeys(("module", "root", "cwd"), "."),
             # The outputs of a network module usually have as many subnets as its inputs of the same name.
-            "module": {block.labels[-1]: {name: one for name, one in block.attributes.items() if "subnets" in name}
-                       for block in self.blocks.inner("module")}}
+            "module": {
+                block.labels[-1]: {name: one for name, one in block.attributes.items() if "subnets" in name}
+                for block in self.blocks.inner("module")
+            },
+        }
         for block in self.blocks.inner("resource"):
             roots.setdefault(block.labels[1], {})[block.labels[-1]] = partial(self._resource, block)
         self.evaluator = Evaluator(roots, folder)
@@ -55,8 +65,10 @@ class Module:
             number = min(int(value(block.attributes["count"])), _MOST_INSTANCES)
             names = [{"count": {"index": index}} for index in range(number)]
         elif "for_each" in block.attributes:
-            names = [{"each": {"key": key if isinstance(key, str) else one, "value": one}}
-                     for key, one in self.evaluator.pairs(block.attributes["for_each"])]
+            names = [
+                {"each": {"key": key if isinstance(key, str) else one, "value": one}}
+                for key, one in self.evaluator.pairs(block.attributes["for_each"])
+            ]
         for own in names:
             yield _with_names(block, own)
 
@@ -73,10 +85,16 @@ class Module:
 def not_known(where: Expression | Block, name: str, error: Exception) -> PropertyError:
     """The error for an attribute whose value the files do not decide."""
     reason = str(error) if isinstance(error, NotKnown) else "a number"
-    return PropertyError(f"{where.origin}: {name} needs {reason}, which the files do not give; add the .tfvars file "
-                         "with another --cluster-file, or write the value here")
+    return PropertyError(
+        f"{where.origin}: {name} needs {reason}, which the files do not give; add the .tfvars file "
+        "with another --cluster-file, or write the value here"
+    )
 
 
 def _with_names(block: Block, names: Mapping[str, Any]) -> Block:
-    return Block(block.labels, block.origin, {name: one.given(names) for name, one in block.attributes.items()},
-                 [_with_names(inner, names) for inner in block.blocks])
+    return Block(
+        block.labels,
+        block.origin,
+        {name: one.given(names) for name, one in block.attributes.items()},
+        [_with_names(inner, names) for inner in block.blocks],
+    )

@@ -72,8 +72,11 @@ def with_topic(spec: "RunSpec", topic: Topic) -> "RunSpec":
     from fencepost.harness.simulation.spec import config_of
 
     if topic.replicas is not None:
-        spec = replace(spec, properties={**spec.properties, REPLICATION: str(topic.replicas)},
-                       sources={**spec.sources, REPLICATION: topic.origin})
+        spec = replace(
+            spec,
+            properties={**spec.properties, REPLICATION: str(topic.replicas)},
+            sources={**spec.sources, REPLICATION: topic.origin},
+        )
     settings = {**topic.modelled, **spec.topic_config}
     if MIN_ISR in settings:
         settings[MIN_ISR] = str(min(int(settings[MIN_ISR]), config_of(spec).kafka.default_replication_factor))
@@ -92,8 +95,9 @@ def weakest(spec: "RunSpec", topics: Sequence[Topic]) -> Topic:
     def strength(topic: Topic) -> tuple[bool, int, bool, int, bool]:
         settings = {**dict(topic.settings), **spec.topic_config}
         replicas = topic.replicas or kafka.default_replication_factor
-        is_unclean = settings[UNCLEAN].lower() == "true" if UNCLEAN in settings else (
-            kafka.unclean_leader_election_enable)
+        is_unclean = (
+            settings[UNCLEAN].lower() == "true" if UNCLEAN in settings else (kafka.unclean_leader_election_enable)
+        )
         minimum = min(replicas, int(settings.get(MIN_ISR, kafka.min_insync_replicas)))
         return replicas > 1, minimum, not is_unclean, replicas, settings.get("flush.messages") == "1"
 

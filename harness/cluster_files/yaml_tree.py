@@ -81,8 +81,10 @@ class _Builder:
         line = event.start_mark.line + 1
         if isinstance(event, yaml.AliasEvent):
             if event.anchor not in self._anchors:
-                raise NotYaml(f"{self._source} line {line}: not valid YAML: this alias has no complete anchor before "
-                              "it; quote a value that begins with *")
+                raise NotYaml(
+                    f"{self._source} line {line}: not valid YAML: this alias has no complete anchor before "
+                    "it; quote a value that begins with *"
+                )
             value, size, height = self._anchors[event.anchor]
             self._count(size, depth + height, line)
             return value
@@ -126,8 +128,10 @@ class _Builder:
         if depth > MOST_DEPTH:
             raise PropertyError(f"{self._source} line {line}: YAML nested more than {MOST_DEPTH} deep is not read")
         if self._values > MOST_VALUES:
-            raise PropertyError(f"{self._source} line {line}: YAML of more than {MOST_VALUES:,} values, with its "
-                                "aliases expanded, is not read")
+            raise PropertyError(
+                f"{self._source} line {line}: YAML of more than {MOST_VALUES:,} values, with its "
+                "aliases expanded, is not read"
+            )
 
 
 def at(value: Any, *keys: str) -> Any:
@@ -183,5 +187,7 @@ def overlaid(base: Any, other: Any) -> Any:
     """Merge `other` over `base`: mappings are merged key by key, and anything else is replaced."""
     if not (isinstance(base, dict) and isinstance(other, dict)):
         return other
-    return {**{key: value for key, value in base.items() if key not in other},
-            **{key: overlaid(base.get(key), value) for key, value in other.items()}}
+    return {
+        **{key: value for key, value in base.items() if key not in other},
+        **{key: overlaid(base.get(key), value) for key, value in other.items()},
+    }

@@ -26,8 +26,11 @@ class Assumption:
 def kafka_config() -> KafkaConfig:
     """Return Kafka's defaults with the assumed processing times."""
     return KafkaConfig(
-        default_replication_factor=REPLICATION_FACTOR, partition_metadata_work_us=5, replica_role_work_us=50,
-        controller_znode_work_us=20)
+        default_replication_factor=REPLICATION_FACTOR,
+        partition_metadata_work_us=5,
+        replica_role_work_us=50,
+        controller_znode_work_us=20,
+    )
 
 
 def zookeeper_config() -> ZooKeeperConfig:
@@ -46,32 +49,47 @@ def listed() -> list[Assumption]:
     guess = "a guess; the same in both modes"
     return [
         Assumption(
-            "cluster", f"{BROKERS} brokers, {VOTERS} of them also KRaft controllers, or {VOTERS} separate ZooKeeper "
+            "cluster",
+            f"{BROKERS} brokers, {VOTERS} of them also KRaft controllers, or {VOTERS} separate ZooKeeper "
             f"servers; {PARTITIONS_PER_TOPIC} partitions per topic, replication factor {REPLICATION_FACTOR}",
-            "brokers and replication as in Confluent's test of Kafka 1.1.0"),
+            "brokers and replication as in Confluent's test of Kafka 1.1.0",
+        ),
         Assumption(
-            "timeouts", f"ZooKeeper session {_ms(kafka.zookeeper_session_timeout_us)} ms, tick "
+            "timeouts",
+            f"ZooKeeper session {_ms(kafka.zookeeper_session_timeout_us)} ms, tick "
             f"{_ms(zookeeper.tick_time_us)} ms, {kafka.zookeeper_max_in_flight_requests} requests in flight; quorum "
             f"fetch {_ms(kafka.controller_quorum_fetch_timeout_us)} ms, broker session "
-            f"{_ms(kafka.broker_session_timeout_us)} ms", "defaults of Kafka 3.9 and 4.0 and ZooKeeper 3.8"),
-        Assumption(
-            "network", f"{_latency_range(physics.link_latency_us)} one way", "one data centre; as in every run"),
+            f"{_ms(kafka.broker_session_timeout_us)} ms",
+            "defaults of Kafka 3.9 and 4.0 and ZooKeeper 3.8",
+        ),
+        Assumption("network", f"{_latency_range(physics.link_latency_us)} one way", "one data centre; as in every run"),
         Assumption("fsync", _latency_range(physics.fsync_latency_us), "a solid-state disk; as in every run"),
         Assumption(
-            "ZooKeeper read", f"{zookeeper.read_work_us} us on the server that answers",
-            "50,000 reads per second on one server (RAMCloud's measurements of ZooKeeper 3.3)"),
+            "ZooKeeper read",
+            f"{zookeeper.read_work_us} us on the server that answers",
+            "50,000 reads per second on one server (RAMCloud's measurements of ZooKeeper 3.3)",
+        ),
         Assumption(
-            "list of children", f"{zookeeper.child_work_us} us more for each name",
-            "a guess: writing, sending and reading about 30 bytes"),
+            "list of children",
+            f"{zookeeper.child_work_us} us more for each name",
+            "a guess: writing, sending and reading about 30 bytes",
+        ),
         Assumption(
-            "ZooKeeper write", f"{zookeeper.write_work_us} us on the leader",
-            "21,000 writes per second on three servers (Hunt et al., USENIX ATC 2010)"),
+            "ZooKeeper write",
+            f"{zookeeper.write_work_us} us on the leader",
+            "21,000 writes per second on three servers (Hunt et al., USENIX ATC 2010)",
+        ),
         Assumption(
-            "znode", f"{kafka.controller_znode_work_us} us on the controller for each znode that it reads or writes",
-            "a guess: decoding JSON and caching the result"),
+            "znode",
+            f"{kafka.controller_znode_work_us} us on the controller for each znode that it reads or writes",
+            "a guess: decoding JSON and caching the result",
+        ),
         Assumption(
-            "partition's metadata", f"{kafka.partition_metadata_work_us} us for each metadata record, or partition in "
-            "a request, that a process creates or applies", guess),
+            "partition's metadata",
+            f"{kafka.partition_metadata_work_us} us for each metadata record, or partition in "
+            "a request, that a process creates or applies",
+            guess,
+        ),
         Assumption("role", f"{kafka.replica_role_work_us} us for each replica that becomes leader or follower", guess),
     ]
 

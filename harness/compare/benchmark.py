@@ -46,7 +46,13 @@ class ListeningRecorder(Recorder):
         self.listeners: dict[str, Listener] = {}
 
     def observe(
-        self, time_us: int, f: str, node: int | None, key: str | None, value: Any, error: str | None,
+        self,
+        time_us: int,
+        f: str,
+        node: int | None,
+        key: str | None,
+        value: Any,
+        error: str | None,
         epochs: dict[str, int] | None,
     ) -> None:
         listener = self.listeners.get(f)
@@ -71,14 +77,22 @@ class Probe(Node):
         self._ask(broker_id, operation, arguments, 0)
 
     def _ask(
-        self, broker_id: int, operation: str, arguments: Callable[[int], dict[str, Any]], attempt: int,
+        self,
+        broker_id: int,
+        operation: str,
+        arguments: Callable[[int], dict[str, Any]],
+        attempt: int,
     ) -> None:
         request = AdminRequest(operation, arguments(attempt))
-        self.request(
-            broker_id, "probe", request, TIMEOUT_US, self._on_answer, broker_id, operation, arguments, attempt)
+        self.request(broker_id, "probe", request, TIMEOUT_US, self._on_answer, broker_id, operation, arguments, attempt)
 
     def _on_answer(
-        self, response: Any, broker_id: int, operation: str, arguments: Callable[[int], dict[str, Any]], attempt: int,
+        self,
+        response: Any,
+        broker_id: int,
+        operation: str,
+        arguments: Callable[[int], dict[str, Any]],
+        attempt: int,
     ) -> None:
         if response is not None and response.error is None:
             self.answered_us = self.now_us
@@ -135,7 +149,8 @@ class Benchmark:
             if self.now_us >= deadline_us:
                 raise FencepostError(
                     f"compare: {self.mode} with {self.partitions} partitions did not become idle in "
-                    f"{TIMEOUT_US // SECOND_US} virtual seconds; please report it")
+                    f"{TIMEOUT_US // SECOND_US} virtual seconds; please report it"
+                )
             self.run(SECOND_US)
 
     # --- roles ----------------------------------------------------------------------------------------------------
@@ -159,12 +174,16 @@ class Benchmark:
 def _make_cluster(mode: str, partitions: int, seed: int, watch: ListeningRecorder) -> SimulatedCluster:
     kafka, client, world = assumptions.kafka_config(), ClientConfig(), assumptions.world()
     topics = striped_topics(
-        partitions, assumptions.PARTITIONS_PER_TOPIC, tuple(range(1, 1 + assumptions.BROKERS)),
-        assumptions.REPLICATION_FACTOR)
+        partitions,
+        assumptions.PARTITIONS_PER_TOPIC,
+        tuple(range(1, 1 + assumptions.BROKERS)),
+        assumptions.REPLICATION_FACTOR,
+    )
     if mode == "zk":
         shape = Shape(brokers=assumptions.BROKERS, clients=0, zookeepers=assumptions.VOTERS)
         on_zookeeper = ZkCluster(
-            seed, shape, kafka, client, assumptions.zookeeper_config(), OldConsumerConfig(), world, Composer(), watch)
+            seed, shape, kafka, client, assumptions.zookeeper_config(), OldConsumerConfig(), world, Composer(), watch
+        )
         for server in on_zookeeper.ensemble.values():
             server.on_committed = None  # only checkers need this callback
         write_zookeeper_topics(on_zookeeper, topics)

@@ -60,8 +60,9 @@ class Measured(NamedTuple):
     @property
     def figures_us(self) -> Figures:
         """The mean of each figure."""
-        return {name: sum(each[name] for each in self.repetitions) // len(self.repetitions)
-                for name in self.repetitions[0]}
+        return {
+            name: sum(each[name] for each in self.repetitions) // len(self.repetitions) for name in self.repetitions[0]
+        }
 
 
 @dataclass(slots=True)
@@ -76,8 +77,10 @@ class Comparison:
     def figures(self, what: str, mode: str, partitions: int) -> Figures:
         """Return the mean figures of one measurement."""
         return next(
-            each.figures_us for each in self.measured
-            if (each.what, each.mode, each.partitions) == (what, mode, partitions))
+            each.figures_us
+            for each in self.measured
+            if (each.what, each.mode, each.partitions) == (what, mode, partitions)
+        )
 
     def work(self) -> tuple[int, int]:
         """Return the progress as (done, total), in partitions measured."""
@@ -96,14 +99,16 @@ def compare(config: ComparisonConfig, progress: Callable[[Comparison], None]) ->
             if outcome.death is not None:
                 raise FencepostError(
                     f"compare: the process for {outcome.item.mode} with {outcome.item.partitions} partitions died "
-                    f"({outcome.death}); fewer partitions or --jobs 1 need less memory")
+                    f"({outcome.death}); fewer partitions or --jobs 1 need less memory"
+                )
             if outcome.is_part:
                 comparison.measured.append(outcome.value)
                 progress(comparison)
     finally:
         outcomes.close()  # type: ignore[attr-defined]
-    comparison.measured.sort(key=lambda each: (
-        config.what.index(each.what), modes_of(each.what).index(each.mode), each.partitions))
+    comparison.measured.sort(
+        key=lambda each: (config.what.index(each.what), modes_of(each.what).index(each.mode), each.partitions)
+    )
     comparison.ended = time.monotonic()
     return comparison
 

@@ -64,7 +64,8 @@ def failover(benchmark: Benchmark) -> Figures:
     benchmark.probe.administer(asked, "create-topic", lambda attempt: _topic(f"probe-{attempt}", partitions=1))
     benchmark.wait_for(lambda: new_leaders.complete and benchmark.probe.answered_us is not None)
     figures = _since(
-        crashed_us, elected=elected.at_us, first_change=benchmark.probe.answered_us, last_writable=new_leaders.last_us)
+        crashed_us, elected=elected.at_us, first_change=benchmark.probe.answered_us, last_writable=new_leaders.last_us
+    )
     return {**figures, "reload": reload_us}
 
 
@@ -75,7 +76,8 @@ def topic_create(benchmark: Benchmark) -> Figures:
     for number in range(_TOPICS):
         topic = _topic(f"probe-{number}", assumptions.PARTITIONS_PER_TOPIC)
         for what, operation, arguments in (
-            ("create", "create-topic", topic), ("delete", "delete-topic", {"name": topic["name"]})
+            ("create", "create-topic", topic),
+            ("delete", "delete-topic", {"name": topic["name"]}),
         ):
             total_us[what] += _administer(benchmark, asked, operation, arguments)
     return {what: spent_us // _TOPICS for what, spent_us in total_us.items()}
@@ -114,8 +116,13 @@ def _detection(benchmark: Benchmark, victim: int) -> _First:
     """The controller has read a list of brokers without the victim, or decided to fence it."""
     if benchmark.mode == "zk":
         return _First(benchmark, "broker-list", lambda node, value: victim in value["dead"])
-    return _First(benchmark, "metadata-write", lambda node, value: any(
-        name in ("PartitionChangeRecord", "BrokerRegistrationChangeRecord") for name, _ in value["records"]))
+    return _First(
+        benchmark,
+        "metadata-write",
+        lambda node, value: any(
+            name in ("PartitionChangeRecord", "BrokerRegistrationChangeRecord") for name, _ in value["records"]
+        ),
+    )
 
 
 def _administer(benchmark: Benchmark, broker_id: int, operation: str, arguments: dict[str, Any]) -> int:
@@ -128,8 +135,7 @@ def _administer(benchmark: Benchmark, broker_id: int, operation: str, arguments:
 
 
 def _topic(name: str, partitions: int) -> dict[str, Any]:
-    return {
-        "name": name, "partitions": partitions, "replication_factor": assumptions.REPLICATION_FACTOR, "configs": {}}
+    return {"name": name, "partitions": partitions, "replication_factor": assumptions.REPLICATION_FACTOR, "configs": {}}
 
 
 def _since(start_us: int, **moments: int | None) -> Figures:
@@ -138,6 +144,8 @@ def _since(start_us: int, **moments: int | None) -> Figures:
 
 
 MEASUREMENTS: dict[str, Callable[[Benchmark], Figures]] = {
-    "failover": failover, "topic-create": topic_create, "broker-crash": broker_crash,
+    "failover": failover,
+    "topic-create": topic_create,
+    "broker-crash": broker_crash,
     "controlled-shutdown": controlled_shutdown,
 }

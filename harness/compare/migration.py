@@ -66,19 +66,43 @@ class Migration:
         self._leaders: dict[str, int | None] = {}
         self._leaderless_since_us: dict[str, int] = {}
         watch = ListeningRecorder()
-        watch.listeners.update({
-            "migration-step": self._on_step, "migration-state": self._on_state, "migration-claimed": self._on_claimed,
-            "controller-claimed": self._on_controller, "controller-ready": self._on_controller,
-            "leader-start": self._on_leader, "follower-start": self._on_no_leader,
-            "replica-stopped": self._on_no_leader, "node-stopped": self._on_stopped})
+        watch.listeners.update(
+            {
+                "migration-step": self._on_step,
+                "migration-state": self._on_state,
+                "migration-claimed": self._on_claimed,
+                "controller-claimed": self._on_controller,
+                "controller-ready": self._on_controller,
+                "leader-start": self._on_leader,
+                "follower-start": self._on_no_leader,
+                "replica-stopped": self._on_no_leader,
+                "node-stopped": self._on_stopped,
+            }
+        )
         self.cluster = MigrationCluster(
-            setup.seed, setup.shape, setup.kafka, ClientConfig(), setup.zookeeper, OldConsumerConfig(),
-            assumptions.world(), Composer(), watch, 0)
+            setup.seed,
+            setup.shape,
+            setup.kafka,
+            ClientConfig(),
+            setup.zookeeper,
+            OldConsumerConfig(),
+            assumptions.world(),
+            Composer(),
+            watch,
+            0,
+        )
         for server in self.cluster.ensemble.values():
             server.on_committed = None  # only checkers need this callback
-        write_zookeeper_topics(self.cluster, striped_topics(
-            setup.partitions, -(-setup.partitions // setup.topics), setup.shape.broker_ids(),
-            setup.kafka.default_replication_factor, setup.shape.node_racks()))
+        write_zookeeper_topics(
+            self.cluster,
+            striped_topics(
+                setup.partitions,
+                -(-setup.partitions // setup.topics),
+                setup.shape.broker_ids(),
+                setup.kafka.default_replication_factor,
+                setup.shape.node_racks(),
+            ),
+        )
         self.cluster.start()
         self._settle()
 
@@ -98,8 +122,10 @@ class Migration:
         assert operator is not None
         while step not in self.begun_us:
             if self.cluster.now_us >= TIMEOUT_US:
-                raise FencepostError(f"a migration did not reach the step {step} in {TIMEOUT_US // SECOND_US} virtual "
-                                     "seconds; please report it")
+                raise FencepostError(
+                    f"a migration did not reach the step {step} in {TIMEOUT_US // SECOND_US} virtual "
+                    "seconds; please report it"
+                )
             self.run(_POLL_US)
             if operator.is_done:
                 self.begun_us.setdefault("end", self.cluster.now_us)
@@ -136,8 +162,9 @@ class Migration:
 
     def leaderless(self) -> int:
         """Return `leaderless_us`, including partitions that still have no leader."""
-        return max([self.leaderless_us,
-                    *(self.cluster.now_us - since_us for since_us in self._leaderless_since_us.values())])
+        return max(
+            [self.leaderless_us, *(self.cluster.now_us - since_us for since_us in self._leaderless_since_us.values())]
+        )
 
     def frozen(self) -> int:
         """Return `frozen_us`, including a freeze that has not ended."""

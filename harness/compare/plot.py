@@ -21,12 +21,19 @@ _SVG = rb"<\?xml [^>]*>\s*<!DOCTYPE svg"
 #: Plots of version 0.1.0 may lack the title. Such an SVG is recognised by the labels of its axes. Such a PNG has no
 #: text to read, and is recognised by Matplotlib's name together with the size of one to five panels, in pixels.
 _UNTITLED_SIZES = b"|".join(
-    re.escape(struct.pack(">II", *size)) for size in ((480, 340), (960, 340), (960, 680), (960, 1020)))
-_PLOT = OutputKind("a plot", b"|".join((
-    rb"%s.{0,400}tEXtTitle\0%s" % (_PNG, _TITLE.encode()),
-    rb"%s.{0,1000}<title>%s</title>" % (_SVG, _TITLE.encode()),
-    rb"%s(?:%s).{17}Software\0Matplotlib" % (_PNG, _UNTITLED_SIZES),
-    rb"%s(?=.*Matplotlib v)(?=.*<!-- partitions -->).*<!-- virtual seconds -->" % _SVG)))
+    re.escape(struct.pack(">II", *size)) for size in ((480, 340), (960, 340), (960, 680), (960, 1020))
+)
+_PLOT = OutputKind(
+    "a plot",
+    b"|".join(
+        (
+            rb"%s.{0,400}tEXtTitle\0%s" % (_PNG, _TITLE.encode()),
+            rb"%s.{0,1000}<title>%s</title>" % (_SVG, _TITLE.encode()),
+            rb"%s(?:%s).{17}Software\0Matplotlib" % (_PNG, _UNTITLED_SIZES),
+            rb"%s(?=.*Matplotlib v)(?=.*<!-- partitions -->).*<!-- virtual seconds -->" % _SVG,
+        )
+    ),
+)
 
 
 def check_plot(path: Path) -> None:
@@ -53,9 +60,9 @@ def draw(comparison: Comparison, path: Path) -> None:
         for mode in modes_of(name):
             seconds = [
                 comparison.figures(name, mode, partitions)[table.headline] / 1_000_000
-                for partitions in comparison.config.partitions]
-            panel.plot(
-                comparison.config.partitions, seconds, marker="o", color=_COLOURS[mode], label=MODE_NAMES[mode])
+                for partitions in comparison.config.partitions
+            ]
+            panel.plot(comparison.config.partitions, seconds, marker="o", color=_COLOURS[mode], label=MODE_NAMES[mode])
         words = next(column.words for column in table.columns if column.figure == table.headline)
         panel.set_title(f"{name}: {words}", fontsize="medium")
         panel.set_xlabel("partitions")

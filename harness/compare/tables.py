@@ -34,34 +34,47 @@ class Table(NamedTuple):
 
 TABLES: dict[str, Table] = {
     "failover": Table(
-        "the active controller, which is also a broker, is killed", (
+        "the active controller, which is also a broker, is killed",
+        (
             Column("elected", "elected", "another controller elected", None, 2_000_000),
             Column("first_change", "first change", "the first change of metadata acknowledged", "elected", 200_000),
-            Column("last_writable", "writable", "the last of its partitions writable again", "elected", 200_000)),
-        "first_change"),
+            Column("last_writable", "writable", "the last of its partitions writable again", "elected", 200_000),
+        ),
+        "first_change",
+    ),
     "topic-create": Table(
-        "a topic of ten partitions is created, and deleted", (
-            Column("create", "created", "created", None, 1_000), Column("delete", "deleted", "deleted", None, 1_000)),
-        "create"),
+        "a topic of ten partitions is created, and deleted",
+        (Column("create", "created", "created", None, 1_000), Column("delete", "deleted", "deleted", None, 1_000)),
+        "create",
+    ),
     "broker-crash": Table(
-        "a broker is killed", (
+        "a broker is killed",
+        (
             Column("detected", "detected", "the crash detected", None, 2_000_000),
-            Column("recovered", "writable", "the last of its partitions writable again", "detected", 20_000)),
-        "recovered"),
+            Column("recovered", "writable", "the last of its partitions writable again", "detected", 20_000),
+        ),
+        "recovered",
+    ),
     "controlled-shutdown": Table(
-        "a broker shuts down cleanly", (
+        "a broker shuts down cleanly",
+        (
             Column("moved", "moved", "its last leadership moved", None, 20_000),
-            Column("ended", "ended", "ended", None, 1_000_000)),
-        "ended"),
+            Column("ended", "ended", "ended", None, 1_000_000),
+        ),
+        "ended",
+    ),
     "migration": Table(
-        "the cluster migrates from ZooKeeper to KRaft, without pauses between steps", (
+        "the cluster migrates from ZooKeeper to KRaft, without pauses between steps",
+        (
             Column("enable", "enable", "every broker is registered with the quorum", None, 1_000_000),
             Column("take-over", "take-over", "the quorum has taken over", None, 100_000),
             Column("restart", "restart", "every broker is back in KRaft mode", None, 1_000_000),
             Column("total", "total", "the migration is over", None, 2_000_000),
             Column("frozen", "frozen", "metadata can be changed again", None, 100_000),
-            Column("leaderless", "no leader", "each partition has a leader again", None, 100_000)),
-        "total"),
+            Column("leaderless", "no leader", "each partition has a leader again", None, 100_000),
+        ),
+        "total",
+    ),
 }
 
 
@@ -76,7 +89,9 @@ def growth_lines(comparison: Comparison, what: str) -> list[str]:
             span = comparison.config.partitions[-1] - comparison.config.partitions[0]
             costs = ", ".join(
                 f"{MODE_NAMES[mode]} {_more(slope, span, column.scatter_us)}"
-                for mode, slope in zip(modes_of(what), slopes, strict=True) if slope is not None)
+                for mode, slope in zip(modes_of(what), slopes, strict=True)
+                if slope is not None
+            )
             lines.append(f"1,000 more partitions{since}, until {column.words}: {costs}")
     return lines
 

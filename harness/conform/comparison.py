@@ -95,11 +95,13 @@ def _compare_answers(
         counts = [answers[error] for answers in there]
         times, difference = here[error], None
         if (times and not any(counts)) or (not times and min(counts) >= OFTEN):
-            event = next((event.index for event in real.events
-                          if event.f == operation and answer_of(event) == error), None)
+            event = next(
+                (event.index for event in real.events if event.f == operation and answer_of(event) == error), None
+            )
             model = f"{min(counts)} to {max(counts)}" if any(counts) else "never"
             difference = Difference(
-                ERRORS, f"{operation}: {error}", f"{times} of {sum(here.values())}" if times else "never", model, event)
+                ERRORS, f"{operation}: {error}", f"{times} of {sum(here.values())}" if times else "never", model, event
+            )
         comparison.note(difference, ERRORS)
 
 
@@ -115,24 +117,42 @@ def _compare_after(
         label = f"{name}: {role}{'' if is_faulted else ' on other nodes'}"
         if len(there) < MIN_SEEDS:
             comparison.not_compared.append(
-                f"{label}: the fault hit the same role in only {count(len(there), 'simulation')}")
+                f"{label}: the fault hit the same role in only {count(len(there), 'simulation')}"
+            )
             continue
         possible = set().union(*chain.from_iterable(there))
         unmatched = next((succession for succession in successions if not succession & possible), None)
-        comparison.note(None if unmatched is None else Difference(
-            ROLES, label, succession_text(max(unmatched, key=len)),
-            " or ".join(sorted({succession_text(succession) for succession in possible})), fault.index), ROLES)
+        comparison.note(
+            None
+            if unmatched is None
+            else Difference(
+                ROLES,
+                label,
+                succession_text(max(unmatched, key=len)),
+                " or ".join(sorted({succession_text(succession) for succession in possible})),
+                fault.index,
+            ),
+            ROLES,
+        )
     for what, recovery_us in after.recoveries_us.items():
         times_us = [one.recoveries_us[what] for one in simulated if what in one.recoveries_us]
         if len(times_us) < MIN_SEEDS:
             continue  # the comparison of roles already covers this
         allowed_us = comparison.tolerance_us + (_slowest_start_us(real) if fault.f in REPEATED else 0)
         fits = min(times_us) - allowed_us <= recovery_us <= max(times_us) + allowed_us
-        comparison.note(None if fits else Difference(
-            RECOVERIES, f"{name}: recovery of {what}", rough_duration(recovery_us),
-            f"{rough_duration(min(times_us))} to {rough_duration(max(times_us))}, "
-            f"give or take {rough_duration(allowed_us)}", fault.index),
-            RECOVERIES)
+        comparison.note(
+            None
+            if fits
+            else Difference(
+                RECOVERIES,
+                f"{name}: recovery of {what}",
+                rough_duration(recovery_us),
+                f"{rough_duration(min(times_us))} to {rough_duration(max(times_us))}, "
+                f"give or take {rough_duration(allowed_us)}",
+                fault.index,
+            ),
+            RECOVERIES,
+        )
 
 
 def succession_text(succession: Succession) -> str:

@@ -59,8 +59,9 @@ def facts(events: Sequence[Event], faults: Sequence[Event]) -> Facts:
     roles, asked = roles_in(events), _requests(events)
     heal_us = next(event.time_us for event in events if event.f == "heal")
     ends_us = [*(event.time_us for event in faults[1:]), heal_us]
-    return Facts(_answers(events), [
-        _after(event, end_us, roles, asked) for event, end_us in zip(faults, ends_us, strict=False)])
+    return Facts(
+        _answers(events), [_after(event, end_us, roles, asked) for event, end_us in zip(faults, ends_us, strict=False)]
+    )
 
 
 def faulted_nodes(event: Event) -> set[int]:
@@ -147,8 +148,10 @@ def holder_at(holders: list[tuple[int, int]], time_us: int) -> int | None:
 
 def _successions(holders: list[tuple[int, int]], begin_us: int, end_us: int, faulted: set[int]) -> set[Succession]:
     """Return the role's possible successions from `begin_us` on, given that `end_us` is uncertain."""
-    return {_succession(holders, begin_us, until_us, faulted)
-            for until_us in (max(begin_us, end_us - POLLING_DELAY_US), end_us, end_us + POLLING_DELAY_US)}
+    return {
+        _succession(holders, begin_us, until_us, faulted)
+        for until_us in (max(begin_us, end_us - POLLING_DELAY_US), end_us, end_us + POLLING_DELAY_US)
+    }
 
 
 def _succession(holders: list[tuple[int, int]], begin_us: int, end_us: int, faulted: set[int]) -> Succession:
@@ -175,7 +178,8 @@ def _requests(events: Iterable[Event]) -> _Requests:
             what = GROUPS if event.f in _GROUP_OPERATIONS else WRITES if is_write else None
             if what is not None:
                 asked.setdefault((what, event.key), []).append(
-                    (since_us[event.process], event.time_us, event.type == OK))
+                    (since_us[event.process], event.time_us, event.type == OK)
+                )
     return asked
 
 

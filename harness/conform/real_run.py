@@ -64,16 +64,21 @@ def read_real_run(run_directory: Path) -> RealRun:
     if not isinstance(stored, dict) or "target" not in stored:
         raise InputError(f"{run_directory}: this is a simulated run; give a run of `fencepost real kafka`")
     if stored["target"] != "kafka":
-        raise InputError(f"{run_directory}: a run of {stored['target']} alone; the model's clients are Kafka's, so "
-                         "only runs of `fencepost real kafka` can be compared")
+        raise InputError(
+            f"{run_directory}: a run of {stored['target']} alone; the model's clients are Kafka's, so "
+            "only runs of `fencepost real kafka` can be compared"
+        )
     history = read_history(run_file(run_directory, HISTORY))
     header = history.header
     if "properties" not in header:
-        raise InputError(f"{run_directory}: a run on an existing cluster; its settings are not known, so the model "
-                         "cannot repeat it")
+        raise InputError(
+            f"{run_directory}: a run on an existing cluster; its settings are not known, so the model cannot repeat it"
+        )
     if {"workload", "consumer_properties"} & header.keys():
-        raise InputError(f"{run_directory}: its clients were librdkafka's, and the model's follow Java's; give a run "
-                         "without --workload, --consumer-property and --scenario")
+        raise InputError(
+            f"{run_directory}: its clients were librdkafka's, and the model's follow Java's; give a run "
+            "without --workload, --consumer-property and --scenario"
+        )
     heal = next((event for event in history.events if event.type == FAULT and event.f == "heal"), None)
     if heal is None or not history.finished or not is_recovery_checked(header):
         raise InputError(f"{run_directory}: its history ends too early; run it again")
@@ -81,15 +86,21 @@ def read_real_run(run_directory: Path) -> RealRun:
     injected = _attempted_faults(history.events, len(faults))
     roles, downtime = roles_in(history.events), downtimes(history.events)
     spec = RunSpec(
-        seed=0, mode=str(header.get("mode")), profile=AS_CONFIGURED, shape=_shape(header),
-        duration_us=heal.time_us + STARTED_US, properties=known(header["properties"], modelled_fields()),
+        seed=0,
+        mode=str(header.get("mode")),
+        profile=AS_CONFIGURED,
+        shape=_shape(header),
+        duration_us=heal.time_us + STARTED_US,
+        properties=known(header["properties"], modelled_fields()),
         topic_config=header.get("topic_config", {}),
         zookeeper_properties=known(CONFIGURATION, zookeeper_fields()) if header.get("mode") == "zk" else {},
         producer_properties={**CLIENTS, **known(header.get("producer_properties", {}), client_fields())},
         consumer_properties=CLIENTS,
-        faults=[_as_injected(faults[event.value["fault"]], event, header, roles, downtime).to_data()
-                for event in injected],
-        workload=_workload(history.events, len(header["clients"]), heal.time_us))
+        faults=[
+            _as_injected(faults[event.value["fault"]], event, header, roles, downtime).to_data() for event in injected
+        ],
+        workload=_workload(history.events, len(header["clients"]), heal.time_us),
+    )
     check_spec(spec, str(run_directory))
     return RealRun(header, history.events, injected, spec)
 
@@ -97,8 +108,12 @@ def read_real_run(run_directory: Path) -> RealRun:
 def _shape(header: dict[str, Any]) -> Shape:
     controllers, brokers = header["controllers"], header["brokers"]
     return Shape(
-        len(controllers) or 3, len(brokers), len(header["clients"]), bool({*controllers} & {*brokers}),
-        len(header["zookeepers"]) or 3)
+        len(controllers) or 3,
+        len(brokers),
+        len(header["clients"]),
+        bool({*controllers} & {*brokers}),
+        len(header["zookeepers"]) or 3,
+    )
 
 
 # --- faults -----------------------------------------------------------------------------------------------------------
@@ -123,12 +138,24 @@ def _as_injected(
     target = fault.target
     if target.get("role") in _ANY and event.node is not None:
         target = _role_of(event.node, event.time_us, header, roles)
-    down_us = max([fault.duration_us, *(
-        back_us - event.time_us for node, ended_us, back_us in downtime
-        if node == event.node and event.time_us <= ended_us <= event.time_us + fault.duration_us)])
+    down_us = max(
+        [
+            fault.duration_us,
+            *(
+                back_us - event.time_us
+                for node, ended_us, back_us in downtime
+                if node == event.node and event.time_us <= ended_us <= event.time_us + fault.duration_us
+            ),
+        ]
+    )
     return replace(
-        fault, at_us=event.time_us + STARTED_US, at_point=None, target=target, draws=draws,
-        duration_us=fault.duration_us if fault.kind in REPEATED else down_us)
+        fault,
+        at_us=event.time_us + STARTED_US,
+        at_point=None,
+        target=target,
+        draws=draws,
+        duration_us=fault.duration_us if fault.kind in REPEATED else down_us,
+    )
 
 
 def downtimes(events: Iterable[Event]) -> list[Downtime]:
@@ -143,8 +170,11 @@ def downtimes(events: Iterable[Event]) -> list[Downtime]:
         elif event.node is not None and event.f == "node-started":
             started[event.node] = None
         else:
-            node = event.value["told_by"] if event.f == "leader-seen" else (
-                event.node if event.f in ("raft-state", "zk-state") else None)
+            node = (
+                event.value["told_by"]
+                if event.f == "leader-seen"
+                else (event.node if event.f in ("raft-state", "zk-state") else None)
+            )
             if node in ended_us and node in started:
                 found.append((node, ended_us.pop(node), event.time_us))
     return found
@@ -178,10 +208,15 @@ def _workload(events: Iterable[Event], clients: int, heal_us: int) -> Operations
     for event in events:
         if event.type == INVOKE and event.process is not None and event.process < OPERATORS_PROCESS:
             client = event.process % clients
-            operation = {"at_us": event.time_us + STARTED_US, "client": client, "f": event.f,
-                         **_operation_fields(event, client)}
+            operation = {
+                "at_us": event.time_us + STARTED_US,
+                "client": client,
+                "f": event.f,
+                **_operation_fields(event, client),
+            }
             if event.f in ("create-topic", "alter-config", "create-acl", "delete-acl") and not (
-                    first_fault_us <= event.time_us < heal_us):
+                first_fault_us <= event.time_us < heal_us
+            ):
                 operation["retry"] = True
             if event.f == "subscribe" and event.time_us >= heal_us:
                 operation["restart"] = "leave"
@@ -200,8 +235,11 @@ def _operation_fields(event: Event, client: int) -> dict[str, Any]:
     if event.f in ("produce", "final-read"):
         topic, _, index = (event.key or "").rpartition("-")
         place = {"topic": topic, "partition": int(index)}
-        return place if event.f == "final-read" else {
-            **place, "count": len(value["records"]), "acks": value["acks"], "idempotent": value["idempotent"]}
+        return (
+            place
+            if event.f == "final-read"
+            else {**place, "count": len(value["records"]), "acks": value["acks"], "idempotent": value["idempotent"]}
+        )
     if event.f in ("poll", "commit-offsets", "subscribe"):
         own = membership(client)
         group = value["group"] if event.f == "poll" else event.key
@@ -209,8 +247,11 @@ def _operation_fields(event: Event, client: int) -> dict[str, Any]:
         return {**own, "group": group, "instance": value.get("instance", usual)}
     if event.f in ("fetch-offsets", "final-offsets"):
         places = (name.rpartition("-") for name in value["partitions"])
-        return {"group": event.key, "require_stable": False,
-                "partitions": [[topic, int(index)] for topic, _, index in places]}
+        return {
+            "group": event.key,
+            "require_stable": False,
+            "partitions": [[topic, int(index)] for topic, _, index in places],
+        }
     return {"key": event.key, **value}
 
 
@@ -229,6 +270,8 @@ def _at_steady_rate(operations: Operations, until_us: int) -> Operations:
         done.append(operation)
         begin_us = operation["at_us"]
         if waits_us > _WAITS * pause_us and writes[0]["at_us"] <= begin_us < until_us:
-            done += [{**next(more), "at_us": at_us}
-                     for at_us in range(begin_us + pause_us, min(begin_us + waits_us, until_us), pause_us)]
+            done += [
+                {**next(more), "at_us": at_us}
+                for at_us in range(begin_us + pause_us, min(begin_us + waits_us, until_us), pause_us)
+            ]
     return done

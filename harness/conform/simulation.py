@@ -32,6 +32,9 @@ def simulate_seed(spec: RunSpec) -> Facts:
         execution = Execution(spec)
         execution.run_to_end()
     events = execution.recorder.events
-    first = {event.value["fault"]: event for event in reversed(events)
-             if event.type == FAULT and isinstance(event.value, dict) and "fault" in event.value}
+    first = {
+        event.value["fault"]: event
+        for event in reversed(events)
+        if event.type == FAULT and isinstance(event.value, dict) and "fault" in event.value
+    }
     return facts(events, [first[index] for index in sorted(first)])

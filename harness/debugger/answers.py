@@ -55,10 +55,14 @@ class Answers:
 
     def messages(self, position: Position, words: Sequence[str]) -> None:
         """Print the last messages that arrived before a position, and those in flight."""
-        in_flight = [message for message in self._positions.in_flight(position.time_us)
-                     if self._message_matches(message, words)]
-        arrived = [message for message in self._positions.arrivals[:position.arrivals]
-                   if self._message_matches(message, words)]
+        in_flight = [
+            message for message in self._positions.in_flight(position.time_us) if self._message_matches(message, words)
+        ]
+        arrived = [
+            message
+            for message in self._positions.arrivals[: position.arrivals]
+            if self._message_matches(message, words)
+        ]
         if not arrived and not in_flight:
             raise InputError("no matching message was sent up to this point")
         print_messages(self._page, self._positions, arrived[-_MESSAGES:], "arrived")
@@ -70,13 +74,15 @@ class Answers:
     def diff(self, before: ClusterState, after: ClusterState, words: Sequence[str]) -> None:
         """Print the differences between two states that match all the words."""
         found = [one for one in differences(before, after, self._describer.names) if has_words(" ".join(one), words)]
-        self._page.line((f"{seconds(before.time_us)} -> {seconds(after.time_us)}", "bold"),
-                        "" if found else "  no difference")
+        self._page.line(
+            (f"{seconds(before.time_us)} -> {seconds(after.time_us)}", "bold"), "" if found else "  no difference"
+        )
         for subject, change in found[:_DIFFERENCES]:
             self._page.line((f"  {subject}  ", "bold"), change, hang=6)
         if len(found) > _DIFFERENCES:
-            self._page.line((f"  and {len(found) - _DIFFERENCES} more; add a node or a partition to filter them",
-                             "dim"))
+            self._page.line(
+                (f"  and {len(found) - _DIFFERENCES} more; add a node or a partition to filter them", "dim")
+            )
 
     def faults(self) -> None:
         """Print the run's faults in time order, with their indexes in the schedule."""
@@ -109,13 +115,16 @@ class Answers:
 
     def _describe_pair(self, was: Event | None, now: Event | None) -> tuple[str, str]:
         """Describe two different events. If their sentences are equal, add the fields that differ."""
-        described = ["the run had ended" if one is None else
-                     f"{seconds(one.time_us):>9}  {event_sentence(one, self._describer)}" for one in (was, now)]
+        described = [
+            "the run had ended" if one is None else f"{seconds(one.time_us):>9}  {event_sentence(one, self._describer)}"
+            for one in (was, now)
+        ]
         if was is not None and now is not None and described[0] == described[1]:
             facts = [{**(one.value if isinstance(one.value, dict) else {}), **(one.epochs or {})} for one in (was, now)]
             names = dict.fromkeys([*facts[0], *facts[1]])
             differ = [name for name in names if facts[0].get(name) != facts[1].get(name)]
-            described = [f"{sentence}; "
-                         + ", ".join(f"{name.replace('_', ' ')} {brief(fact.get(name))}" for name in differ)
-                         for sentence, fact in zip(described, facts, strict=True)]
+            described = [
+                f"{sentence}; " + ", ".join(f"{name.replace('_', ' ')} {brief(fact.get(name))}" for name in differ)
+                for sentence, fact in zip(described, facts, strict=True)
+            ]
         return described[0], described[1]

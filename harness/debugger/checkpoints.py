@@ -58,7 +58,7 @@ class Checkpoints:
         position = bisect_right(self._taken, time_us, key=lambda checkpoint: checkpoint.time_us)
         checkpoint = self._taken[max(0, position - 1)]
         execution: Execution = pickle.loads(checkpoint.pickled)  # our own data; it never leaves memory
-        execution.recorder.events.extend(events[:checkpoint.events])
+        execution.recorder.events.extend(events[: checkpoint.events])
         return execution
 
 
@@ -82,7 +82,8 @@ def _pickled(execution: Execution) -> bytes:
 
 class _Pickler(pickle.Pickler):
     dispatch_table = MappingProxyType(
-        {**copyreg.dispatch_table, Recorder: lambda _: (Recorder, ()), Trace: lambda _: (_no_trace, ())})
+        {**copyreg.dispatch_table, Recorder: lambda _: (Recorder, ()), Trace: lambda _: (_no_trace, ())}
+    )
 
     def reducer_override(self, instance: Any) -> Any:
         """Pickle the classes that `Composer` creates for known bugs. They cannot be imported from a module."""

@@ -56,8 +56,11 @@ class ClusterState:
     def controller(self) -> int | None:
         """The active controller, or None: in KRaft mode the one with the highest epoch, else the one in /controller."""
         if isinstance(self.cluster, KRaftCluster):
-            active = [node for node in self.cluster.nodes.values()
-                      if node.running and node.controller is not None and node.controller.is_active]
+            active = [
+                node
+                for node in self.cluster.nodes.values()
+                if node.running and node.controller is not None and node.controller.is_active
+            ]
             newest = max(active, key=lambda node: node.controller.controller_epoch, default=None)  # type: ignore[union-attr]
             return None if newest is None else newest.node_id
         znode = self._tree.get(znodes.CONTROLLER)
@@ -70,29 +73,38 @@ class ClusterState:
             image = self._image
             return sorted(f"{image.topic_names[topic_id]}-{index}" for topic_id, index in image.partitions)
         return sorted(
-            f"{topic}-{index}" for topic in self._tree.children(znodes.TOPICS)
-            for index, _ in self._tree.get(znodes.topic_path(topic)).data.replicas)  # type: ignore[union-attr]
+            f"{topic}-{index}"
+            for topic in self._tree.children(znodes.TOPICS)
+            for index, _ in self._tree.get(znodes.topic_path(topic)).data.replicas
+        )  # type: ignore[union-attr]
 
     def topic(self, name: str) -> tuple[str, dict[str, str]]:
         """Return the id and the config overrides of an existing topic, from the committed metadata."""
         if isinstance(self.cluster, KRaftCluster):
             return topic_in(self._image, name)
-        topic, settings = (self._tree.get(path) for path in (
-            znodes.topic_path(name), znodes.config_path("topic", name)))
+        topic, settings = (
+            self._tree.get(path) for path in (znodes.topic_path(name), znodes.config_path("topic", name))
+        )
         return topic.data.topic_id, {} if settings is None else dict(settings.data.entries)  # type: ignore[union-attr]
 
     def partition(self, name: str) -> PartitionState:
         """Return a topic-partition, such as "orders-0". Raises InputError if it does not exist at this time."""
         if name not in self.partitions:
             hint = did_you_mean(name, self.partitions) if self.partitions else "there is none"
-            raise InputError(
-                f"{name!r:.60} is not a topic-partition at {self.time_us / 1_000_000:g} s; {hint}")
+            raise InputError(f"{name!r:.60} is not a topic-partition at {self.time_us / 1_000_000:g} s; {hint}")
         topic, _, index = name.rpartition("-")
         decided = self._in_quorum if isinstance(self.cluster, KRaftCluster) else self._in_ensemble
         leader, leader_epoch, partition_epoch, replicas, isr, eligible = decided(topic, int(index))
         return PartitionState(
-            name, leader, leader_epoch, partition_epoch, list(replicas), list(isr), list(eligible),
-            self._broker_views(name))
+            name,
+            leader,
+            leader_epoch,
+            partition_epoch,
+            list(replicas),
+            list(isr),
+            list(eligible),
+            self._broker_views(name),
+        )
 
     def _broker_views(self, name: str) -> dict[int, dict[str, Any]]:
         found = {}
@@ -101,13 +113,21 @@ class ClusterState:
             if replica is not None:
                 file = self.cluster.node(node_id).disk.log(replica.log.name)
                 found[node_id] = {
-                    **self.nodes[node_id]["broker"]["partitions"][name], "synced_end_offset": file.synced_end_offset}
+                    **self.nodes[node_id]["broker"]["partitions"][name],
+                    "synced_end_offset": file.synced_end_offset,
+                }
         return found
 
     def _in_quorum(self, topic: str, index: int) -> tuple[Any, ...]:
         state = self._image.partitions[self._image.topics[topic], index]
-        return (state.leader, state.leader_epoch, state.partition_epoch, state.replicas, state.isr,
-                state.eligible_leader_replicas)
+        return (
+            state.leader,
+            state.leader_epoch,
+            state.partition_epoch,
+            state.replicas,
+            state.isr,
+            state.eligible_leader_replicas,
+        )
 
     def _in_ensemble(self, topic: str, index: int) -> tuple[Any, ...]:
         znode = self._tree.get(znodes.state_path(topic, index))
@@ -125,20 +145,26 @@ class ClusterState:
         """
         assert isinstance(self.cluster, KRaftCluster)
         known = [(True, node.broker.loader.image) for node in self.cluster.nodes.values() if node.broker is not None]
-        known += [(node.controller.describe()["pending_batches"] == 0, node.controller.image)
-                  for node in self.cluster.nodes.values() if node.controller is not None]
+        known += [
+            (node.controller.describe()["pending_batches"] == 0, node.controller.image)
+            for node in self.cluster.nodes.values()
+            if node.controller is not None
+        ]
         return max(known, key=lambda one: (one[0], one[1].next_offset), default=(True, MetadataImage()))[1]
 
     @cached_property
     def _tree(self) -> DataTree:
         """The data tree of the ZooKeeper leader or, without a leader, of the most up-to-date server."""
-        peers = [(server.is_leading, server.peer.tree.last_zxid, server.peer.tree)
-                 for server in (self.cluster.servers[node_id] for node_id in self.cluster.zookeepers)
-                 if server.peer is not None]
+        peers = [
+            (server.is_leading, server.peer.tree.last_zxid, server.peer.tree)
+            for server in (self.cluster.servers[node_id] for node_id in self.cluster.zookeepers)
+            if server.peer is not None
+        ]
         return max(peers, key=lambda peer: peer[:2], default=(False, 0, DataTree()))[2]
 
 
 def topic_in(image: MetadataImage, name: str) -> tuple[str, dict[str, str]]:
     """Return the id and the config overrides of a topic in a metadata image."""
     return image.topics[name], {
-        key: value for (kind, topic, key), value in sorted(image.configs.items()) if (kind, topic) == ("topic", name)}
+        key: value for (kind, topic, key), value in sorted(image.configs.items()) if (kind, topic) == ("topic", name)
+    }

@@ -21,9 +21,11 @@ def differences(before: ClusterState, after: ClusterState, names: NodeNames) -> 
             yield name, "created" if name in after.partitions else "deleted"
             continue
         was, now = before.partition(name), after.partition(name)
-        changed = [f"{fact.replace('_', ' ')} {getattr(was, fact)} -> {getattr(now, fact)}"
-                   for fact in _COMMITTED_FIELDS
-                   if getattr(was, fact) != getattr(now, fact)]
+        changed = [
+            f"{fact.replace('_', ' ')} {getattr(was, fact)} -> {getattr(now, fact)}"
+            for fact in _COMMITTED_FIELDS
+            if getattr(was, fact) != getattr(now, fact)
+        ]
         if changed:
             yield name, ", ".join(changed)
     for node in sorted({*before.nodes, *after.nodes}):
@@ -39,16 +41,19 @@ def _node_differences(name: str, was: dict[str, Any], now: dict[str, Any]) -> It
         one, other = dict(was.get(part) or {}), dict(now.get(part) or {})
         for kind in ("partitions", "groups", "transactions"):
             hosted, hosts = one.pop(kind, {}), other.pop(kind, {})
-            pairs += [(f"{name}, {thing}", hosted.get(thing, {}), hosts.get(thing, {}))
-                      for thing in sorted({*hosted, *hosts})]
+            pairs += [
+                (f"{name}, {thing}", hosted.get(thing, {}), hosts.get(thing, {})) for thing in sorted({*hosted, *hosts})
+            ]
         pairs.append((f"{name}, {'quorum' if part == 'raft' else part}", one, other))
     for subject, first, second in pairs:
         if first != second and not (first and second):
             yield subject, "added" if second else "removed"
             continue
-        changes = [f"{fact.replace('_', ' ')} {plain(first.get(fact))} -> {plain(second.get(fact))}"
-                   for fact in dict.fromkeys([*first, *second])
-                   if first.get(fact) != second.get(fact) and fact not in _LEFT_OUT]
+        changes = [
+            f"{fact.replace('_', ' ')} {plain(first.get(fact))} -> {plain(second.get(fact))}"
+            for fact in dict.fromkeys([*first, *second])
+            if first.get(fact) != second.get(fact) and fact not in _LEFT_OUT
+        ]
         if changes:
             yield subject, ", ".join(changes)
 

@@ -22,12 +22,36 @@ from fencepost.model.protocol.group import partition_name
 from fencepost.model.raft.metadata_log import LOG_FILE
 
 _QUORUM_COLUMNS = (
-    "NodeId", "DirectoryId", "LogEndOffset", "Lag", "LastFetchTimestamp", "LastCaughtUpTimestamp", "Status")
+    "NodeId",
+    "DirectoryId",
+    "LogEndOffset",
+    "Lag",
+    "LastFetchTimestamp",
+    "LastCaughtUpTimestamp",
+    "Status",
+)
 _GROUP_COLUMNS = (
-    "GROUP", "TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID")
+    "GROUP",
+    "TOPIC",
+    "PARTITION",
+    "CURRENT-OFFSET",
+    "LOG-END-OFFSET",
+    "LAG",
+    "CONSUMER-ID",
+    "HOST",
+    "CLIENT-ID",
+)
 _TRANSACTION_COLUMNS = (
-    "CoordinatorId", "TransactionalId", "ProducerId", "ProducerEpoch", "TransactionState", "TransactionTimeoutMs",
-    "CurrentTransactionStartTimeMs", "TransactionDurationMs", "TopicPartitions")
+    "CoordinatorId",
+    "TransactionalId",
+    "ProducerId",
+    "ProducerEpoch",
+    "TransactionState",
+    "TransactionTimeoutMs",
+    "CurrentTransactionStartTimeMs",
+    "TransactionDurationMs",
+    "TopicPartitions",
+)
 #: tool -> (its flags, its options that take a value)
 TOOLS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "kafka-topics": (("--describe",), ("--topic", "--bootstrap-server")),
@@ -65,8 +89,10 @@ def _server(state: ClusterState, given: str | None) -> int | None:
     number = given.rpartition("-")[2]
     running = state.cluster.running_brokers()
     if not number.isdecimal() or int(number) not in running:
-        raise InputError(f"--bootstrap-server {given}: this is not a running broker; "
-                         f"the running ones are {', '.join(map(str, running)) or 'none'}")
+        raise InputError(
+            f"--bootstrap-server {given}: this is not a running broker; "
+            f"the running ones are {', '.join(map(str, running)) or 'none'}"
+        )
     return int(number)
 
 
@@ -79,42 +105,58 @@ def _topics(state: ClusterState, only: str | None, server: int | None) -> Iterat
             one = state.partition(name)
             topic, _, index = name.rpartition("-")
             known.setdefault(topic, []).append(
-                (int(index), one.leader, one.replicas, one.isr, one.eligible_leader_replicas))
+                (int(index), one.leader, one.replicas, one.isr, one.eligible_leader_replicas)
+            )
     else:
         for (topic_id, place), view in sorted(image.partitions.items()):
             known.setdefault(image.topic_names[topic_id], []).append(
-                (place, view.leader, list(view.replicas), list(view.isr), list(view.eligible_leader_replicas)))
+                (place, view.leader, list(view.replicas), list(view.isr), list(view.eligible_leader_replicas))
+            )
     if only is not None and only not in known:
         raise InputError(f"kafka-topics --topic {only}: does not exist; there are {', '.join(sorted(known)) or 'none'}")
     in_quorum = isinstance(state.cluster, KRaftCluster)
     for topic in sorted(known):
         if only in (None, topic):
             topic_id, settings = state.topic(topic) if image is None else topic_in(image, topic)
-            yield (f"Topic: {topic}  TopicId: {topic_id.partition('@')[2]}  PartitionCount: {len(known[topic])}  "
-                   f"ReplicationFactor: {len(known[topic][0][2])}  "
-                   f"Configs: {','.join(f'{name}={value}' for name, value in settings.items())}")
+            yield (
+                f"Topic: {topic}  TopicId: {topic_id.partition('@')[2]}  PartitionCount: {len(known[topic])}  "
+                f"ReplicationFactor: {len(known[topic][0][2])}  "
+                f"Configs: {','.join(f'{name}={value}' for name, value in settings.items())}"
+            )
             for place, leader, replicas, isr, eligible in known[topic]:
-                yield (f"  Topic: {topic}  Partition: {place}  Leader: {leader if leader >= 0 else 'none'}  "
-                       f"Replicas: {_ids(replicas)}  Isr: {_ids(isr)}  "
-                       + (f"Elr: {_ids(eligible)}  LastKnownElr: " if in_quorum else "Elr: N/A  LastKnownElr: N/A"))
+                yield (
+                    f"  Topic: {topic}  Partition: {place}  Leader: {leader if leader >= 0 else 'none'}  "
+                    f"Replicas: {_ids(replicas)}  Isr: {_ids(isr)}  "
+                    + (f"Elr: {_ids(eligible)}  LastKnownElr: " if in_quorum else "Elr: N/A  LastKnownElr: N/A")
+                )
 
 
 def group_ids(state: ClusterState) -> list[str]:
     """Return the groups that a running broker coordinates, sorted."""
-    return sorted({group.group_id for broker in state.cluster.running_brokers().values()
-                   for _, group in broker.coordinator.served()})
+    return sorted(
+        {
+            group.group_id
+            for broker in state.cluster.running_brokers().values()
+            for _, group in broker.coordinator.served()
+        }
+    )
 
 
 def _groups(state: ClusterState, only: str | None) -> list[str]:
     rows = []
-    everywhere = [(home, group, broker.image) for broker in state.cluster.running_brokers().values()
-                  for home, group in broker.coordinator.served()]
+    everywhere = [
+        (home, group, broker.image)
+        for broker in state.cluster.running_brokers().values()
+        for home, group in broker.coordinator.served()
+    ]
     # A deposed coordinator may still serve a group, so the one with the highest epoch is used.
     newest = {one[1].group_id: one for one in sorted(everywhere, key=lambda one: one[0].epoch)}
     known = group_ids(state)
     if only is not None and only not in known:
-        raise InputError(f"kafka-consumer-groups --group {only}: no broker coordinates this group now; "
-                         f"there are {', '.join(known) or 'none'}")
+        raise InputError(
+            f"kafka-consumer-groups --group {only}: no broker coordinates this group now; "
+            f"there are {', '.join(known) or 'none'}"
+        )
     for _, (home, group, image) in sorted(newest.items()):
         if only not in (None, group.group_id):
             continue
@@ -126,27 +168,55 @@ def _groups(state: ClusterState, only: str | None) -> list[str]:
         for place in sorted({*owners, *offsets}):
             offset, end = offsets.get(place), _log_end(state, partition_name(place))
             lag = "-" if offset is None or end is None else str(end - offset)
-            rows.append((
-                group.group_id, place[0], str(place[1]), "-" if offset is None else str(offset),
-                "-" if end is None else str(end), lag, owners.get(place, "-"), "-", "-"))
+            rows.append(
+                (
+                    group.group_id,
+                    place[0],
+                    str(place[1]),
+                    "-" if offset is None else str(offset),
+                    "-" if end is None else str(end),
+                    lag,
+                    owners.get(place, "-"),
+                    "-",
+                    "-",
+                )
+            )
     return _table(_GROUP_COLUMNS, rows) if rows else ["no group has members or offsets"]
 
 
 def _transactions(state: ClusterState, only: str | None, describes: bool) -> list[str]:
     newest = {one.transactional_id: one for one in coordinated(state)}
     if only is not None and only not in newest:
-        raise InputError(f"kafka-transactions --transactional-id {only}: no broker coordinates this id now; "
-                         f"there are {', '.join(newest) or 'none'}")
+        raise InputError(
+            f"kafka-transactions --transactional-id {only}: no broker coordinates this id now; "
+            f"there are {', '.join(newest) or 'none'}"
+        )
     found = [one for key, one in newest.items() if only in (None, key)]
     if not describes:
-        return _table(("TransactionalId", "Coordinator", "ProducerId", "TransactionState"), [
-            (one.transactional_id, str(one.broker), str(one.value.producer_id), one.value.state) for one in found])
+        return _table(
+            ("TransactionalId", "Coordinator", "ProducerId", "TransactionState"),
+            [(one.transactional_id, str(one.broker), str(one.value.producer_id), one.value.state) for one in found],
+        )
     rows = []
     for key, broker, _, _, value in found:
         times = (value.start_us // 1000, (state.time_us - value.start_us) // 1000) if value.partitions else (None, None)
-        rows.append([*map(str, (
-            broker, key, value.producer_id, value.producer_epoch, value.state, value.timeout_us // 1000, *times)),
-            ",".join(map(partition_name, value.partitions))])
+        rows.append(
+            [
+                *map(
+                    str,
+                    (
+                        broker,
+                        key,
+                        value.producer_id,
+                        value.producer_epoch,
+                        value.state,
+                        value.timeout_us // 1000,
+                        *times,
+                    ),
+                ),
+                ",".join(map(partition_name, value.partitions)),
+            ]
+        )
     return _table(_TRANSACTION_COLUMNS, rows)
 
 
@@ -164,27 +234,37 @@ def _status(state: ClusterState) -> list[str]:
     ends = state.nodes[leader]["raft"]
     behind = min(end for _, end in voters)
     facts = (
-        ("LeaderId", leader), ("LeaderEpoch", ends["epoch"]),
+        ("LeaderId", leader),
+        ("LeaderEpoch", ends["epoch"]),
         ("HighWatermark", -1 if ends["high_watermark"] is None else ends["high_watermark"]),
         ("MaxFollowerLag", ends["log_end_offset"] - behind),
         ("CurrentVoters", json.dumps([{"id": node} for node, _ in voters])),
-        ("CurrentObservers", json.dumps([{"id": node} for node, _ in observers])))
+        ("CurrentObservers", json.dumps([{"id": node} for node, _ in observers])),
+    )
     return [f"{f'{name}:':<24}{value}" for name, value in facts]
 
 
 def _replication(state: ClusterState) -> list[str]:
     leader, voters, observers = _quorum(state)
     end = dict([*voters, *observers])[leader]
-    rows = [(str(node), "-", str(offset), str(end - offset), "-1", "-1", status) for node, offset, status in (
-        (leader, end, "Leader"), *((node, offset, "Follower") for node, offset in voters if node != leader),
-        *((node, offset, "Observer") for node, offset in observers if node != leader))]
+    rows = [
+        (str(node), "-", str(offset), str(end - offset), "-1", "-1", status)
+        for node, offset, status in (
+            (leader, end, "Leader"),
+            *((node, offset, "Follower") for node, offset in voters if node != leader),
+            *((node, offset, "Observer") for node, offset in observers if node != leader),
+        )
+    ]
     return _table(_QUORUM_COLUMNS, rows)
 
 
 def _quorum(state: ClusterState) -> tuple[int, list[tuple[int, int]], list[tuple[int, int]]]:
     """Return the leader, and the voters and observers with the end offsets of the logs on their disks."""
-    leading = [(node["raft"]["epoch"], node_id) for node_id, node in state.nodes.items()
-               if node.get("raft", {}).get("state") == "leader"]
+    leading = [
+        (node["raft"]["epoch"], node_id)
+        for node_id, node in state.nodes.items()
+        if node.get("raft", {}).get("state") == "leader"
+    ]
     if not leading:
         raise InputError("kafka-metadata-quorum: the quorum has no leader now, so Kafka's tool would wait")
     ends = [(node_id, state.cluster.node(node_id).disk.log(LOG_FILE).end_offset) for node_id in state.nodes]
@@ -198,5 +278,7 @@ def _ids(nodes: Sequence[int]) -> str:
 
 def _table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:
     widths = [max(map(len, cells)) for cells in zip(columns, *rows, strict=True)]
-    return ["  ".join(f"{cell:<{width}}" for cell, width in zip(row, widths, strict=True)).rstrip()
-            for row in (columns, *rows)]
+    return [
+        "  ".join(f"{cell:<{width}}" for cell, width in zip(row, widths, strict=True)).rstrip()
+        for row in (columns, *rows)
+    ]

@@ -12,15 +12,23 @@ from fencepost.harness.debugger.stored_run import StoredRun
 from fencepost.histories.event import FAULT, Event
 
 _PARTITION_CHANGES = (
-    "leader-start", "follower-start", "isr-changed", "replica-stopped", "log-truncate", "alter-partition")
+    "leader-start",
+    "follower-start",
+    "isr-changed",
+    "replica-stopped",
+    "log-truncate",
+    "alter-partition",
+)
 _LEADING = ("leader", "leading", "candidate")
 
 #: The kinds of event that `next` and `back` accept, in addition to `MESSAGE`.
 KINDS: dict[str, Callable[[Event], bool]] = {
     "event": lambda event: True,
     "fault": lambda event: event.type == FAULT,
-    "election": lambda event: event.f in ("controller-claimed", "leader-start") or (
-        event.f in ("raft-state", "zk-state") and event.value.get("state") in _LEADING),
+    "election": lambda event: (
+        event.f in ("controller-claimed", "leader-start")
+        or (event.f in ("raft-state", "zk-state") and event.value.get("state") in _LEADING)
+    ),
     "partition": lambda event: event.f in _PARTITION_CHANGES,
 }
 MESSAGE = "message"
@@ -51,7 +59,8 @@ class Positions:
         #: The messages that arrived, in the order of arrival.
         self.arrivals: list[Message] = sorted(
             (message for message in run.trace.messages if message.arrived_step is not None),
-            key=lambda message: message.arrived_step or 0)
+            key=lambda message: message.arrived_step or 0,
+        )
         self._arrival_steps = [message.arrived_step or 0 for message in self.arrivals]
 
     def at_time(self, time_us: int) -> Position:
@@ -71,9 +80,12 @@ class Positions:
 
     def in_flight(self, time_us: int) -> list[Message]:
         """Return the messages in flight at a time, oldest first. A lost message is in flight for one second."""
-        sent = self.messages[:bisect_right(self.messages, time_us, key=lambda message: message.sent_us)]
-        return [message for message in sent
-                if (message.sent_us + 1_000_000 if message.arrived_us is None else message.arrived_us) > time_us]
+        sent = self.messages[: bisect_right(self.messages, time_us, key=lambda message: message.sent_us)]
+        return [
+            message
+            for message in sent
+            if (message.sent_us + 1_000_000 if message.arrived_us is None else message.arrived_us) > time_us
+        ]
 
     def next(self, position: Position, kind: str, words: Sequence[str]) -> Position | None:
         """Return the next event or message of a kind whose sentence has all the words, or None."""
@@ -95,8 +107,9 @@ class Positions:
 
     def _event_matches(self, index: int, kind: str, words: Sequence[str]) -> bool:
         event = self._events[index]
-        return KINDS[kind](event) and (not words or has_words(
-            f"{event.f} {event_sentence(event, self.describer)}", words))
+        return KINDS[kind](event) and (
+            not words or has_words(f"{event.f} {event_sentence(event, self.describer)}", words)
+        )
 
     def _message_matches(self, number: int, words: Sequence[str]) -> bool:
         return not words or has_words(self.message_words(self.arrivals[number]), words)

@@ -55,26 +55,39 @@ class Session:
         self._names = self._positions.describer.names
         self._answers = Answers(run, page, self._positions)
         #: index of a violation's last event -> the violation
-        self._violations = {violation["events"][-1]: violation
-                            for violation in reversed(run.violations) if violation.get("events")}
+        self._violations = {
+            violation["events"][-1]: violation for violation in reversed(run.violations) if violation.get("events")
+        }
         self.position: Position = self._positions.at_time(0)
         self._state: ClusterState | None = None
         self.commands: dict[str, Command] = {
-            "next": Command("[KIND] [WORD]...", f"go to the next {', '.join(KINDS)} or {MESSAGE} with these words",
-                            partial(self._step, self._positions.next, "after")),
-            "back": Command("[KIND] [WORD]...", "like next, but go backwards",
-                            partial(self._step, self._positions.back, "before")),
+            "next": Command(
+                "[KIND] [WORD]...",
+                f"go to the next {', '.join(KINDS)} or {MESSAGE} with these words",
+                partial(self._step, self._positions.next, "after"),
+            ),
+            "back": Command(
+                "[KIND] [WORD]...", "like next, but go backwards", partial(self._step, self._positions.back, "before")
+            ),
             "goto": Command("TIME|EVENT", "go to a time (12.5s), event (#3617), violation, start or end", self._goto),
             "why": Command("[N]", "list the causes of the current event, the latest first", self._why),
-            "show": Command("[NODE|PARTITION|GROUP|ID]", "show the committed metadata and each node's view",
-                            self._show),
+            "show": Command(
+                "[NODE|PARTITION|GROUP|ID]", "show the committed metadata and each node's view", self._show
+            ),
             "messages": Command("[WORD]...", "list the last messages and those in flight", self._messages),
             "diff": Command("TIME [TIME] [WORD]...", "list the changes between two times, or up to now", self._diff),
             "faults": Command("", "list the run's faults with their numbers", lambda _: self._answers.faults()),
-            "what-if": Command("without N|NAME=VALUE", "continue from here without a fault, or with another setting",
-                               self._what_if),
-            **{tool: Command(" ".join((*flags, *(f"[{option} ...]" for option in options))), "run Kafka's tool here",
-                             partial(self._run_tool, tool)) for tool, (flags, options) in TOOLS.items()},
+            "what-if": Command(
+                "without N|NAME=VALUE", "continue from here without a fault, or with another setting", self._what_if
+            ),
+            **{
+                tool: Command(
+                    " ".join((*flags, *(f"[{option} ...]" for option in options))),
+                    "run Kafka's tool here",
+                    partial(self._run_tool, tool),
+                )
+                for tool, (flags, options) in TOOLS.items()
+            },
             "help": Command("", "show this list", self._help),
             "quit": Command("", "leave the debugger", self._quit),
         }
@@ -85,9 +98,11 @@ class Session:
         found = ", ".join(dict.fromkeys(violation["rule"] for violation in run.violations))
         self._page.listed("note", run.notes, style="yellow")
         self._page.line(
-            (str(run.run_directory), "bold"), f"  {run.spec.mode} seed {run.spec.seed}, {seconds(run.end_us)}, "
-            f"{count(len(run.events), 'event')}  ",
-            (f"{run.verdict.upper()}  {found}".rstrip(), "" if run.verdict == "valid" else "bold red"), hang=2)
+            (str(run.run_directory), "bold"),
+            f"  {run.spec.mode} seed {run.spec.seed}, {seconds(run.end_us)}, {count(len(run.events), 'event')}  ",
+            (f"{run.verdict.upper()}  {found}".rstrip(), "" if run.verdict == "valid" else "bold red"),
+            hang=2,
+        )
         if found:
             self._go(self._moment("violation"))
 
@@ -112,7 +127,8 @@ class Session:
             name = self._command_name(words[0])
             if name is None:
                 raise InputError(
-                    f"{words[0]:.60}: no such command; {did_you_mean(words[0], self.commands, listed_by='help')}")
+                    f"{words[0]:.60}: no such command; {did_you_mean(words[0], self.commands, listed_by='help')}"
+                )
             self.commands[name].run(words[1:])
 
     def _command_name(self, typed: str) -> str | None:
@@ -131,8 +147,13 @@ class Session:
             return [*(KINDS if len(words) == 1 else ()), *([MESSAGE] if len(words) == 1 else []), *things]
         if name in TOOLS:
             return [word for words_of_kind in TOOLS[name] for word in words_of_kind]
-        return {"goto": _MOMENTS, "show": things, "messages": things, "diff": [*_MOMENTS, *things],
-                "what-if": ["without"] if len(words) == 1 else []}.get(name or "", [])
+        return {
+            "goto": _MOMENTS,
+            "show": things,
+            "messages": things,
+            "diff": [*_MOMENTS, *things],
+            "what-if": ["without"] if len(words) == 1 else [],
+        }.get(name or "", [])
 
     # --- navigation ---------------------------------------------------------------------------------------------------
 
@@ -144,8 +165,13 @@ class Session:
         time, at = (f"{seconds(position.time_us)}  ", "bold"), position.at
         if at is None:
             before = self.run.events[position.events - 1] if position.events else None
-            words = "nothing has happened yet" if before is None else (
-                f"previous event, at {seconds(before.time_us)}: {event_sentence(before, self._positions.describer)}")
+            words = (
+                "nothing has happened yet"
+                if before is None
+                else (
+                    f"previous event, at {seconds(before.time_us)}: {event_sentence(before, self._positions.describer)}"
+                )
+            )
             self._page.line(time, (words, "dim"), hang=4)
         elif isinstance(at, Event):
             self._page.line(time, (f"#{at.index}  ", "dim"), event_sentence(at, self._positions.describer), hang=4)
@@ -192,8 +218,10 @@ class Session:
 
     def _nodes(self) -> dict[str, int]:
         """Return the node ids by the names that the user types, such as "broker-2"."""
-        return {self._names(node).lower().replace(" server", "").replace(" ", "-"): node
-                for node in self._now().cluster.network.nodes}
+        return {
+            self._names(node).lower().replace(" server", "").replace(" ", "-"): node
+            for node in self._now().cluster.network.nodes
+        }
 
     def _show(self, words: Sequence[str]) -> None:
         state, nodes = self._now(), self._nodes()
@@ -211,8 +239,10 @@ class Session:
         else:
             ids = [one.transactional_id for one in coordinated(state)]
             known = [*nodes, *state.partitions, *group_ids(state), *ids]
-            raise InputError(f"{thing:.60}: no such node, partition, group or transactional id now; "
-                             f"{did_you_mean(thing, known, listed_by='show')}")
+            raise InputError(
+                f"{thing:.60}: no such node, partition, group or transactional id now; "
+                f"{did_you_mean(thing, known, listed_by='show')}"
+            )
 
     def _why(self, words: Sequence[str]) -> None:
         if words and not words[0].isdecimal():
@@ -246,13 +276,19 @@ class Session:
         with self._watching() as watch:
             if equals:
                 outcome = with_setting(self.run, time_us, name.strip(), value.strip(), watch)
-            elif words[:1] == ["without"] and len(words) == 2 and words[1].isdecimal() and (
-                    int(words[1]) < len(self.run.spec.faults or ())):
+            elif (
+                words[:1] == ["without"]
+                and len(words) == 2
+                and words[1].isdecimal()
+                and (int(words[1]) < len(self.run.spec.faults or ()))
+            ):
                 outcome = without_fault(self.run, time_us, int(words[1]), watch)
                 text = f"without fault {words[1]} ({(self.run.spec.faults or [])[int(words[1])]['kind']})"
             else:
-                raise InputError("what-if: give `without` and a fault's number (`faults` lists them), or a setting, "
-                                 "such as min.insync.replicas=1")
+                raise InputError(
+                    "what-if: give `without` and a fault's number (`faults` lists them), or a setting, "
+                    "such as min.insync.replicas=1"
+                )
         self._answers.outcome(text, time_us, outcome)
 
     # --- other commands -----------------------------------------------------------------------------------------------

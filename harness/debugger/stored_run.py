@@ -62,20 +62,29 @@ class StoredRun:
         except Exception as error:
             if model == SAME or isinstance(error, FencepostError):
                 raise
-            raise InputError(f"{run_directory}: {SINCE[model]}, and this version cannot run it again: "
-                             f"{type(error).__name__}: {error}") from None
+            raise InputError(
+                f"{run_directory}: {SINCE[model]}, and this version cannot run it again: "
+                f"{type(error).__name__}: {error}"
+            ) from None
         self.end_us: int = execution.cluster.now_us
         difference = first_difference(history.events, list(self.events))
         if difference is not None and (history.finished or difference < len(history.events)):
             why = "one of its files was changed after it was stored" if model == SAME else SINCE[model]
             raise InputError(
                 f"{run_directory}: {why}, and the replay differs from event {difference} on; `fencepost replay` "
-                "shows the difference, and `fencepost replay --at 12.5s` shows the cluster from the stored history")
-        missing = [index for violation in self.violations for index in violation.get("events") or ()
-                   if index >= len(self.events)]
+                "shows the difference, and `fencepost replay --at 12.5s` shows the cluster from the stored history"
+            )
+        missing = [
+            index
+            for violation in self.violations
+            for index in violation.get("events") or ()
+            if index >= len(self.events)
+        ]
         if missing:
-            raise InputError(f"{run_directory}: its results were changed: they name event {missing[0]} of "
-                             f"{len(self.events)}; `fencepost check {run_directory}` checks the history again")
+            raise InputError(
+                f"{run_directory}: its results were changed: they name event {missing[0]} of "
+                f"{len(self.events)}; `fencepost check {run_directory}` checks the history again"
+            )
 
     def _run_whole(self, execution: Execution, results: dict[str, Any], watch: ProgressListener) -> None:
         stop_as_stored(execution, results)

@@ -44,8 +44,11 @@ def run_piped(session: Session, lines: Iterable[str]) -> int:
 def run_interactive(session: Session) -> None:
     """Prompt for commands, with tab completion and the history of earlier sessions."""
     prompt: PromptSession[str] = PromptSession(
-        history=_history(), auto_suggest=AutoSuggestFromHistory(), completer=SessionCompleter(session),
-        complete_while_typing=False)
+        history=_history(),
+        auto_suggest=AutoSuggestFromHistory(),
+        completer=SessionCompleter(session),
+        complete_while_typing=False,
+    )
     last = ""
     while not session.is_over:
         try:

@@ -23,20 +23,30 @@ class Coordinated(NamedTuple):
 def coordinated(state: ClusterState) -> list[Coordinated]:
     """Return the ids of all running coordinators, by id. A deposed coordinator comes before its successor."""
     return sorted(
-        (Coordinated(one.transactional_id, node, one.shard.epoch, bool(one.pending), one.value)
-         for node, broker in state.cluster.running_brokers().items() for one in broker.transactions.served()),
-        key=lambda one: (one.transactional_id, one.coordinator_epoch))
+        (
+            Coordinated(one.transactional_id, node, one.shard.epoch, bool(one.pending), one.value)
+            for node, broker in state.cluster.running_brokers().items()
+            for one in broker.transactions.served()
+        ),
+        key=lambda one: (one.transactional_id, one.coordinator_epoch),
+    )
 
 
 def print_transactions(page: Printer, found: list[Coordinated], broker: int | None = None) -> None:
     """Print one line for each id and coordinator; with `broker`, only for that coordinator."""
     newest = {one.transactional_id: one.coordinator_epoch for one in found}
-    rows = [(
-        one.transactional_id,
-        f"{one.broker}{' (deposed)' if one.coordinator_epoch < newest[one.transactional_id] else ''}",
-        f"{one.value.state}{' (changing)' if one.is_pending else ''}", str(one.value.producer_id),
-        str(one.value.producer_epoch), ", ".join(map(partition_name, one.value.partitions)) or "-")
-        for one in found if broker in (None, one.broker)]
+    rows = [
+        (
+            one.transactional_id,
+            f"{one.broker}{' (deposed)' if one.coordinator_epoch < newest[one.transactional_id] else ''}",
+            f"{one.value.state}{' (changing)' if one.is_pending else ''}",
+            str(one.value.producer_id),
+            str(one.value.producer_epoch),
+            ", ".join(map(partition_name, one.value.partitions)) or "-",
+        )
+        for one in found
+        if broker in (None, one.broker)
+    ]
     if rows:
         page.line()
         page.table(_COLUMNS, rows, 2)
@@ -50,10 +60,16 @@ def print_open_transactions(page: Printer, state: ClusterState, name: str) -> No
         return
     index, ids = replica.log.transactions, {one.value.producer_id: one for one in coordinated(state)}
     aborted = ", ".join(f"{one.first_offset} to {one.marker_offset}" for one in index.aborted[-3:])
-    page.line(f"  last stable offset {replica.last_stable_offset}"
-              + (f"; the last aborted transactions are at {aborted}" if aborted else ""), hang=4)
+    page.line(
+        f"  last stable offset {replica.last_stable_offset}"
+        + (f"; the last aborted transactions are at {aborted}" if aborted else ""),
+        hang=4,
+    )
     for producer_id, first_offset in sorted(index.open.items(), key=lambda item: item[1]):
         owner = ids.get(producer_id)
-        known = "no coordinator serves it now" if owner is None else (
-            f"{owner.transactional_id} is {owner.value.state} on broker {owner.broker}")
+        known = (
+            "no coordinator serves it now"
+            if owner is None
+            else (f"{owner.transactional_id} is {owner.value.state} on broker {owner.broker}")
+        )
         page.line(f"  open since offset {first_offset}: producer {producer_id}; {known}", hang=4)

@@ -27,18 +27,39 @@ def print_cluster(page: Printer, state: ClusterState, names: NodeNames) -> None:
         part = described.get("zookeeper") or described.get("raft") or {}
         quorum = f"{part['state']} {part.get('current_epoch', part.get('epoch'))}" if part else "-"
         broker = state.cluster.running_brokers().get(node) if node in state.cluster.brokers else None
-        rows.append((
-            names(node), condition, str(described.get("broker", {}).get("state", "-")), quorum,
-            "-" if broker is None else _controller(state, broker)))
+        rows.append(
+            (
+                names(node),
+                condition,
+                str(described.get("broker", {}).get("state", "-")),
+                quorum,
+                "-" if broker is None else _controller(state, broker),
+            )
+        )
     page.table(("node", "process", "broker", "quorum", "controller"), rows, 2)
     decided = [state.partition(name) for name in state.partitions]
     if decided:
         page.line()
-        page.table(("partition", "leader", "epoch", "ISR", "replicas", "stale on"), [(
-            one.name, "none" if one.leader < 0 else str(one.leader), str(one.leader_epoch), str(one.isr),
-            str(one.replicas), ", ".join(str(node) for node, replica in one.on.items() if (
-                replica["leader"], replica["leader_epoch"]) != (one.leader, one.leader_epoch)) or "-")
-            for one in decided], 2)
+        page.table(
+            ("partition", "leader", "epoch", "ISR", "replicas", "stale on"),
+            [
+                (
+                    one.name,
+                    "none" if one.leader < 0 else str(one.leader),
+                    str(one.leader_epoch),
+                    str(one.isr),
+                    str(one.replicas),
+                    ", ".join(
+                        str(node)
+                        for node, replica in one.on.items()
+                        if (replica["leader"], replica["leader_epoch"]) != (one.leader, one.leader_epoch)
+                    )
+                    or "-",
+                )
+                for one in decided
+            ],
+            2,
+        )
     print_transactions(page, coordinated(state))
 
 
@@ -46,9 +67,12 @@ def print_partition(page: Printer, state: ClusterState, names: NodeNames, name: 
     """Print a partition's committed state, and each broker's view of its replica."""
     partition = state.partition(name)
     leader = partition.leader if partition.leader >= 0 else "none"
-    page.line((f"{name}  ", "bold"),
-              f"committed: leader {leader}, leader epoch {partition.leader_epoch}, ISR {partition.isr}, "
-              f"replicas {partition.replicas}, partition epoch {partition.partition_epoch}", hang=2)
+    page.line(
+        (f"{name}  ", "bold"),
+        f"committed: leader {leader}, leader epoch {partition.leader_epoch}, ISR {partition.isr}, "
+        f"replicas {partition.replicas}, partition epoch {partition.partition_epoch}",
+        hang=2,
+    )
     rows = [(names(node), *_cells(state, partition, node)) for node in partition.on]
     if rows:
         page.table(("", *_COLUMNS), rows, 2)
@@ -70,8 +94,11 @@ def print_node(page: Printer, state: ClusterState, names: NodeNames, positions: 
     broker = state.cluster.running_brokers().get(node) if node in state.cluster.brokers else None
     if broker is not None:
         groups = [f"{name} (generation {group['generation']})" for name, group in described["broker"]["groups"].items()]
-        alone = {name: fact for name, fact in described["broker"].items()
-                 if name not in ("cache", "partitions", "groups", "transactions")}
+        alone = {
+            name: fact
+            for name, fact in described["broker"].items()
+            if name not in ("cache", "partitions", "groups", "transactions")
+        }
         page.line(f"  {'broker':<12}{facts(alone)}", hang=14)
         page.line(f"  {'sees as controller':<20}{_controller(state, broker)}")
         if groups:
@@ -117,8 +144,12 @@ def _cells(state: ClusterState, partition: PartitionState, node: int) -> tuple[s
     return (
         str(replica["role"]),
         _with_actual(*("none" if one < 0 else one for one in (replica["leader"], partition.leader))),
-        _with_actual(replica["leader_epoch"], partition.leader_epoch), _with_actual(isr, partition.isr),
-        str(replica["high_watermark"]), str(replica["log_end_offset"]), str(replica["synced_end_offset"]))
+        _with_actual(replica["leader_epoch"], partition.leader_epoch),
+        _with_actual(isr, partition.isr),
+        str(replica["high_watermark"]),
+        str(replica["log_end_offset"]),
+        str(replica["synced_end_offset"]),
+    )
 
 
 def _with_actual(believed: Any, true: Any) -> str:

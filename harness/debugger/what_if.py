@@ -43,8 +43,10 @@ def without_fault(run: StoredRun, time_us: int, index: int, watch: ProgressListe
 def with_setting(run: StoredRun, time_us: int, name: str, value: str, watch: ProgressListener) -> WhatIfResult:
     """Continue with another value of a Kafka property. Raises InputError for an unknown name or an invalid value."""
     if name not in modelled_fields():
-        raise InputError(f"{name}: the model has no such property; "
-                         f"{did_you_mean(name, modelled_fields(), listed_by='docs/reference/configuration.md')}")
+        raise InputError(
+            f"{name}: the model has no such property; "
+            f"{did_you_mean(name, modelled_fields(), listed_by='docs/reference/configuration.md')}"
+        )
     spec = replace(run.spec, properties={**run.spec.properties, name: value})
     config, copy = config_of(spec), _copy(run, time_us)
     for old, new in ((copy.cluster.config, config.kafka), (copy.cluster.clients[0].config, config.client)):
@@ -67,14 +69,20 @@ def _run_to_end(
     found = [violation for result in check_events(header, events, watch) for violation in result.violations]
     return WhatIfResult(
         [(one["rule"], one["time_us"], one["message"]) for one in run.violations if one["time_us"] > time_us],
-        [(one.rule, one.time_us, one.message) for one in sorted(found, key=lambda one: one.time_us)
-         if one.time_us > time_us],
-        _first_difference(run.events, events))
+        [
+            (one.rule, one.time_us, one.message)
+            for one in sorted(found, key=lambda one: one.time_us)
+            if one.time_us > time_us
+        ],
+        _first_difference(run.events, events),
+    )
 
 
 def _first_difference(stored: Sequence[Event], now: Sequence[Event]) -> tuple[Event | None, Event | None]:
     """Return the first events that differ, ignoring fault events."""
     one, other = ([event for event in events if event.type != FAULT] for events in (stored, now))
-    position = next((position for position, (was, becomes) in enumerate(zip(one, other, strict=False))
-                     if was[1:] != becomes[1:]), min(len(one), len(other)))
+    position = next(
+        (position for position, (was, becomes) in enumerate(zip(one, other, strict=False)) if was[1:] != becomes[1:]),
+        min(len(one), len(other)),
+    )
     return (one[position] if position < len(one) else None, other[position] if position < len(other) else None)

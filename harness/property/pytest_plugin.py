@@ -28,7 +28,8 @@ _MARKER = (
 )
 _LIVE_MARKER = (
     "live_cluster(topics, schedule=None, seed=1, brokers=3, pipelines=(), key='key', allow=(), ...): configure the "
-    "`live_cluster` fixture, with the arguments of fencepost.testing.LiveCluster.")
+    "`live_cluster` fixture, with the arguments of fencepost.testing.LiveCluster."
+)
 #: The parametrised fixture behind `cluster`. Its name is unlikely to collide with a user's fixture.
 _SPEC = "fencepost_spec"
 _LIVE = pytest.StashKey["LiveCluster"]()
@@ -37,8 +38,12 @@ _LIVE = pytest.StashKey["LiveCluster"]()
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("fencepost", "fencepost: simulated Kafka clusters")
     group.addoption("--fencepost-seed", type=_seed, metavar="N", help="Run cluster tests with only this seed.")
-    group.addoption("--fencepost-store", default=".fencepost", metavar="DIR",
-                    help="Where the runs of failing tests are stored (default: .fencepost).")
+    group.addoption(
+        "--fencepost-store",
+        default=".fencepost",
+        metavar="DIR",
+        help="Where the runs of failing tests are stored (default: .fencepost).",
+    )
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -84,7 +89,9 @@ def _judge_live_cluster(live: "LiveCluster") -> None:
         except AssertionError as error:
             raise pytest.fail.Exception(
                 f"{error}The test has faults, commands or pipelines, so live_cluster was checked at its end. To accept "
-                "any verdict, call live_cluster.result().", pytrace=False) from None
+                "any verdict, call live_cluster.result().",
+                pytrace=False,
+            ) from None
     if live.last_result is not None and live.last_result.verdict == "valid":
         warn_of(live.last_result.data["application"]["notes"])
 
@@ -95,11 +102,16 @@ def _judge_examples(examples: "dict[Hashable, Evidence]", notes: list[str], item
     from fencepost.histories.plurals import count
 
     untested = {subject: one.left_out for subject, one in examples.items() if decide(False, one) != VALID}
-    reasons = [f"  {reason} ({count(number, 'time')})" for subject, counts in untested.items()
-               if not isinstance(subject, Desirable) for reason, number in counts.items()]
+    reasons = [
+        f"  {reason} ({count(number, 'time')})"
+        for subject, counts in untested.items()
+        if not isinstance(subject, Desirable)
+        for reason, number in counts.items()
+    ]
     if reasons:
-        pytest.fail("\n".join(["UNKNOWN: no example of this test could have found a violation", *reasons]),
-                    pytrace=False)
+        pytest.fail(
+            "\n".join(["UNKNOWN: no example of this test could have found a violation", *reasons]), pytrace=False
+        )
     for note in [*notes, *(next(iter(counts)) for counts in untested.values())]:
         warnings.warn_explicit(printable(note), FencepostWarning, item.location[0], (item.location[1] or 0) + 1)
 
@@ -122,8 +134,10 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     markers = list(metafunc.definition.iter_markers("fencepost"))
     for marker in reversed(markers):
         if marker.args:
-            pytest.fail(f"{metafunc.definition.nodeid}: @pytest.mark.fencepost takes arguments by name only, such as "
-                        "mode='zk'", pytrace=False)
+            pytest.fail(
+                f"{metafunc.definition.nodeid}: @pytest.mark.fencepost takes arguments by name only, such as mode='zk'",
+                pytrace=False,
+            )
         options.update(marker.kwargs)
     where = f"{metafunc.definition.nodeid}: @pytest.mark.fencepost"
     try:

@@ -37,25 +37,33 @@ def write_history_report(path: Path, operations: Iterable[HistoryOp], checked: d
     """
     lines = list(operations)
     calls = pair(lines, checked["history"])
-    nemesis = [(place if line.time is None else line.time, line) for place, line in enumerate(lines)
-               if line.process == NEMESIS]
+    nemesis = [
+        (place if line.time is None else line.time, line) for place, line in enumerate(lines) if line.process == NEMESIS
+    ]
     violations = checked["violations"]
     involved = {index for violation in violations[:_SHOWN] for index in violation.get("operations", ())}
     around = _time_of(violations[0], calls) if violations else 0
     kept = calls
     while len(table := packed(_picture(kept, nemesis, checked))) > MAX_BYTES and len(kept) > 1:
-        nearest = sorted(
-            kept, key=lambda call: (call.index not in involved, abs(call.clock.time(call.call) - around)))
-        kept = sorted(nearest[:len(kept) * 2 // 3], key=lambda call: call.call)
+        nearest = sorted(kept, key=lambda call: (call.index not in involved, abs(call.clock.time(call.call) - around)))
+        kept = sorted(nearest[: len(kept) * 2 // 3], key=lambda call: call.call)
     name = Path(checked["history"]).name
     notes = [*checked["notes"]]
     if len(kept) < len(calls):
         notes.append("The history is long: only the operations around the first violation are shown.")
     facts = f"{name} · checked against {checked['model']} · {count(checked['operations'], 'operation')}"
     title = f"{name}: {checked['model']}"
-    return write_page(path, page(f"{title} - Fencepost", {
-        "title": title, "verdict": checked["verdict"],
-        "pictures": [{"name": "History", "packed": table, "facts": facts, "notes": notes}]}))
+    return write_page(
+        path,
+        page(
+            f"{title} - Fencepost",
+            {
+                "title": title,
+                "verdict": checked["verdict"],
+                "pictures": [{"name": "History", "packed": table, "facts": facts, "notes": notes}],
+            },
+        ),
+    )
 
 
 def _time_of(violation: dict[str, Any], calls: Sequence[Call]) -> int:
@@ -73,11 +81,18 @@ def _picture(
     end = max((event[_TIME] for event in table.events), default=0)
     names = dict.fromkeys(str(call.process) for call in calls)
     return {
-        "own_time": not scale.in_seconds, "end_us": end, "events": table.events, "nodes": [], "partitions": [],
-        "arrows": [], "means": {}, "faults": _faults(table, end),
+        "own_time": not scale.in_seconds,
+        "end_us": end,
+        "events": table.events,
+        "nodes": [],
+        "partitions": [],
+        "arrows": [],
+        "means": {},
+        "faults": _faults(table, end),
         "clients": [[name, name if " " in name else f"process {name}"] for name in names],
         "operations": [[str(call.process), *pair_] for call, pair_ in zip(calls, table.pairs, strict=True)],
-        "violations": [_violation(one, table) for one in checked["violations"][:_SHOWN]]}
+        "violations": [_violation(one, table) for one in checked["violations"][:_SHOWN]],
+    }
 
 
 class _Scale:
@@ -113,16 +128,23 @@ class _Rows:
                 rows.append((done, index, place, [index, done, call.type, *common, call.result, call.error, None]))
         for time, line in nemesis:
             at = scale(time)
-            rows.append((at, line.index, -1, [
-                line.index, at, line.type, line.f, line.process, None, line.key, line.value, line.error, None]))
+            rows.append(
+                (
+                    at,
+                    line.index,
+                    -1,
+                    [line.index, at, line.type, line.f, line.process, None, line.key, line.value, line.error, None],
+                )
+            )
         rows.sort(key=lambda row: row[:2])
         self.events = [row[3] for row in rows]
         self.pairs: list[list[int | None]] = [[None, None] for _ in calls]
         for position, (*_, place, event) in enumerate(rows):
             if place >= 0:
                 self.pairs[place][event[_TYPE] != INVOKE] = position
-        self._by_call = {(str(call.process), call.clock.time(call.call), call.f): place
-                         for place, call in enumerate(calls)}
+        self._by_call = {
+            (str(call.process), call.clock.time(call.call), call.f): place for place, call in enumerate(calls)
+        }
         self._by_index = {call.index: place for place, call in enumerate(calls)}
 
     def of(self, operation: dict[str, Any]) -> int | None:
@@ -136,8 +158,13 @@ class _Rows:
     def span(self, positions: Iterable[int]) -> list[float]:
         """Return the earliest and the latest time of the operations at these positions."""
         wanted = set(positions)
-        times = [self.events[place][_TIME] for ends in self.pairs if wanted.intersection(ends)
-                 for place in ends if place is not None]
+        times = [
+            self.events[place][_TIME]
+            for ends in self.pairs
+            if wanted.intersection(ends)
+            for place in ends
+            if place is not None
+        ]
         return [min(times), max(times)] if times else []
 
     def order(self, calls: Iterable[int | None], reason: str, closed: bool) -> dict[str, Any]:
@@ -147,8 +174,12 @@ class _Rows:
         for call in kept:
             begun = self.events[self.pairs[call][0] or 0][_TIME]
             points.append(begun if closed else max(begun, points[-1] if points else begun))
-        return {"reason": reason, "positions": [self.pairs[call][0] for call in kept], "points": points,
-                "closed": closed}
+        return {
+            "reason": reason,
+            "positions": [self.pairs[call][0] for call in kept],
+            "points": points,
+            "closed": closed,
+        }
 
 
 def _violation(violation: dict[str, Any], table: _Rows) -> dict[str, Any]:
@@ -158,14 +189,21 @@ def _violation(violation: dict[str, Any], table: _Rows) -> dict[str, Any]:
         shown = [] if failing is None else [place for place in reversed(table.pairs[failing]) if place is not None]
         line = violation["linearization"]
         orders = [
-            table.order(map(table.of, [*line[:one["linearization"]["shared"]], *one["linearization"]["then"]]),
-                        f"{one['reason']} (state {one['state']!r})", False)
-            for one in violation["frontier"][:_ORDERS]]
+            table.order(
+                map(table.of, [*line[: one["linearization"]["shared"]], *one["linearization"]["then"]]),
+                f"{one['reason']} (state {one['state']!r})",
+                False,
+            )
+            for one in violation["frontier"][:_ORDERS]
+        ]
         related = [table.of(one) for one in violation["related"]]
         because = [[table.pairs[call][0], _call_words(table, call)] for call in related if call is not None]
         headings = ["The first operation that cannot be linearized", "Conflicting operations"]
-        rule, message, means = "not linearizable", violation["words"], (
-            "Each operation takes effect at one moment between its invocation and its completion.")
+        rule, message, means = (
+            "not linearizable",
+            violation["words"],
+            ("Each operation takes effect at one moment between its invocation and its completion."),
+        )
     else:
         cycle = [table.at(index) for index in violation["operations"]]
         because = [[table.pairs[call][0], _call_words(table, call)] for call in cycle if call is not None]
@@ -173,15 +211,27 @@ def _violation(violation: dict[str, Any], table: _Rows) -> dict[str, Any]:
         orders = _orders_of_anomaly(violation, table)
         headings = ["Violation", "Operations involved"]
         rule, message, means = violation["kind"], violation["message"], None
-    return {"rule": rule, "message": message, "means": means, "time_us": table.events[shown[0]][_TIME] if shown else 0,
-            "node": None, "key": None, "events": shown, "orders": orders, "steps": [
-                {"time_us": table.events[place][_TIME], "kind": "event", "words": words, "remarks": [],
-                 "events": [place]} for place, words in because],
-            "headings": headings, "span": table.span([place for place, _ in because] + shown)}
+    return {
+        "rule": rule,
+        "message": message,
+        "means": means,
+        "time_us": table.events[shown[0]][_TIME] if shown else 0,
+        "node": None,
+        "key": None,
+        "events": shown,
+        "orders": orders,
+        "steps": [
+            {"time_us": table.events[place][_TIME], "kind": "event", "words": words, "remarks": [], "events": [place]}
+            for place, words in because
+        ],
+        "headings": headings,
+        "span": table.span([place for place, _ in because] + shown),
+    }
 
 
 def _orders_of_anomaly(anomaly: dict[str, Any], table: _Rows) -> list[dict[str, Any]]:
     """Return the cycle of an anomaly, or one cycle for each case of a proof."""
+
     def cycle(steps: list[dict[str, Any]], reason: str) -> dict[str, Any]:
         return table.order([table.at(step["from"]) for step in steps], reason, True)
 

@@ -13,8 +13,16 @@ _CUTS = kinds_with(Trait.CUTS_LINKS | Trait.HOLDS_MESSAGES)
 _SLOWS = kinds_with(Trait.DELAYS_MESSAGES | Trait.LOSES_PACKETS | Trait.SLOWS_PROCESS | Trait.DELAYS_FSYNC)
 #: Raft or ZooKeeper state -> the role in the picture
 _ROLES = {
-    "leader": "leads", "leading": "leads", "follower": "follows", "following": "follows", "candidate": "elects",
-    "prospective": "elects", "looking": "elects", "unattached": "follows", "voted": "follows", "resigned": "follows",
+    "leader": "leads",
+    "leading": "leads",
+    "follower": "follows",
+    "following": "follows",
+    "candidate": "elects",
+    "prospective": "elects",
+    "looking": "elects",
+    "unattached": "follows",
+    "voted": "follows",
+    "resigned": "follows",
 }
 
 
@@ -85,8 +93,14 @@ class NodeLane:
         """Close the open spans, and return the lane as JSON data."""
         self._set_process(end_us, "up")
         self._set_role(end_us, None)
-        return {"node": self.node, "name": self.name, "kind": self.kind, "epoch": self._epoch, "roles": self.roles,
-                "conditions": sorted(self.conditions)}
+        return {
+            "node": self.node,
+            "name": self.name,
+            "kind": self.kind,
+            "epoch": self._epoch,
+            "roles": self.roles,
+            "conditions": sorted(self.conditions),
+        }
 
 
 def node_lanes(header: dict[str, Any], events: Iterable[Event], describer: Describer, end_us: int) -> list[Any]:

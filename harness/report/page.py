@@ -19,12 +19,29 @@ from fencepost.histories.escaping import printable
 _JSON_ESCAPE = re.compile(r"\\(?:u[0-9a-f]{4}|.)")
 #: In execution order.
 _SCRIPTS = (
-    "d3.min.js", "words.js", "paint.js", "rows.js", "partition_row.js", "client_row.js", "charts.js", "order.js",
-    "marks.js", "timeline.js", "tools.js", "details.js", "panels.js", "explanation.js", "report.js")
+    "d3.min.js",
+    "words.js",
+    "paint.js",
+    "rows.js",
+    "partition_row.js",
+    "client_row.js",
+    "charts.js",
+    "order.js",
+    "marks.js",
+    "timeline.js",
+    "tools.js",
+    "details.js",
+    "panels.js",
+    "explanation.js",
+    "report.js",
+)
 
 
 def page(
-    title: str, data: Mapping[str, Any], body: str = "report.html", scripts: Sequence[str] = _SCRIPTS,
+    title: str,
+    data: Mapping[str, Any],
+    body: str = "report.html",
+    scripts: Sequence[str] = _SCRIPTS,
     may_fetch: bool = False,
 ) -> str:
     """Return the HTML of a page.
@@ -37,8 +54,12 @@ def page(
     if may_fetch:
         policy += "; connect-src 'self'"
     return Template(_file(body)).substitute(
-        title=escaped(title), style=style, data=_inert(data), policy=policy,
-        scripts="\n".join(f"<script>{text}</script>" for text in texts))
+        title=escaped(title),
+        style=style,
+        data=_inert(data),
+        policy=policy,
+        scripts="\n".join(f"<script>{text}</script>" for text in texts),
+    )
 
 
 def packed(data: Any) -> str:
@@ -49,8 +70,8 @@ def packed(data: Any) -> str:
 def escaped(text: str) -> str:
     """Escape text for HTML."""
     return "".join(
-        letter if " " <= letter <= "~" and letter not in "&<>\"'" else f"&#{ord(letter)};"
-        for letter in printable(text))
+        letter if " " <= letter <= "~" and letter not in "&<>\"'" else f"&#{ord(letter)};" for letter in printable(text)
+    )
 
 
 def _inert(data: Any) -> str:
@@ -62,7 +83,8 @@ def _shown(data: Any) -> str:
     """Return JSON in which control characters and bidirectional marks are visible escapes. Line breaks are kept."""
     return _JSON_ESCAPE.sub(
         lambda match: match[0] if match[0] == "\\n" else json.dumps(printable(json.loads(f'"{match[0]}"')))[1:-1],
-        json.dumps(data, separators=(",", ":")))
+        json.dumps(data, separators=(",", ":")),
+    )
 
 
 def _hash(script: str) -> str:

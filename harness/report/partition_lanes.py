@@ -6,8 +6,14 @@ from typing import Any
 from fencepost.histories.event import OBSERVE, Event
 
 _OBSERVATIONS = (
-    "leader-seen", "leader-start", "follower-start", "isr-changed", "high-watermark", "log-truncate",
-    "replica-stopped")
+    "leader-seen",
+    "leader-start",
+    "follower-start",
+    "isr-changed",
+    "high-watermark",
+    "log-truncate",
+    "replica-stopped",
+)
 #: The resolution of the high watermark's curve: at most about this many rising steps in a run.
 _STEPS = 400
 
@@ -85,8 +91,14 @@ class PartitionLane:
         """Close the open spans, and return the lane as JSON data."""
         for node in list(self._held):
             self.set_role(end_us, node, None)
-        return {"key": self.key, "replicas": list(self.replicas), "roles": sorted(self.roles), "isr": self.isr,
-                "watermarks": _thinned(self.watermarks, end_us), "truncations": self.truncations}
+        return {
+            "key": self.key,
+            "replicas": list(self.replicas),
+            "roles": sorted(self.roles),
+            "isr": self.isr,
+            "watermarks": _thinned(self.watermarks, end_us),
+            "truncations": self.truncations,
+        }
 
 
 def _thinned(steps: list[list[int]], end_us: int) -> list[list[int]]:
@@ -110,5 +122,8 @@ def partition_lanes(events: Iterable[Event], end_us: int) -> list[dict[str, Any]
         elif event.f == "node-stopped" and event.node is not None:
             for lane in lanes.values():
                 lane.set_role(event.time_us, event.node, None)
-    return [lanes[key].to_data(end_us) for key in sorted(lanes, key=lambda key: (key.startswith("__"), key))
-            if lanes[key].isr]
+    return [
+        lanes[key].to_data(end_us)
+        for key in sorted(lanes, key=lambda key: (key.startswith("__"), key))
+        if lanes[key].isr
+    ]

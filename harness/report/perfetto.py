@@ -20,7 +20,8 @@ def write_perfetto(run: CheckedRun, file: IO[str]) -> None:
     picture = run_picture(run)
     threads = _Threads()
     trace: list[dict[str, Any]] = [
-        {"ph": "M", "name": "process_name", "pid": group, "args": {"name": name}} for group, name in _GROUPS.items()]
+        {"ph": "M", "name": "process_name", "pid": group, "args": {"name": name}} for group, name in _GROUPS.items()
+    ]
     trace += _nodes(picture, threads) + _partitions(picture, threads) + _clients(picture, threads)
     trace.append(threads.named(_FAULTS, 0, "faults"))
     for number, (from_us, to_us, words, _) in enumerate(picture["faults"]):
@@ -60,22 +61,34 @@ def _nodes(picture: dict[str, Any], threads: _Threads) -> list[dict[str, Any]]:
         node = lane["node"]
         thread = threads.of(_NODES, node)
         trace.append(threads.named(_NODES, node, lane["name"]))
-        trace += [_span(thread, f"{_ROLES[role]}, epoch {epoch}", from_us, to_us)
-                  for from_us, to_us, role, epoch in lane["roles"]]
+        trace += [
+            _span(thread, f"{_ROLES[role]}, epoch {epoch}", from_us, to_us)
+            for from_us, to_us, role, epoch in lane["roles"]
+        ]
         for number, (from_us, to_us, state) in enumerate(lane["conditions"]):
             trace += _overlapping(thread, f"{lane['name']}: {state}", from_us, to_us, f"{node} {number}")
     nodes = {lane["node"] for lane in picture["nodes"]}
     events = picture["events"]
     trace += [
-        {"ph": "i", "s": "t", "name": event.f, **threads.of(_NODES, event.node), "ts": event.time_us,
-         "args": {name: value for name, value in event._asdict().items() if value is not None}}
-        for event in events if event.type == OBSERVE and event.node in nodes]
+        {
+            "ph": "i",
+            "s": "t",
+            "name": event.f,
+            **threads.of(_NODES, event.node),
+            "ts": event.time_us,
+            "args": {name: value for name, value in event._asdict().items() if value is not None},
+        }
+        for event in events
+        if event.type == OBSERVE and event.node in nodes
+    ]
     for number, (sender, receiver) in enumerate(picture["arrows"]):
         one, other = events[sender], events[receiver]
         if one.node in nodes and other.node in nodes:
             common = {"cat": "message", "name": other.f, "id": number}
-            trace += [{**common, "ph": "s", **threads.of(_NODES, one.node), "ts": one.time_us},
-                      {**common, "ph": "f", "bp": "e", **threads.of(_NODES, other.node), "ts": other.time_us}]
+            trace += [
+                {**common, "ph": "s", **threads.of(_NODES, one.node), "ts": one.time_us},
+                {**common, "ph": "f", "bp": "e", **threads.of(_NODES, other.node), "ts": other.time_us},
+            ]
     return trace
 
 
@@ -85,10 +98,21 @@ def _partitions(picture: dict[str, Any], threads: _Threads) -> list[dict[str, An
         for node in lane["replicas"]:
             replica = lane["key"], node
             trace.append(threads.named(_PARTITIONS, replica, f"{lane['key']} on {node}"))
-            trace += [_span(threads.of(_PARTITIONS, replica), f"{_ROLES[role]}, epoch {epoch}", from_us, to_us)
-                      for from_us, to_us, role, epoch, owner in lane["roles"] if owner == node]
-        trace += [{"ph": "C", "name": f"{lane['key']} high watermark", "pid": _PARTITIONS, "ts": time_us,
-                   "args": {"offset": offset}} for time_us, offset in lane["watermarks"]]
+            trace += [
+                _span(threads.of(_PARTITIONS, replica), f"{_ROLES[role]}, epoch {epoch}", from_us, to_us)
+                for from_us, to_us, role, epoch, owner in lane["roles"]
+                if owner == node
+            ]
+        trace += [
+            {
+                "ph": "C",
+                "name": f"{lane['key']} high watermark",
+                "pid": _PARTITIONS,
+                "ts": time_us,
+                "args": {"offset": offset},
+            }
+            for time_us, offset in lane["watermarks"]
+        ]
     return trace
 
 
@@ -98,8 +122,15 @@ def _clients(picture: dict[str, Any], threads: _Threads) -> list[dict[str, Any]]
     for client, begin, end in picture["operations"]:
         invoked, done = events[begin], None if end is None else events[end]
         outcome = "info" if done is None else done.type
-        trace.append(_span(
-            threads.of(_CLIENTS, client), f"{invoked.f} {invoked.key or ''}: {outcome}", invoked.time_us,
-            end_us if done is None else done.time_us, invoked=invoked.value, value=None if done is None else done.value,
-            error=None if done is None else done.error))
+        trace.append(
+            _span(
+                threads.of(_CLIENTS, client),
+                f"{invoked.f} {invoked.key or ''}: {outcome}",
+                invoked.time_us,
+                end_us if done is None else done.time_us,
+                invoked=invoked.value,
+                value=None if done is None else done.value,
+                error=None if done is None else done.error,
+            )
+        )
     return trace

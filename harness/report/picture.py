@@ -20,8 +20,12 @@ from fencepost.histories.vocabulary import OBSERVATIONS
 
 _MAX_VIOLATIONS = 20
 _COPIED = ("rule", "message", "time_us", "node", "key", "events", "experiments", "untried", "parting")
-_OUTAGE_WORDS = {CONTROLLER: "no active controller", LEADER: "no reachable leader", WRITES: "no writes with acks=all",
-                 COORDINATOR: "no coordinator for its groups"}
+_OUTAGE_WORDS = {
+    CONTROLLER: "no active controller",
+    LEADER: "no reachable leader",
+    WRITES: "no writes with acks=all",
+    COORDINATOR: "no coordinator for its groups",
+}
 
 
 def picture(header: dict[str, Any], events: Sequence[Event], violations: Sequence[dict[str, Any]]) -> dict[str, Any]:
@@ -74,18 +78,25 @@ def explained_violations(
         subject, rule = causes.subject(violation), find_rule(violation["rule"], violation.get("checker"))
         indexes = {index for step in steps for index in step["events"]}
         keys = {event.key for event in events if event.index in indexes}.union(shown_partitions(causes.past, subject))
-        shown.append({
-            **{name: violation.get(name) for name in _COPIED}, "steps": steps,
-            "means": None if rule is None else rule.statement.replace("`", ""),
-            "panels": panels(causes.past, subject, steps) if steps or not shown else [],
-            "partitions": [one for one in subject.partitions if one in keys], "nodes": sorted(subject.nodes)})
+        shown.append(
+            {
+                **{name: violation.get(name) for name in _COPIED},
+                "steps": steps,
+                "means": None if rule is None else rule.statement.replace("`", ""),
+                "panels": panels(causes.past, subject, steps) if steps or not shown else [],
+                "partitions": [one for one in subject.partitions if one in keys],
+                "nodes": sorted(subject.nodes),
+            }
+        )
     return shown
 
 
 def _with_positions(violation: dict[str, Any], positions: dict[int, int]) -> dict[str, Any]:
     """Replace the indexes of events by their positions, and drop the events that the picture leaves out."""
+
     def placed(holder: dict[str, Any]) -> dict[str, Any]:
         return {**holder, "events": [positions[index] for index in holder.get("events") or () if index in positions]}
+
     return {**placed(violation), "steps": [placed(step) for step in violation["steps"]]}
 
 
@@ -94,8 +105,14 @@ def _faults(describer: Describer, end_us: int, positions: dict[int, int]) -> lis
     faults = []
     for fault in describer.faults:
         until_us = describer.end_us(fault)
-        faults.append([fault.time_us, end_us if until_us is None else until_us, describer.fault_words(fault),
-                       positions[fault.index]])
+        faults.append(
+            [
+                fault.time_us,
+                end_us if until_us is None else until_us,
+                describer.fault_words(fault),
+                positions[fault.index],
+            ]
+        )
     return faults
 
 
@@ -118,5 +135,8 @@ def _operations(header: dict[str, Any], events: Sequence[Event]) -> dict[str, An
             operations.append(pending[event.process])
         elif event.type in COMPLETIONS and event.process in pending:
             pending.pop(event.process)[2] = position
-    return {"client_nodes": header.get("clients") or [],
-            "clients": [[client, names[client]] for client in sorted(names)], "operations": operations}
+    return {
+        "client_nodes": header.get("clients") or [],
+        "clients": [[client, names[client]] for client in sorted(names)],
+        "operations": operations,
+    }

@@ -15,9 +15,23 @@ from fencepost.histories.event import FAULT, OBSERVE
 
 _EXPRESSION = r"(?<host>\S*) (?<clock>{.*})\n(?<event>.*)"
 #: Routine events that occur hundreds of times a second.
-_LEFT_OUT = frozenset((
-    "authorised", "high-watermark", "log-append", "produce-answered", "raft-append", "raft-fetch",
-    "raft-high-watermark", "zk-answered", "zk-append", "zk-apply", "zk-watch", "derived-state", "promise"))
+_LEFT_OUT = frozenset(
+    (
+        "authorised",
+        "high-watermark",
+        "log-append",
+        "produce-answered",
+        "raft-append",
+        "raft-fetch",
+        "raft-high-watermark",
+        "zk-answered",
+        "zk-append",
+        "zk-apply",
+        "zk-watch",
+        "derived-state",
+        "promise",
+    )
+)
 
 
 def write_shiviz(run: CheckedRun, file: IO[str]) -> None:

@@ -46,7 +46,8 @@ class _Handler(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         if self.server.names is not None and urlsplit(f"//{self.headers.get('Host', '')}").hostname not in (
-                self.server.names):
+            self.server.names
+        ):
             self.send_error(HTTPStatus.FORBIDDEN, "This server accepts only localhost as the host name")
             return
         parts = [unquote(part) for part in urlsplit(self.path).path.split("/")[1:]]
@@ -66,8 +67,12 @@ class _Handler(BaseHTTPRequestHandler):
     def _answer(self, text: str, kind: str) -> None:
         body = text.encode()
         self.send_response(HTTPStatus.OK)
-        for name, value in (("Content-Type", f"{kind}; charset=utf-8"), ("Content-Length", str(len(body))),
-                            ("X-Content-Type-Options", "nosniff"), ("Cache-Control", "no-store")):
+        for name, value in (
+            ("Content-Type", f"{kind}; charset=utf-8"),
+            ("Content-Length", str(len(body))),
+            ("X-Content-Type-Options", "nosniff"),
+            ("Cache-Control", "no-store"),
+        ):
             self.send_header(name, value)
         self.end_headers()
         self.wfile.write(body)
@@ -86,10 +91,17 @@ def _rechecked(run: Path) -> dict[str, Any]:
 
 def store_page(store: Path, runs: Mapping[str, Path]) -> str:
     """Return the page that lists a store."""
-    return page(f"{store} - Fencepost", {
-        "store": str(store), "runs": [_run_row(name, run) for name, run in runs.items()],
-        "campaigns": [row for path in sorted(store.glob("campaign-*.json")) if (row := _campaign_row(path))]},
-        body="store.html", scripts=("words.js", "store.js"), may_fetch=True)
+    return page(
+        f"{store} - Fencepost",
+        {
+            "store": str(store),
+            "runs": [_run_row(name, run) for name, run in runs.items()],
+            "campaigns": [row for path in sorted(store.glob("campaign-*.json")) if (row := _campaign_row(path))],
+        },
+        body="store.html",
+        scripts=("words.js", "store.js"),
+        may_fetch=True,
+    )
 
 
 def _run_row(name: str, run: Path) -> dict[str, Any]:
@@ -102,8 +114,13 @@ def _run_row(name: str, run: Path) -> dict[str, Any]:
     coverage = results.get("coverage")
     faults = coverage.get("faults") if isinstance(coverage, dict) else None
     return {
-        **row, "verdict": str(results.get("verdict")), "rules": _rules(results), "mode": str(results.get("mode", "")),
-        "seed": results.get("seed", ""), "faults": ", ".join(faults) if isinstance(faults, dict) else ""}
+        **row,
+        "verdict": str(results.get("verdict")),
+        "rules": _rules(results),
+        "mode": str(results.get("mode", "")),
+        "seed": results.get("seed", ""),
+        "faults": ", ".join(faults) if isinstance(faults, dict) else "",
+    }
 
 
 def _rules(results: Mapping[str, Any]) -> str:

@@ -32,9 +32,19 @@ SHRUNK = "-shrunk"
 MAX_BYTES = 2_600_000
 _REPORT = OutputKind("a report", REPORT_SIGNATURE)
 #: The events that are dropped first from a history that is too long. No lane depends on them.
-_ROUTINE = frozenset((
-    "authorised", "zk-answered", "zk-apply", "zk-append", "zk-watch", "raft-fetch", "raft-append",
-    "raft-high-watermark", "derived-state"))
+_ROUTINE = frozenset(
+    (
+        "authorised",
+        "zk-answered",
+        "zk-apply",
+        "zk-append",
+        "zk-watch",
+        "raft-fetch",
+        "raft-append",
+        "raft-high-watermark",
+        "derived-state",
+    )
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -142,20 +152,26 @@ def _fitting(run: CheckedRun, room: int) -> tuple[str, list[str]]:
         if len(text) <= room:
             break
     missing = len(run.events) - len(events)
-    return text, [f"The history is long, so {count(missing, 'event')} of {len(run.events):,} are left out here: "
-                  "routine events, and those farthest from the violation."] if missing else []
+    return text, [
+        f"The history is long, so {count(missing, 'event')} of {len(run.events):,} are left out here: "
+        "routine events, and those farthest from the violation."
+    ] if missing else []
 
 
 def _shorter_and_shorter(run: CheckedRun) -> Iterator[Sequence[Event]]:
     yield run.events
     violations = run.results.get("violations", [])
-    evidence = {index for violation in violations for holder in (violation, *violation.get("steps", ()))
-                for index in holder.get("events") or ()}
+    evidence = {
+        index
+        for violation in violations
+        for holder in (violation, *violation.get("steps", ()))
+        for index in holder.get("events") or ()
+    }
     events = [event for event in run.events if event.f not in _ROUTINE or event.index in evidence]
     yield events
     broken_us = violations[0]["time_us"] if violations else 0
     while len(events) > 1:
-        nearest = sorted(events, key=lambda event: abs(event.time_us - broken_us))[:len(events) * 2 // 3]
+        nearest = sorted(events, key=lambda event: abs(event.time_us - broken_us))[: len(events) * 2 // 3]
         events = sorted(nearest, key=lambda event: event.index)
         yield events
 
@@ -176,19 +192,23 @@ def malformed_events_reported(run: CheckedRun) -> Iterator[None]:
     except (AssertionError, AttributeError, IndexError, KeyError, TypeError, ValueError) as error:
         raise HistoryError(
             f"{run.directory}: the history cannot be drawn, because an event does not match "
-            f"docs/reference/history-format.md ({type(error).__name__}: {error})") from None
+            f"docs/reference/history-format.md ({type(error).__name__}: {error})"
+        ) from None
 
 
 def _facts(run: CheckedRun) -> str:
     """Return the line that summarises the run."""
     results, end_us = run.results, run.events[-1].time_us if run.events else 0
     bugs = results["bugs"] if isinstance(results.get("bugs"), list) else []
-    return " · ".join([
-        f"{run.header.get('mode', 'history')}, seed {results.get('seed', '?')}",
-        *_cluster_words(results.get("judged")),
-        *([f"with the known bug {joined(bugs)}"] if bugs else []),
-        f"{duration(end_us)}, {count(len(run.events), 'event')}",
-        f"fencepost {'check' if 'target' in run.header else 'replay'} {_shown(run.directory)}"])
+    return " · ".join(
+        [
+            f"{run.header.get('mode', 'history')}, seed {results.get('seed', '?')}",
+            *_cluster_words(results.get("judged")),
+            *([f"with the known bug {joined(bugs)}"] if bugs else []),
+            f"{duration(end_us)}, {count(len(run.events), 'event')}",
+            f"fencepost {'check' if 'target' in run.header else 'replay'} {_shown(run.directory)}",
+        ]
+    )
 
 
 def _cluster_words(config: Any) -> list[str]:
@@ -196,8 +216,10 @@ def _cluster_words(config: Any) -> list[str]:
     if not isinstance(config, dict) or not isinstance(config.get("drawn"), list | tuple):
         return []
     settings = [str(words) for words in config["drawn"] if "=" in str(words)]
-    return [f"Kafka {config.get('release')}, {config.get('nodes')}",
-            *([f"{GENERATED_WORDS}: {', '.join(settings)}"] if settings else [])]
+    return [
+        f"Kafka {config.get('release')}, {config.get('nodes')}",
+        *([f"{GENERATED_WORDS}: {', '.join(settings)}"] if settings else []),
+    ]
 
 
 def _shown(directory: Path) -> str:

@@ -71,8 +71,11 @@ class ClusterUnderTest:
             replicas = REPLICAS_WORDS if self.varies else count(int(values["default.replication.factor"]), "replica")
             has_client_times = any(one.partition("=")[0] in _CLIENT_TIMES for one in self.drawn)
             scale = f" (the run divides clients' times by {SHORTENED_BY})" if has_client_times else ""
-            return [f"{cluster}, {replicas}, min.insync.replicas={min_isr}",
-                    *([f"{GENERATED_WORDS}: {', '.join(self.drawn)}{scale}"] if self.drawn else []), *racks]
+            return [
+                f"{cluster}, {replicas}, min.insync.replicas={min_isr}",
+                *([f"{GENERATED_WORDS}: {', '.join(self.drawn)}{scale}"] if self.drawn else []),
+                *racks,
+            ]
         shortened = f"; all times divided by {self.times_divided_by}" if self.times_divided_by > 1 else ""
         return [f"{cluster}, {self.nodes}{shortened}", *racks, *_by_source(self.settings)]
 
@@ -81,21 +84,36 @@ def cluster_under_test(spec: RunSpec) -> ClusterUnderTest:
     """Describe the cluster of a spec. Raises InputError if its configuration contradicts itself."""
     config = config_of(spec)
     settings = key_settings(
-        config, spec.profile, spec.properties, spec.sources, spec.topic_config, given_producer_properties(spec))
+        config, spec.profile, spec.properties, spec.sources, spec.topic_config, given_producer_properties(spec)
+    )
     given = {**spec.properties, **spec.zookeeper_properties, **spec.consumer_properties, **spec.producer_properties}
     drawn = [f"{name}={value}" for name, value in given.items() if spec.sources.get(name) == GENERATED]
     is_own = spec.profile in (AS_CONFIGURED, SHORTENED) or len(spec.sources) > len(drawn) or bool(spec.topic_config)
     if drawn or spec.draws_cluster:
-        drawn.insert(0, f"{BROKERS_WORDS}, and some timeouts and features" if spec.draws_cluster else
-                     f"{spec.shape.brokers} brokers")
+        drawn.insert(
+            0,
+            f"{BROKERS_WORDS}, and some timeouts and features"
+            if spec.draws_cluster
+            else f"{spec.shape.brokers} brokers",
+        )
     nodes = BROKERS_WORDS if spec.draws_cluster else shape_words(spec.mode, spec.shape)
     return ClusterUnderTest(
-        spec.mode, release_of(spec), nodes, is_own,
-        SHORTENED_BY if spec.profile == SHORTENED else 1, tuple(settings),
-        tuple(interaction_warnings(config, spec.properties, spec.shape.brokers)), tuple(drawn), spec.draws_cluster,
-        spec.shape.rack_members(), tuple(
-            f"{name}={value}" for name, value in spec.consumer_properties.items()
-            if name in _CONSUMER_SETTINGS and spec.sources.get(name) != GENERATED))
+        spec.mode,
+        release_of(spec),
+        nodes,
+        is_own,
+        SHORTENED_BY if spec.profile == SHORTENED else 1,
+        tuple(settings),
+        tuple(interaction_warnings(config, spec.properties, spec.shape.brokers)),
+        tuple(drawn),
+        spec.draws_cluster,
+        spec.shape.rack_members(),
+        tuple(
+            f"{name}={value}"
+            for name, value in spec.consumer_properties.items()
+            if name in _CONSUMER_SETTINGS and spec.sources.get(name) != GENERATED
+        ),
+    )
 
 
 def _by_source(settings: Iterable[Setting]) -> list[str]:

@@ -68,8 +68,11 @@ class Experiment(NamedTuple):
 
 def variations(spec: RunSpec, describer: Describer, until_us: int) -> Iterator[Variation]:
     """Yield the changes of what happens up to `until_us`, the most informative first."""
-    injected = {fields_of(fault)["fault"]: fault for fault in describer.faults
-                if fault.time_us <= until_us and "fault" in fields_of(fault)}
+    injected = {
+        fields_of(fault)["fault"]: fault
+        for fault in describer.faults
+        if fault.time_us <= until_us and "fault" in fields_of(fault)
+    }
     for index, fault in injected.items():
         yield Variation(f"without {_fault_name(fault, describer)}", spec, index)
     workload = spec.workload or []

@@ -38,9 +38,12 @@ def explanation(
     """Return the fields of a violation in `results.json` that explain it."""
     passing = [PassingRun(one.variation.words, one.events) for one in experiments if one.outcome == PASSES]
     needed = {one.variation.without: one.outcome != FAILS for one in experiments if one.variation.without is not None}
-    return {**step_fields(causes.steps(violation, passing, needed)),
-            "experiments": [one.to_data() for one in experiments], "untried": untried,
-            "parting": causes.parting(violation, passing)}
+    return {
+        **step_fields(causes.steps(violation, passing, needed)),
+        "experiments": [one.to_data() for one in experiments],
+        "untried": untried,
+        "parting": causes.parting(violation, passing),
+    }
 
 
 def _trace(result: RunResult, until_us: int, budget: Budget) -> Trace | None:
@@ -64,7 +67,9 @@ def _experiments(
     describer, time_us = causes.past.describer, violation["time_us"]
     faults = {fields_of(fault).get("fault", -1) for fault in describer.faults if fault.time_us <= time_us}
     changes = list(variations(result.spec, describer, time_us))
-    tried = [try_variation(change, violation["rule"], faults, budget) if budget.left > 0 else None
-             for change in (changes if len(faults) <= MAX_FAULTS else ())]
+    tried = [
+        try_variation(change, violation["rule"], faults, budget) if budget.left > 0 else None
+        for change in (changes if len(faults) <= MAX_FAULTS else ())
+    ]
     experiments = [one for one in tried if one is not None]
     return experiments, len(changes) - len(experiments)

@@ -12,8 +12,14 @@ import fencepost
 
 #: The folders and files that are hashed, relative to the package.
 SOURCES = (
-    "harness/simulation", "harness/wire",
-    "histories/event.py", "histories/fault_traits.py", "histories/recorder.py", "model", "nemesis")
+    "harness/simulation",
+    "harness/wire",
+    "histories/event.py",
+    "histories/fault_traits.py",
+    "histories/recorder.py",
+    "model",
+    "nemesis",
+)
 
 
 @cache

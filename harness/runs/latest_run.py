@@ -9,8 +9,11 @@ from fencepost.histories.store import REPLAY, SPEC, UNFINISHED
 def stored_runs(store: Path) -> list[Path]:
     """Return the directories of complete runs, newest first. The list is empty if the store does not exist."""
     # The replay file is written last, just before the run becomes visible.
-    runs = [line.parent for line in store.glob(f"*/{REPLAY}")
-            if not line.parent.name.startswith(UNFINISHED) and (line.parent / SPEC).is_file()]
+    runs = [
+        line.parent
+        for line in store.glob(f"*/{REPLAY}")
+        if not line.parent.name.startswith(UNFINISHED) and (line.parent / SPEC).is_file()
+    ]
     return sorted(runs, key=lambda run: ((run / REPLAY).stat().st_mtime_ns, run.name), reverse=True)
 
 

@@ -26,8 +26,13 @@ def recheck(path: Path, excuses: bool | None = None, watch: ProgressListener = N
     gaps = [Gap(GapKind.DAMAGED, gap) for gap in _gaps(history) or _mismatch(path, history)]
     conclusion = conclude(header, history.events, results, gaps)
     report = verdict_report(conclusion, history.digest, header, history.events, results)
-    return {**report, "mode": header.get("mode"), "seed": header.get("seed"), "history": str(path),
-            "notes": history.notes}
+    return {
+        **report,
+        "mode": header.get("mode"),
+        "seed": header.get("seed"),
+        "history": str(path),
+        "notes": history.notes,
+    }
 
 
 def _gaps(history: History) -> list[str]:

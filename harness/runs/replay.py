@@ -96,8 +96,10 @@ def stored_execution(run_directory: Path, results: dict[str, Any]) -> Execution:
     from fencepost.harness.wire.recording import read_recording
 
     if not (run_directory / RECORDING).is_file():
-        raise InputError(f"{run_directory}: this run was stored without the application's records, so it cannot be "
-                         "repeated; `fencepost report` and `fencepost check` work without them")
+        raise InputError(
+            f"{run_directory}: this run was stored without the application's records, so it cannot be "
+            "repeated; `fencepost report` and `fencepost check` work without them"
+        )
     return WireExecution.replaying(read_recording(run_directory / RECORDING))
 
 
@@ -113,13 +115,18 @@ def stored_results(run_directory: Path) -> dict[str, Any]:
     if not isinstance(violations, list):
         raise InputError(f"{path}: violations is {violations!r:.60}; it must be a list")
     for number, one in enumerate(violations):
-        if not (isinstance(one, dict) and isinstance(one.get("rule"), str) and isinstance(one.get("message"), str)
-                and _is_count(one.get("time_us"))):
+        if not (
+            isinstance(one, dict)
+            and isinstance(one.get("rule"), str)
+            and isinstance(one.get("message"), str)
+            and _is_count(one.get("time_us"))
+        ):
             raise InputError(f"{path}: violation {number} must be an object with a rule, a message and a time_us")
         events = one.get("events") or []
         if not (isinstance(events, list) and all(map(_is_count, events))):
-            raise InputError(f"{path}: the events of violation {number} are {events!r:.60}; they must be a list of "
-                             "whole numbers")
+            raise InputError(
+                f"{path}: the events of violation {number} are {events!r:.60}; they must be a list of whole numbers"
+            )
     return results
 
 
@@ -160,9 +167,20 @@ def replay(run_directory: Path, watch: ProgressListener = NO_PROGRESS) -> Replay
         replayed = _line(events, difference)
     broken = next((violation.get("events") for violation in results.get("violations", [])), None)
     return Replay(
-        spec, len(events), digest(events) if refused is None else None, history.digest, difference, stored, replayed,
-        tuple(history.notes), model, refused, results, history.header,
-        [event for event in history.events if isinstance(broken, list) and event.index in broken][-LAST_EVENTS:])
+        spec,
+        len(events),
+        digest(events) if refused is None else None,
+        history.digest,
+        difference,
+        stored,
+        replayed,
+        tuple(history.notes),
+        model,
+        refused,
+        results,
+        history.header,
+        [event for event in history.events if isinstance(broken, list) and event.index in broken][-LAST_EVENTS:],
+    )
 
 
 def first_difference(stored: list[Event], replayed: list[Event]) -> int | None:
@@ -199,14 +217,14 @@ def moment(run_directory: Path, at: str, time_us: int | None, watch: ProgressLis
             return replayed
     known = [event for event in history.events if event.time_us <= time_us]
     return Moment(
-        time_us, why, state_at(history.header, known), history.header, known[-LAST_EVENTS:], is_replayed=False)
+        time_us, why, state_at(history.header, known), history.header, known[-LAST_EVENTS:], is_replayed=False
+    )
 
 
 def _replayed_moment(execution: Execution, time_us: int, why: str) -> Moment:
     execution.run_until(time_us)
     cluster = execution.cluster
-    return Moment(
-        cluster.now_us, why, cluster.describe(), execution.header, execution.recorder.events[-LAST_EVENTS:])
+    return Moment(cluster.now_us, why, cluster.describe(), execution.header, execution.recorder.events[-LAST_EVENTS:])
 
 
 def stop_as_stored(execution: Execution, results: dict[str, Any]) -> None:

@@ -135,8 +135,11 @@ class RunResult:
 
 
 def run(
-    spec: "RunSpec", *, until_failure: bool = False, until_rules: "Collection[str]" = (),
-        watch: ProgressListener = NO_PROGRESS
+    spec: "RunSpec",
+    *,
+    until_failure: bool = False,
+    until_rules: "Collection[str]" = (),
+    watch: ProgressListener = NO_PROGRESS,
 ) -> RunResult:
     """Run a spec and check its history.
 
@@ -192,8 +195,13 @@ def _run(spec: "RunSpec", until_failure: bool, until_rules: "Collection[str]", w
 
 
 def finish(
-    make: "Callable[..., R]", header: dict[str, Any], events: "Sequence[Event]", gaps: "Iterable[Gap]" = (), *,
-    results: list[Result] | None = None, watch: ProgressListener = NO_PROGRESS,
+    make: "Callable[..., R]",
+    header: dict[str, Any],
+    events: "Sequence[Event]",
+    gaps: "Iterable[Gap]" = (),
+    *,
+    results: list[Result] | None = None,
+    watch: ProgressListener = NO_PROGRESS,
 ) -> R:
     """Check a history and return the result. Every run ends here: simulated, real, or that of an application.
 
@@ -202,8 +210,15 @@ def finish(
     """
     results = check_events(header, events, watch) if results is None else results
     verdict, evidence, typed_gaps = conclude(header, events, results, gaps)
-    return make(header=header, events=events, results=results, verdict=verdict, evidence=evidence, gaps=typed_gaps,
-                coverage=partial(coverage, events))
+    return make(
+        header=header,
+        events=events,
+        results=results,
+        verdict=verdict,
+        evidence=evidence,
+        gaps=typed_gaps,
+        coverage=partial(coverage, events),
+    )
 
 
 def check_events(header: dict[str, Any], events: "Sequence[Event]", watch: ProgressListener) -> list[Result]:
@@ -227,7 +242,10 @@ def _drive(execution: Execution, until_us: int | None = None) -> Crash | None:
 
 
 def _result(
-    execution: Execution, results: list[Result] | None, crash: Crash | None, checker: OnlineChecker | None,
+    execution: Execution,
+    results: list[Result] | None,
+    crash: Crash | None,
+    checker: OnlineChecker | None,
     watch: ProgressListener = NO_PROGRESS,
 ) -> RunResult:
     # The cluster is full of cycles. Without its reference, the history is freed without the slow cycle collector.
@@ -236,9 +254,14 @@ def _result(
     if crash is None and not execution.finished and not any(result.violations for result in results or ()):
         gaps.append(Gap(GapKind.UNFINISHED, "the run was stopped before its end"))
     make = partial(
-        RunResult, execution.spec, kernel_events=execution.cluster.simulation.scheduler.events,
-        end_us=execution.cluster.now_us, crash=crash, away=partial(_downtime, execution.header, events),
-        stopped_at=len(events) if checker is not None and checker.failed else None)
+        RunResult,
+        execution.spec,
+        kernel_events=execution.cluster.simulation.scheduler.events,
+        end_us=execution.cluster.now_us,
+        crash=crash,
+        away=partial(_downtime, execution.header, events),
+        stopped_at=len(events) if checker is not None and checker.failed else None,
+    )
     return finish(make, execution.header, events, gaps, results=results, watch=watch)
 
 
@@ -247,8 +270,12 @@ def _downtime(header: dict[str, Any], events: "Sequence[Event]") -> OutageStats:
 
 
 def store_run(
-    result: RunResult, store: Path, not_modelled: "Sequence[str]" = (), name: str | None = None,
-    test: str | None = None, shrunk_from: str | None = None,
+    result: RunResult,
+    store: Path,
+    not_modelled: "Sequence[str]" = (),
+    name: str | None = None,
+    test: str | None = None,
+    shrunk_from: str | None = None,
 ) -> Path:
     """Write a run into the store and return its directory. The default name is that of the spec.
 
@@ -256,6 +283,7 @@ def store_run(
     shrunk_from: the digest of the run that this one was shrunk from.
     Raises StoreError.
     """
+
     def is_of_test(directory: Path) -> bool:
         try:
             results = read_json(run_file(directory, RESULTS))
@@ -281,18 +309,29 @@ def report(result: RunResult, not_modelled: "Sequence[str]" = ()) -> dict[str, A
     conclusion = Conclusion(result.verdict, result.evidence, result.gaps)
     data = verdict_report(conclusion, result.digest, result.header, result.events, result.results, result.explained)
     data = {
-        "verdict": data.pop("verdict"), "digest": data.pop("digest"), "mode": result.spec.mode,
-        "seed": result.spec.seed, "bugs": list(result.spec.bugs), **data,
-        "coverage": result.coverage.to_data(), "away": result.away.to_data(), "skipped": _skipped(result),
+        "verdict": data.pop("verdict"),
+        "digest": data.pop("digest"),
+        "mode": result.spec.mode,
+        "seed": result.spec.seed,
+        "bugs": list(result.spec.bugs),
+        **data,
+        "coverage": result.coverage.to_data(),
+        "away": result.away.to_data(),
+        "skipped": _skipped(result),
         "fenced": fenced_requests(result.header, result.events),
-        "not_modelled": list(not_modelled), "virtual_us": result.end_us, "kernel_events": result.kernel_events,
-        "judged": result.under_test(), "written_by": written_by(),
+        "not_modelled": list(not_modelled),
+        "virtual_us": result.end_us,
+        "kernel_events": result.kernel_events,
+        "judged": result.under_test(),
+        "written_by": written_by(),
     }
     if result.stopped_at is not None:
         data["stopped_at"] = result.stopped_at
     if result.crash is not None:
         data["crash"] = {
-            "error": result.crash.error, "where": result.crash.where, "time_us": result.crash.time_us,
+            "error": result.crash.error,
+            "where": result.crash.where,
+            "time_us": result.crash.time_us,
             "details": result.crash.details,
         }
     return data
@@ -304,8 +343,12 @@ def _skipped(result: RunResult) -> list[dict[str, Any]]:
 
 
 def verdict_report(
-    conclusion: Conclusion, digest_: str, header: dict[str, Any], events: "Sequence[Event]",
-    results: "Sequence[Result]", explained: dict[int, dict[str, Any]] | None = None,
+    conclusion: Conclusion,
+    digest_: str,
+    header: dict[str, Any],
+    events: "Sequence[Event]",
+    results: "Sequence[Result]",
+    explained: dict[int, dict[str, Any]] | None = None,
 ) -> dict[str, Any]:
     """Return the part of a report that any history has: verdict, violations, expected losses and checkers' notes.
 
@@ -322,26 +365,52 @@ def verdict_report(
             explained[place] = step_fields(causes.steps(violation) if is_new else [])
         violation.update(explained[place])
     excused = [
-        {"rule": excuse.rule, "checker": result.checker, "reason": excuse.reason, "message": excuse.message,
-         "events": list(excuse.events)}
-        for result in results for excuse in result.excused
+        {
+            "rule": excuse.rule,
+            "checker": result.checker,
+            "reason": excuse.reason,
+            "message": excuse.message,
+            "events": list(excuse.events),
+        }
+        for result in results
+        for excuse in result.excused
     ]
     checkers = [
-        {"checker": result.checker, "verdict": result.verdict, "counts": dict(result.counts),
-         "notes": list(result.notes)}
+        {
+            "checker": result.checker,
+            "verdict": result.verdict,
+            "counts": dict(result.counts),
+            "notes": list(result.notes),
+        }
         for result in results
     ]
-    return {"verdict": conclusion.verdict, "digest": digest_, "events": len(events), "violations": violations,
-            "excused": excused, "checkers": checkers, "evidence": conclusion.evidence.to_json(),
-            "gaps": [{"kind": gap.kind.value, "message": gap.message} for gap in conclusion.gaps]}
+    return {
+        "verdict": conclusion.verdict,
+        "digest": digest_,
+        "events": len(events),
+        "violations": violations,
+        "excused": excused,
+        "checkers": checkers,
+        "evidence": conclusion.evidence.to_json(),
+        "gaps": [{"kind": gap.kind.value, "message": gap.message} for gap in conclusion.gaps],
+    }
 
 
 def violations_of(results: "Sequence[Result]") -> list[dict[str, Any]]:
     """Return the violations as JSON data, the earliest first."""
     violations: list[dict[str, Any]] = [
-        {"rule": violation.rule, "checker": result.checker, "message": violation.message, "time_us": violation.time_us,
-         "node": violation.node, "key": violation.key, "events": list(violation.events)}
-        for result in results for violation in result.violations]
+        {
+            "rule": violation.rule,
+            "checker": result.checker,
+            "message": violation.message,
+            "time_us": violation.time_us,
+            "node": violation.node,
+            "key": violation.key,
+            "events": list(violation.events),
+        }
+        for result in results
+        for violation in result.violations
+    ]
     return sorted(violations, key=lambda violation: (violation["time_us"], violation["rule"]))
 
 

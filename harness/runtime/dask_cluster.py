@@ -89,8 +89,9 @@ class DaskCluster:
             versions = {}
             # This waits for every worker. Tasks compare the versions too, so a timeout leaves nothing unchecked.
             with cluster.asking(), contextlib.suppress(TimeoutError):
-                versions = cluster.client.run(pickle.loads, pickle.dumps(_Call(version, ())), on_error="return",
-                                              callback_timeout=_SILENCE_S)
+                versions = cluster.client.run(
+                    pickle.loads, pickle.dumps(_Call(version, ())), on_error="return", callback_timeout=_SILENCE_S
+                )
             cluster.watch_heartbeats()
             for worker, theirs in sorted(versions.items()):
                 if theirs != version() and not isinstance(theirs, OSError):  # that worker has just left
@@ -123,8 +124,11 @@ class DaskCluster:
             identity = self.client.sync(self.client.scheduler.identity, callback_timeout=2 * _ANSWER_S, **every)
         workers, known, self._watched = identity["workers"], self._heartbeats, now
         self._heartbeats = {
-            address: known[address] if known.get(address, (None,))[0] == worker["last_seen"]
-            else (worker["last_seen"], now) for address, worker in workers.items()}
+            address: known[address]
+            if known.get(address, (None,))[0] == worker["last_seen"]
+            else (worker["last_seen"], now)
+            for address, worker in workers.items()
+        }
         frozen = {address for address, (_, since) in self._heartbeats.items() if now >= since + silence_s}
         why = f"is frozen (no heartbeat for {silence_s:.0f} s)"
         if frozen and len(frozen) == len(workers):
@@ -149,8 +153,10 @@ class DaskCluster:
     def refusal(self, worker: str, theirs: object) -> InputError:
         """Return the error for a worker that has the version `theirs`, or that raised it."""
         has = theirs if isinstance(theirs, str) else f"no Fencepost, or another version ({_reason(theirs)})"
-        return InputError(f"{self._option}: {worker} has {has}, but this command has {self.version()}; install the "
-                          "same version on all workers, and restart them")
+        return InputError(
+            f"{self._option}: {worker} has {has}, but this command has {self.version()}; install the "
+            "same version on all workers, and restart them"
+        )
 
 
 class DaskPool:
@@ -223,7 +229,7 @@ class DaskPool:
         ready = list(islice(takewhile(lambda item: not isinstance(item, NotYet), items), free * self._items_per_task()))
         # Tasks are smaller if there are too few items for all workers.
         size = -(-len(ready) // free) if ready else 1
-        self._submit([ready[first:first + size] for first in range(0, len(ready), size)])
+        self._submit([ready[first : first + size] for first in range(0, len(ready), size)])
 
     def _items_per_task(self) -> int:
         item_s = self._cluster.item_s.get(self._task, _LONGEST_TASK_S)
@@ -233,12 +239,19 @@ class DaskPool:
         if not batches:
             return []
         version = self._cluster.version
-        calls = [pickle.dumps(_Call(_work, (version, version(), pickle.dumps((self._task, batch)))))
-                 for batch in batches]
+        calls = [
+            pickle.dumps(_Call(_work, (version, version(), pickle.dumps((self._task, batch))))) for batch in batches
+        ]
         with self._cluster.asking():
-            futures = list(self._cluster.client.map(
-                pickle.loads, calls, key=[next(self._keys) for _ in calls], pure=False,
-                workers=None if self._allowed is None else sorted(self._allowed)))
+            futures = list(
+                self._cluster.client.map(
+                    pickle.loads,
+                    calls,
+                    key=[next(self._keys) for _ in calls],
+                    pure=False,
+                    workers=None if self._allowed is None else sorted(self._allowed),
+                )
+            )
         self._outstanding.update(zip(futures, batches, strict=True))
         return futures
 
@@ -272,8 +285,9 @@ class DaskPool:
             # If a worker dies now, `gather` waits until another one has run its tasks. The next call gets them.
             with contextlib.suppress(TimeoutError):
                 client = self._cluster.client
-                results = client.sync(client.gather, finished, errors="skip",
-                                      callback_timeout=_ANSWER_S) if finished else []
+                results = (
+                    client.sync(client.gather, finished, errors="skip", callback_timeout=_ANSWER_S) if finished else []
+                )
                 answers += zip(finished, results, strict=True) if len(results) == len(finished) else ()
         return answers
 
@@ -322,18 +336,33 @@ def _client(address: str, jobs: int, stack: contextlib.ExitStack) -> Any:
     try:
         scheduler: Any = address
         if address == LOCAL:
-            stack.enter_context(dask.config.set({
-                "distributed.worker.profile.enabled": False, "distributed.admin.system-monitor.interval": "10s",
-                "distributed.admin.system-monitor.gil.enabled": False, "distributed.admin.tick.interval": "1s"}))
+            stack.enter_context(
+                dask.config.set(
+                    {
+                        "distributed.worker.profile.enabled": False,
+                        "distributed.admin.system-monitor.interval": "10s",
+                        "distributed.admin.system-monitor.gil.enabled": False,
+                        "distributed.admin.tick.interval": "1s",
+                    }
+                )
+            )
             with interrupts_ignored():
                 scheduler = distributed.LocalCluster(
-                    n_workers=jobs, threads_per_worker=1, host="127.0.0.1", dashboard_address=None, memory_limit=0,
-                    silence_logs=logging.CRITICAL + 1, scheduler_kwargs={"dashboard_address": "127.0.0.1:0"})
+                    n_workers=jobs,
+                    threads_per_worker=1,
+                    host="127.0.0.1",
+                    dashboard_address=None,
+                    memory_limit=0,
+                    silence_logs=logging.CRITICAL + 1,
+                    scheduler_kwargs={"dashboard_address": "127.0.0.1:0"},
+                )
             stack.callback(_close, scheduler)
         client = Client(scheduler, set_as_default=False)
     except Exception as error:
-        raise InputError(f"--dask {address}: the scheduler cannot be reached ({_reason(error)}); check the address, "
-                         "and Dask's TLS settings if it uses TLS") from None
+        raise InputError(
+            f"--dask {address}: the scheduler cannot be reached ({_reason(error)}); check the address, "
+            "and Dask's TLS settings if it uses TLS"
+        ) from None
     stack.callback(_close, client)
     return client
 

@@ -59,8 +59,10 @@ class ShellCommand:
         except (OSError, ValueError) as error:
             raise InputError(f"{self.option}: `sh` cannot be started with this command: {error}") from None
         if parsed.returncode:
-            raise InputError(f"{self.option}: `sh` cannot read the command; perhaps a quotation mark is not closed, "
-                             "or it has syntax that only bash knows")
+            raise InputError(
+                f"{self.option}: `sh` cannot read the command; perhaps a quotation mark is not closed, "
+                "or it has syntax that only bash knows"
+            )
 
     @property
     def placeholders(self) -> list[str]:
@@ -72,8 +74,14 @@ class ShellCommand:
         return ["sh", "-c", "--", _substituted(self.text, values)]
 
     def run(
-        self, values: Mapping[str, str], limit_s: float, *, environment: Mapping[str, str] | None = None,
-        keep_bytes: int = TAIL_BYTES, merges_output: bool = False, survives_interrupt: bool = False,
+        self,
+        values: Mapping[str, str],
+        limit_s: float,
+        *,
+        environment: Mapping[str, str] | None = None,
+        keep_bytes: int = TAIL_BYTES,
+        merges_output: bool = False,
+        survives_interrupt: bool = False,
     ) -> Finished:
         """Run the command without input. At the time limit it is killed with its children; otherwise they continue.
 
@@ -84,8 +92,13 @@ class ShellCommand:
         with tempfile.TemporaryFile() as stdout, tempfile.TemporaryFile() as stderr:
             try:
                 process = subprocess.Popen(
-                    self.words(values), env=environment, stdin=subprocess.DEVNULL, stdout=stdout,
-                    stderr=stdout if merges_output else stderr, process_group=0)
+                    self.words(values),
+                    env=environment,
+                    stdin=subprocess.DEVNULL,
+                    stdout=stdout,
+                    stderr=stdout if merges_output else stderr,
+                    process_group=0,
+                )
             except OSError as error:
                 return Finished(None, f"cannot be run: {error.strerror}")
             code = _wait(process, limit_s, survives_interrupt)

@@ -37,8 +37,11 @@ class BugReproduction:
         bug = all_bugs()[bug_id]
         needed = dict(bug.kafka_config) if bug.patches else {}
         return replace(
-            self.run, bugs=(), properties={**needed, **self.run.properties},
-            consumer_properties={**dict(bug.consumer_properties), **self.run.consumer_properties})
+            self.run,
+            bugs=(),
+            properties={**needed, **self.run.properties},
+            consumer_properties={**dict(bug.consumer_properties), **self.run.consumer_properties},
+        )
 
 
 def bug_reproduction(bug_id: str) -> BugReproduction:

@@ -42,14 +42,19 @@ def with_stored_run(
     stored_kind = TRANSACTIONS if uses_transactions(stored) else PLAIN
     changes: dict[str, Any] = {
         "workload_kind": given.workload_kind or stored_kind,
-        "seed": given.seed if has_seed else stored.seed, "bugs": given.bugs or (stored.bugs if same_mode else ()),
-        "excuses": given.excuses and stored.excuses, "duration_us": duration_us}
+        "seed": given.seed if has_seed else stored.seed,
+        "bugs": given.bugs or (stored.bugs if same_mode else ()),
+        "excuses": given.excuses and stored.excuses,
+        "duration_us": duration_us,
+    }
     if not same_mode or (has_cluster and _cluster(with_required_quorum(given)) != _cluster(stored)):
         return replace(given, **changes), [
-            f"{source}: the options describe another cluster, so this is another run with the stored faults"]
+            f"{source}: the options describe another cluster, so this is another run with the stored faults"
+        ]
     if not given.consumer_properties.items() <= stored.consumer_properties.items():
         return replace(_with_consumers(stored, given.consumer_properties), **changes, workload=None), [
-            another_run(source, "--consumer-property")]
+            another_run(source, "--consumer-property")
+        ]
     if duration_us != stored.duration_us or changes["workload_kind"] != stored_kind:
         option = "--duration" if duration_us != stored.duration_us else "--workload"
         return replace(stored, **changes, workload=None), [another_run(source, option)]
@@ -68,8 +73,11 @@ def _with_consumers(stored: RunSpec, given: dict[str, str]) -> RunSpec:
     """
     generated = {name for name in stored.consumer_properties if stored.sources.get(name) == GENERATED}
     own = {name: value for name, value in stored.consumer_properties.items() if name not in generated}
-    return replace(stored, consumer_properties=own | given,
-                   sources={name: origin for name, origin in stored.sources.items() if name not in generated})
+    return replace(
+        stored,
+        consumer_properties=own | given,
+        sources={name: origin for name, origin in stored.sources.items() if name not in generated},
+    )
 
 
 def with_generated_faults(generating: RunSpec, faults: list[dict[str, Any]], source: str) -> tuple[RunSpec, list[str]]:
@@ -84,11 +92,21 @@ def with_generated_faults(generating: RunSpec, faults: list[dict[str, Any]], sou
     is_own = any(fault in (spec.faults or ()) for fault in faults)
     return replace(spec, faults=faults), [] if is_own else [
         f"{source}: seed {spec.seed} with these options generates other faults, so this may be another run than the "
-        "one they are from; give that run's whole spec.json to repeat it"]
+        "one they are from; give that run's whole spec.json to repeat it"
+    ]
 
 
 def _cluster(spec: RunSpec) -> RunSpec:
     """Return the part of a spec that describes the cluster and its clients."""
     return replace(
-        spec, seed=0, duration_us=1, bugs=(), excuses=True, workload=None, faults=None, steady=False, sources={},
-        workload_kind="")
+        spec,
+        seed=0,
+        duration_us=1,
+        bugs=(),
+        excuses=True,
+        workload=None,
+        faults=None,
+        steady=False,
+        sources={},
+        workload_kind="",
+    )

@@ -197,8 +197,13 @@ def run_seed(item: Item) -> SeedOutcome:
         raise
     except Exception as error:
         where = traceback.extract_tb(error.__traceback__)[-1]
-        return SeedOutcome(item[1], "unknown", trouble=(
-            f"fencepost crashed: {type(error).__name__}: {error} in {Path(where.filename).name} line {where.lineno}"))
+        return SeedOutcome(
+            item[1],
+            "unknown",
+            trouble=(
+                f"fencepost crashed: {type(error).__name__}: {error} in {Path(where.filename).name} line {where.lineno}"
+            ),
+        )
 
 
 def _run_seed(config: CampaignConfig, seed: int, parents: Parents) -> SeedOutcome:
@@ -217,10 +222,18 @@ def _run_seed(config: CampaignConfig, seed: int, parents: Parents) -> SeedOutcom
     if not config.search_only or result.verdict != "valid":
         data = report(result, config.not_modelled)
         outcome = replace(
-            outcome, digest=result.digest, violations=data["violations"], excused=data["excused"],
-            coverage=result.coverage, kernel_events=result.kernel_events, virtual_us=result.end_us, away=result.away)
+            outcome,
+            digest=result.digest,
+            violations=data["violations"],
+            excused=data["excused"],
+            coverage=result.coverage,
+            kernel_events=result.kernel_events,
+            virtual_us=result.end_us,
+            away=result.away,
+        )
         is_failure = result.verdict == "invalid" or (
-            result.verdict == "unknown" and not config.is_left_out(outcome.trouble))
+            result.verdict == "unknown" and not config.is_left_out(outcome.trouble)
+        )
         if (is_failure or config.keep == "all") and config.is_remote:
             outcome.result = result
         elif is_failure or config.keep == "all":

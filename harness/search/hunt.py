@@ -48,16 +48,33 @@ class Hunted:
     def to_data(self) -> dict[str, Any]:
         """Return the object that `--json` prints."""
         return {
-            "bug": self.bug.bug_id, "mode": self.mode, "found": self.rule is not None, "rule": self.rule,
-            "runs": self.runs, "cpu_seconds": round(self.cpu_seconds, 3), "interrupted": self.interrupted,
-            "unstored": list(self.unstored), "searches": list(self.searches), "needs": list(self.bug.needs),
-            "shrunk": None if self.shrunk is None else self.shrunk.to_data()}
+            "bug": self.bug.bug_id,
+            "mode": self.mode,
+            "found": self.rule is not None,
+            "rule": self.rule,
+            "runs": self.runs,
+            "cpu_seconds": round(self.cpu_seconds, 3),
+            "interrupted": self.interrupted,
+            "unstored": list(self.unstored),
+            "searches": list(self.searches),
+            "needs": list(self.bug.needs),
+            "shrunk": None if self.shrunk is None else self.shrunk.to_data(),
+        }
 
 
 def hunt(
-    bugs: Sequence[KnownBug], jobs: int, store: Path, budget_seconds: float, searching: Callable[[KnownBug], Progress],
-    shrinking: Callable[[Shrinker], None], *, guided: bool = False, mode: str = "kraft",
-    first_seeds: Sequence[int] = (0,), most_runs: int | None = None, shrinks: bool = True,
+    bugs: Sequence[KnownBug],
+    jobs: int,
+    store: Path,
+    budget_seconds: float,
+    searching: Callable[[KnownBug], Progress],
+    shrinking: Callable[[Shrinker], None],
+    *,
+    guided: bool = False,
+    mode: str = "kraft",
+    first_seeds: Sequence[int] = (0,),
+    most_runs: int | None = None,
+    shrinks: bool = True,
     workload_kind: str = "",
     make_pool: MakePool = Pool,
 ) -> Iterator[Hunted]:
@@ -68,14 +85,28 @@ def hunt(
     most_runs: the maximum number of runs of each search. workload_kind: instead of the one that the bug needs.
     """
     for bug in bugs:
-        spec = RunSpec(seed=0, mode=mode if bug.mode == "any" else bug.mode, bugs=(bug.bug_id,),
-                       draws_cluster=True, draw_from=",".join((ALL, *bug.faults)),
-                       workload_kind=workload_kind or bug.workload)
+        spec = RunSpec(
+            seed=0,
+            mode=mode if bug.mode == "any" else bug.mode,
+            bugs=(bug.bug_id,),
+            draws_cluster=True,
+            draw_from=",".join((ALL, *bug.faults)),
+            workload_kind=workload_kind or bug.workload,
+        )
         searches: list[Campaign] = []
         for first in first_seeds:
             config = CampaignConfig(
-                spec, first, most_runs or _MAX_SEEDS, jobs, store, True, sought=bug.rules, guided=guided,
-                search_only=True, time_limit_s=budget_seconds)
+                spec,
+                first,
+                most_runs or _MAX_SEEDS,
+                jobs,
+                store,
+                True,
+                sought=bug.rules,
+                guided=guided,
+                search_only=True,
+                time_limit_s=budget_seconds,
+            )
             searches.append(run_campaign(config, searching(bug), make_pool=make_pool))
             if searches[-1].interrupted:
                 break
@@ -84,8 +115,9 @@ def hunt(
         left_seconds = max(1.0, budget_seconds - (campaign.ended - campaign.started))
         hunted = _hunted(bug, campaign, left_seconds, shrinking if shrinks else None)
         lost = [search.stopped for search in searches if search.interrupted and search.stopped != "interrupted"]
-        unstored = dict.fromkeys((*hunted.unstored, *filter(None, lost),
-                                  *(line for search in searches for line in search.unstored)))
+        unstored = dict.fromkeys(
+            (*hunted.unstored, *filter(None, lost), *(line for search in searches for line in search.unstored))
+        )
         yield replace(hunted, unstored=tuple(unstored), searches=tuple(map(_runs_to_find, searches)))
         if hunted.interrupted:
             return
@@ -103,8 +135,7 @@ def _hunted(
     runs = _runs_to_find(campaign)
     cpu_seconds = campaign.cpu_seconds
     if runs is None:
-        return Hunted(bug, mode, campaign.done, cpu_seconds, None, None, campaign.interrupted,
-                      tuple(campaign.unstored))
+        return Hunted(bug, mode, campaign.done, cpu_seconds, None, None, campaign.interrupted, tuple(campaign.unstored))
     rule = campaign.sought_rules(campaign.found()[0])[0]
     shrunk, interrupted = None, campaign.interrupted
     if shrinking is not None and not interrupted:
@@ -119,6 +150,9 @@ def medians(hunted: Sequence[Hunted]) -> dict[str, float | None] | None:
     found = [one for one in hunted if one.rule is not None]
     sizes = [one.shrunk.after for one in found if one.shrunk is not None]
     figures: dict[str, list[float]] = {
-        "runs": [one.runs for one in found], "cpu_seconds": [round(one.cpu_seconds, 3) for one in found],
-        "faults": [size.faults for size in sizes], "operations": [size.operations for size in sizes]}
+        "runs": [one.runs for one in found],
+        "cpu_seconds": [round(one.cpu_seconds, 3) for one in found],
+        "faults": [size.faults for size in sizes],
+        "operations": [size.operations for size in sizes],
+    }
     return {name: median(values) if values else None for name, values in figures.items()} if found else None

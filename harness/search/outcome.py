@@ -53,21 +53,31 @@ class SeedOutcome:
     def to_data(self) -> dict[str, Any]:
         """Return JSON data without `spec` and `result`."""
         away = self.away
-        lengths_us = {what: {fault: list(counts.items()) for fault, counts in by_fault.items()}
-                      for what, by_fault in away.lengths_us.items()}
+        lengths_us = {
+            what: {fault: list(counts.items()) for fault, counts in by_fault.items()}
+            for what, by_fault in away.lengths_us.items()
+        }
         data = _fields(self)
         del data["text"]
-        return {**data, "spec": None, "result": None, "coverage": _fields(self.coverage),
-                "away": [lengths_us, list(map(_fields, away.worst.values()))]}
+        return {
+            **data,
+            "spec": None,
+            "result": None,
+            "coverage": _fields(self.coverage),
+            "away": [lengths_us, list(map(_fields, away.worst.values()))],
+        }
 
     @classmethod
     def from_data(cls, data: dict[str, Any]) -> "SeedOutcome":
         """The inverse of `to_data`. Raises LookupError, TypeError, ValueError or AttributeError for other data."""
         lengths_us, worst = data["away"]
         away = OutageStats(
-            {what: {fault: dict(counts) for fault, counts in by_fault.items()}
-             for what, by_fault in lengths_us.items()},
-            {outage["what"]: Outage(**outage) for outage in worst})
+            {
+                what: {fault: dict(counts) for fault, counts in by_fault.items()}
+                for what, by_fault in lengths_us.items()
+            },
+            {outage["what"]: Outage(**outage) for outage in worst},
+        )
         return cls(**{**data, "coverage": Coverage(**data["coverage"]), "away": away, "states": tuple(data["states"])})
 
 

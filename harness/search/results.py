@@ -147,14 +147,19 @@ class Campaign:
             named = [name for name in map(str.strip, config.spec.draw_from.split(",")) if name in KINDS]
             missing = [name for name in named if name not in injected]
             if missing or not injected:
-                evidence.gap(f"no run injected {joined(missing) if missing else 'a fault'}; try more seeds, a longer "
-                             "--duration or another cluster (--verbose says why faults were skipped)")
+                evidence.gap(
+                    f"no run injected {joined(missing) if missing else 'a fault'}; try more seeds, a longer "
+                    "--duration or another cluster (--verbose says why faults were skipped)"
+                )
         return evidence
 
     def runs_words(self, noun: str = "run") -> str:
         """Return "12 of 60 runs", or "12 runs" if only time limits the campaign."""
-        return count(self.done, noun) if self.config.seeds == UNLIMITED else (
-            f"{self.done} of {count(self.config.seeds, noun)}")
+        return (
+            count(self.done, noun)
+            if self.config.seeds == UNLIMITED
+            else (f"{self.done} of {count(self.config.seeds, noun)}")
+        )
 
     @property
     def seeds(self) -> int:

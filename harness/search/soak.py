@@ -147,13 +147,19 @@ _ALLOWED: dict[str, tuple[Callable[[Any], bool], str]] = {
 
 def next_seed(ledger: Ledger, mode: str) -> int:
     """Return the seed after the highest that was run in that mode."""
-    return max(
-        (batch.first + batch.seeds for batch in ledger.batches if batch.mode == mode), default=FIRST_SEED)
+    return max((batch.first + batch.seeds for batch in ledger.batches if batch.mode == mode), default=FIRST_SEED)
 
 
 def soak(
-    path: Path, mode: str, seeds: int, jobs: int, store: Path, progress: Progress,
-    duration_us: int = DEFAULT_DURATION_US, workload_kind: str = "", make_pool: MakePool = Pool,
+    path: Path,
+    mode: str,
+    seeds: int,
+    jobs: int,
+    store: Path,
+    progress: Progress,
+    duration_us: int = DEFAULT_DURATION_US,
+    workload_kind: str = "",
+    make_pool: MakePool = Pool,
 ) -> Iterator[tuple[Campaign, SeedRange, bool]]:
     """Run the next seeds in batches. Yield each campaign, its batch, and whether the batch was written to the log.
 
@@ -188,10 +194,17 @@ def soak(
 def _batch_of(campaign: Campaign, commit: str) -> SeedRange:
     config = campaign.config
     return SeedRange(
-        commit, config.spec.mode, config.first, campaign.done,
+        commit,
+        config.spec.mode,
+        config.first,
+        campaign.done,
         {verdict: campaign.count(verdict) for verdict in ("valid", "invalid", "unknown")},
-        [outcome.seed for outcome in campaign.all_outcomes() if outcome.verdict != "valid"], campaign.digest,
-        dict(campaign.expected_losses), config.spec.duration_us, config.spec.workload_kind)
+        [outcome.seed for outcome in campaign.all_outcomes() if outcome.verdict != "valid"],
+        campaign.digest,
+        dict(campaign.expected_losses),
+        config.spec.duration_us,
+        config.spec.workload_kind,
+    )
 
 
 def _append(path: Path, batch: SeedRange) -> None:

@@ -25,8 +25,12 @@ def store_campaign(campaign: Campaign) -> Path:
     config = campaign.config
     name = f"campaign-{config.spec.name.rpartition('-')[0]}-{config.first}-to-{config.first + campaign.seeds - 1}"
     summary = {
-        "format": FORMAT, "written_by": written_by(), "options": {**options(config), "seeds": campaign.seeds},
-        "verdict": campaign.verdict, "digest": campaign.digest, "stopped": campaign.stopped,
+        "format": FORMAT,
+        "written_by": written_by(),
+        "options": {**options(config), "seeds": campaign.seeds},
+        "verdict": campaign.verdict,
+        "digest": campaign.digest,
+        "stopped": campaign.stopped,
         "seeds": StreamedArray(lambda: map(_seed_data, campaign.all_outcomes())),
     }
 
@@ -35,15 +39,23 @@ def store_campaign(campaign: Campaign) -> Path:
             earlier = read_json(path) if path.stat().st_size <= _MOST_READ_BYTES else None
         except (InputError, OSError):
             return False
-        return (isinstance(earlier, dict) and earlier.get("options") == summary["options"]
-                and len(earlier.get("seeds", ())) <= campaign.done)
+        return (
+            isinstance(earlier, dict)
+            and earlier.get("options") == summary["options"]
+            and len(earlier.get("seeds", ())) <= campaign.done
+        )
 
     return store_summary(config.store, name, summary, is_earlier)
 
 
 def _seed_data(outcome: SeedOutcome) -> dict[str, Any]:
-    return {"seed": outcome.seed, "verdict": outcome.verdict, "digest": outcome.digest,
-            "run_directory": outcome.run_directory, "coverage": outcome.coverage.to_data()}
+    return {
+        "seed": outcome.seed,
+        "verdict": outcome.verdict,
+        "digest": outcome.digest,
+        "run_directory": outcome.run_directory,
+        "coverage": outcome.coverage.to_data(),
+    }
 
 
 def options(config: CampaignConfig) -> dict[str, Any]:
@@ -51,6 +63,12 @@ def options(config: CampaignConfig) -> dict[str, Any]:
     spec = config.spec.to_data()
     del spec["seed"]
     return {
-        "first": config.first, "seeds": config.seeds, "until_failure": config.until_failure,
-        "sought": list(config.sought), "guided": config.guided, "keep": config.keep,
-        "draw_from": config.spec.draw_from, "spec": spec}
+        "first": config.first,
+        "seeds": config.seeds,
+        "until_failure": config.until_failure,
+        "sought": list(config.sought),
+        "guided": config.guided,
+        "keep": config.keep,
+        "draw_from": config.spec.draw_from,
+        "spec": spec,
+    }

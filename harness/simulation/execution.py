@@ -71,21 +71,36 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
     if workload is None:
         factor = min(config.kafka.default_replication_factor, spec.shape.brokers)
         workload = generate_workload(
-            Stream(spec.seed, "workload"), spec.shape, config.kafka, config.client, times, spec.topic_config,
-            spec.draws_cluster)
+            Stream(spec.seed, "workload"),
+            spec.shape,
+            config.kafka,
+            config.client,
+            times,
+            spec.topic_config,
+            spec.draws_cluster,
+        )
         if spec.mode == "migration":
             workload += generate_client_settings(Stream(spec.seed, "client settings"), spec.shape.clients, times)
             workload.sort(key=lambda operation: operation["at_us"])
         if spec.faults is None or spec.draws_cluster:  # a stored schedule keeps the workload of its seed
             workload = with_life_cycles(
-                workload, Stream(spec.seed, "lives"), spec.shape.clients, factor, not config.consumer.is_used, times)
+                workload, Stream(spec.seed, "lives"), spec.shape.clients, factor, not config.consumer.is_used, times
+            )
             if config.client.configures_groups:
                 workload = with_member_lives(
-                    workload, Stream(spec.seed, "members"), spec.shape.clients, config, times, _may_mix(spec, config))
+                    workload, Stream(spec.seed, "members"), spec.shape.clients, config, times, _may_mix(spec, config)
+                )
         if uses_transactions(spec):
             workload = with_transactions(
-                workload, Stream(spec.seed, "transactions"), spec.shape.clients, factor, config, times,
-                spec.consumer_properties.get("isolation.level"), 2 if spec.workload_kind == TRANSACTIONS else 1)
+                workload,
+                Stream(spec.seed, "transactions"),
+                spec.shape.clients,
+                factor,
+                config,
+                times,
+                spec.consumer_properties.get("isolation.level"),
+                2 if spec.workload_kind == TRANSACTIONS else 1,
+            )
         workload = keeping_placement(workload, spec.shape, spec.assignments)
         if given_producer_properties(spec):
             workload = sent_as_configured(workload, config.producer)
@@ -108,12 +123,14 @@ def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Fa
     topics = [f"{topic}-{index}" for topic in TOPICS for index in range(PARTITIONS)]
     on_zookeeper = spec.mode == "zk" or (spec.mode == "migration" and spec.seed % 2 == 0)
     return FaultTiming(
-        begin_us=times.faults_us, end_us=times.heal_us,
+        begin_us=times.faults_us,
+        end_us=times.heal_us,
         fetch_timeout_us=kafka.controller_quorum_fetch_timeout_us,
-        session_timeout_us=(
-            config.zookeeper_session_timeout_us if on_zookeeper else kafka.broker_session_timeout_us),
-        replica_lag_us=kafka.replica_lag_time_max_us, client_session_us=config.client.session_timeout_us,
-        partitions=(*topics, *offsets), quorum="zookeepers" if on_zookeeper else "controllers",
+        session_timeout_us=(config.zookeeper_session_timeout_us if on_zookeeper else kafka.broker_session_timeout_us),
+        replica_lag_us=kafka.replica_lag_time_max_us,
+        client_session_us=config.client.session_timeout_us,
+        partitions=(*topics, *offsets),
+        quorum="zookeepers" if on_zookeeper else "controllers",
         is_migration=spec.mode == "migration",
         request_timeout_us=kafka.request_timeout_us if on_zookeeper else kafka.controller_socket_timeout_us,
         sync_limit_us=config.zookeeper.tick_time_us * config.zookeeper.sync_limit_ticks,
@@ -127,12 +144,29 @@ def make_cluster(spec: RunSpec, config: EffectiveConfig, recorder: Recorder) -> 
     composer, world = composer_with(spec.bugs, spec.mode), physics(spec.profile, spec.steady)
     if spec.mode == "zk":
         return ZkCluster(
-            spec.seed, spec.shape, config.kafka, config.client, config.zookeeper, config.consumer, world,
-            composer, recorder)
+            spec.seed,
+            spec.shape,
+            config.kafka,
+            config.client,
+            config.zookeeper,
+            config.consumer,
+            world,
+            composer,
+            recorder,
+        )
     if spec.mode == "migration":
         return MigrationCluster(
-            spec.seed, spec.shape, config.kafka, config.client, config.zookeeper, config.consumer, world,
-            composer, recorder, spec.duration_us)
+            spec.seed,
+            spec.shape,
+            config.kafka,
+            config.client,
+            config.zookeeper,
+            config.consumer,
+            world,
+            composer,
+            recorder,
+            spec.duration_us,
+        )
     return KRaftCluster(spec.seed, spec.shape, config.kafka, config.client, world, composer, recorder)
 
 
@@ -193,8 +227,7 @@ class Execution:
         final_us, end_us = self._final_us, self._final_us + self.phases.end_us - self.phases.final_us
         while cluster.now_us < time_us and not self.is_over:
             since_check_us = (cluster.now_us - final_us) % _END_CHECK_US
-            if cluster.now_us >= end_us or (
-                    since_check_us == 0 and all(client.idle for client in cluster.clients)):
+            if cluster.now_us >= end_us or (since_check_us == 0 and all(client.idle for client in cluster.clients)):
                 self.finished = True
                 cluster.observe_derived_state()
                 self.recorder.fault(cluster.now_us, "quiet-end", None, cluster.describe())
@@ -216,7 +249,8 @@ class Execution:
         if members and not have_converged(members, state, cluster.partitions()):
             return
         remaining = brought_forward(
-            [without_load(client.remaining, self._stale_us) for client in clients], now_us, self._pause_us)
+            [without_load(client.remaining, self._stale_us) for client in clients], now_us, self._pause_us
+        )
         final_us = max((operation["at_us"] for operations in remaining for operation in operations), default=now_us)
         if final_us >= self._final_us:
             return
@@ -262,9 +296,14 @@ class Execution:
     def _header(self, config: EffectiveConfig) -> dict[str, Any]:
         spec = self.spec
         return {
-            "mode": spec.mode, "seed": spec.seed, "profile": spec.profile, **self.cluster.header(),
-            "properties": config.properties, "topic_config": spec.topic_config,
-            "consumer_config": config.consumer_properties, "excuses": spec.excuses,
+            "mode": spec.mode,
+            "seed": spec.seed,
+            "profile": spec.profile,
+            **self.cluster.header(),
+            "properties": config.properties,
+            "topic_config": spec.topic_config,
+            "consumer_config": config.consumer_properties,
+            "excuses": spec.excuses,
             "recovery_us": recovery_us(spec.mode, config),
             **({"times_divided_by": SHORTENED_BY} if spec.profile == SHORTENED else {}),
             **({"producer_properties": {"acks": config.producer.acks}} if given_producer_properties(spec) else {}),

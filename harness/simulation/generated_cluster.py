@@ -49,7 +49,10 @@ _CHOICES: dict[str, tuple[tuple[str, ...], int]] = {
     "offsets.retention.check.interval.ms": (("200", "500", "2000"), 2),
 }
 _CHOICES_BY_MODE: dict[str, dict[str, tuple[tuple[str, ...], int]]] = {
-    "kraft": {_ELR_SETTING: (("true",), 6)}, "zk": {"inter.broker.protocol.version": (("2.6",), 6)}, "migration": {}}
+    "kraft": {_ELR_SETTING: (("true",), 6)},
+    "zk": {"inter.broker.protocol.version": (("2.6",), 6)},
+    "migration": {},
+}
 #: A seed changes one in this many of the timeouts and sizes.
 _ONE_IN = (2, 4, 8)
 _COMPACTS_ONE_IN, _VARIES_PRODUCERS_ONE_IN = 3, 4
@@ -118,9 +121,13 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
         consumers, coordinators = with_group_settings(spec.seed, spec.mode, consumers, fixed)
         servers |= coordinators
     return replace(
-        spec, properties=servers | spec.properties, consumer_properties=consumers | spec.consumer_properties,
-        producer_properties=producers | spec.producer_properties, zookeeper_properties=ensemble,
-        sources=dict.fromkeys((*servers, *consumers, *producers, *ensemble), GENERATED))
+        spec,
+        properties=servers | spec.properties,
+        consumer_properties=consumers | spec.consumer_properties,
+        producer_properties=producers | spec.producer_properties,
+        zookeeper_properties=ensemble,
+        sources=dict.fromkeys((*servers, *consumers, *producers, *ensemble), GENERATED),
+    )
 
 
 def _transaction_settings(rng: Stream, needed: dict[str, str]) -> dict[str, str]:

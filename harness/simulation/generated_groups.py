@@ -16,8 +16,10 @@ _CONSUMER_ONE_IN, _CLASSIC_ONE_IN = 4, 5
 _ASSIGNORS = (("CooperativeSticky", 5), ("Range", 2), ("Sticky", 1), ("RoundRobin", 1))
 #: In the times of the campaign profile.
 _SERVER_RANGES: Ranges = {
-    "group.consumer.session.timeout.ms": (1200, 4500), "group.consumer.heartbeat.interval.ms": (150, 500),
-    "group.consumer.assignment.interval.ms": (1, 400)}
+    "group.consumer.session.timeout.ms": (1200, 4500),
+    "group.consumer.heartbeat.interval.ms": (150, 500),
+    "group.consumer.assignment.interval.ms": (1, 400),
+}
 #: In Kafka's times, because the profile shortens the settings of clients.
 _CONSUMER_RANGES: Ranges = {"max.poll.interval.ms": (15_000, 40_000), "auto.commit.interval.ms": (1000, 20_000)}
 

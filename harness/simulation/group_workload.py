@@ -92,8 +92,10 @@ class _MemberLives:
         return [self._member(at_us, client, "subscribe", topics=self._topics())]
 
     def absence(self, at_us: int, client: int) -> Operations:
-        return [self._member(at_us, client, "unsubscribe", keep=True),
-                self._member(at_us + self._gap_us(), client, "poll")]
+        return [
+            self._member(at_us, client, "unsubscribe", keep=True),
+            self._member(at_us + self._gap_us(), client, "poll"),
+        ]
 
     def stall(self, at_us: int, client: int) -> Operations:
         longest_us = min(self._client.max_poll_interval_us * 3 // 2, self._heal_us - at_us)
@@ -107,12 +109,21 @@ class _MemberLives:
 
     def visit(self, at_us: int, client: int) -> Operations:
         visitor = {"group": self._rng.choice(GROUPS), "instance": None, "second_consumer": True}
-        return [self._member(at_us, client, "subscribe", topics=self._topics(), restart="leave", **visitor),
-                self._member(at_us + self._gap_us(), client, "unsubscribe", **visitor)]
+        return [
+            self._member(at_us, client, "subscribe", topics=self._topics(), restart="leave", **visitor),
+            self._member(at_us + self._gap_us(), client, "unsubscribe", **visitor),
+        ]
 
     def growth(self, at_us: int, client: int) -> Operations:
-        return [{"at_us": at_us, "client": client, "f": "create-partitions", "key": self._rng.choice(EXTRA_TOPICS),
-                 "count": PARTITIONS}]
+        return [
+            {
+                "at_us": at_us,
+                "client": client,
+                "f": "create-partitions",
+                "key": self._rng.choice(EXTRA_TOPICS),
+                "count": PARTITIONS,
+            }
+        ]
 
     def roll(self, at_us: int, client: int) -> Operations:
         group = membership(client)["group"]

@@ -22,13 +22,18 @@ def generate_invalid_requests(
     topic, min_isr = {"f": "create-topic", "key": "impossible", "configs": {}}, "min.insync.replicas"
     one = {"partitions": 1, "replication_factor": 1}
     requests: tuple[dict[str, Any], ...] = (
-        {**topic, **one, "key": "not/a/topic"}, {**topic, **one, "partitions": 0},
-        {**topic, **one, "replication_factor": 0}, {**topic, **one, "replication_factor": _TOO_MANY},
+        {**topic, **one, "key": "not/a/topic"},
+        {**topic, **one, "partitions": 0},
+        {**topic, **one, "replication_factor": 0},
+        {**topic, **one, "replication_factor": _TOO_MANY},
         {**topic, **one, "configs": {min_isr: "0"}},
         {"f": "alter-config", "key": rng.choice(topics), "name": min_isr, "value": "0"},
-        *({"f": "reassign", "key": f"{rng.choice(topics)}-0", "replicas": replicas}
-          for replicas in ([], [brokers[0], brokers[0]], [_NO_BROKER])),
+        *(
+            {"f": "reassign", "key": f"{rng.choice(topics)}-0", "replicas": replicas}
+            for replicas in ([], [brokers[0], brokers[0]], [_NO_BROKER])
+        ),
     )
     return [
         {"at_us": rng.between(begin_us, end_us - 1), "client": rng.below(clients), **rng.choice(requests)}
-        for _ in range(rng.between(1, 4))]
+        for _ in range(rng.between(1, 4))
+    ]

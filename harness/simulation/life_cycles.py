@@ -35,7 +35,11 @@ class LifeCycles:
     """
 
     def __init__(
-        self, rng: Stream, clients: int, replication_factor: int, uses_coordinator: bool,
+        self,
+        rng: Stream,
+        clients: int,
+        replication_factor: int,
+        uses_coordinator: bool,
         partitions: Sequence[list[Any]],
     ) -> None:
         self._rng = rng
@@ -53,8 +57,15 @@ class LifeCycles:
     def by_kind(self) -> dict[str, Callable[[], Operations]]:
         """Return the life cycle of each kind of object. Each call of one returns a new life."""
         return {
-            "topic": self.topic, "settings": self.settings, "acls": self.acls, "quotas": self.quotas,
-            "credentials": self.credentials, "offsets": self.offsets, "group": self.group, "producer": self.producer}
+            "topic": self.topic,
+            "settings": self.settings,
+            "acls": self.acls,
+            "quotas": self.quotas,
+            "credentials": self.credentials,
+            "offsets": self.offsets,
+            "group": self.group,
+            "producer": self.producer,
+        }
 
     # --- collections of entries -----------------------------------------------------------------------------------
 
@@ -76,14 +87,14 @@ class LifeCycles:
         life = self._life_of(self._offset_entries(self._topic))
         if not life or self._rng.chance(1, 2):
             return life
-        return [*life[:self._rng.between(1, len(life))], {"f": "delete-group", "group": NAME}]
+        return [*life[: self._rng.between(1, len(life))], {"f": "delete-group", "group": NAME}]
 
     def _life_of(self, entries: Sequence[Entry]) -> Operations:
         """Return writes that set the first entries, change one, and remove them all in any order."""
         if not entries:
             return []
         rng = self._rng
-        used = entries[:rng.between(1, len(entries))]
+        used = entries[: rng.between(1, len(entries))]
         changed = rng.sample(used, rng.below(2))
         return [*(write() for write, _ in (*used, *changed)), *(removal for _, removal in rng.shuffled(used))]
 
@@ -103,13 +114,19 @@ class LifeCycles:
         acls = [
             {"key": resource, "principal": principal, "operation": allowed, "permission": permission}
             for principal, allowed, permission in (
-                ("User:*", "ALL", "ALLOW"), (client, operation, "ALLOW"), (client, operation, "DENY"))]
+                ("User:*", "ALL", "ALLOW"),
+                (client, operation, "ALLOW"),
+                (client, operation, "DENY"),
+            )
+        ]
         return [(partial(dict, acl, f="create-acl"), {**acl, "f": "delete-acl"}) for acl in acls]
 
     def _offset_entries(self, topic: str) -> list[Entry]:
         return [
             (partial(self._commit, partition), {"f": "delete-offsets", "group": NAME, "partitions": [partition]})
-            for partition in partitions_of([topic]) if self._uses_coordinator]
+            for partition in partitions_of([topic])
+            if self._uses_coordinator
+        ]
 
     def _commit(self, partition: list[Any]) -> dict[str, Any]:
         offsets = [[*partition, next(self._values)]]
@@ -124,12 +141,20 @@ class LifeCycles:
         """Return the life of an idempotent producer: it replaces the one before, and writes in two epochs."""
         return [
             {**self._produce(*self._partition), **({} if place else {"restart": restart})}
-            for restart in ("close", "bump") for place in range(self._rng.between(1, 3))]
+            for restart in ("close", "bump")
+            for place in range(self._rng.between(1, 3))
+        ]
 
     def _produce(self, topic: str, partition: int) -> dict[str, Any]:
         return {
-            "f": "produce", "client": self._members[0], "topic": topic, "partition": partition,
-            "count": self._rng.between(1, 2), "acks": -1, "idempotent": True}
+            "f": "produce",
+            "client": self._members[0],
+            "topic": topic,
+            "partition": partition,
+            "count": self._rng.between(1, 2),
+            "acks": -1,
+            "idempotent": True,
+        }
 
     def topic(self) -> Operations:
         """Return the life of a topic that has records, producer state and some entries of each kind at its deletion."""
@@ -137,15 +162,24 @@ class LifeCycles:
         partitions = rng.between(1, PARTITIONS)
         configs = {name: str(next(self._values)) for name in rng.sample(_SETTINGS, rng.below(3))}
         entries = [
-            *self._setting_entries(NAME)[:1], *self._acl_entries(f"topic:{NAME}")[:1],
-            *self._named("alter-client", f"user:{NAME}", QUOTAS[3:]), *self._offset_entries(NAME)[:partitions],
-            *self._offset_entries(self._topic)[:1]]
+            *self._setting_entries(NAME)[:1],
+            *self._acl_entries(f"topic:{NAME}")[:1],
+            *self._named("alter-client", f"user:{NAME}", QUOTAS[3:]),
+            *self._offset_entries(NAME)[:partitions],
+            *self._offset_entries(self._topic)[:1],
+        ]
         records = [self._produce(NAME, rng.below(partitions)) for _ in range(rng.between(1, 2))]
         return [
-            {"f": "create-topic", "key": NAME, "partitions": partitions, "replication_factor": self._factor,
-             "configs": configs},
+            {
+                "f": "create-topic",
+                "key": NAME,
+                "partitions": partitions,
+                "replication_factor": self._factor,
+                "configs": configs,
+            },
             *rng.shuffled([*records, *(write() for write, _ in entries if rng.chance(2, 3))]),
-            {"f": "delete-topic", "key": NAME}]
+            {"f": "delete-topic", "key": NAME},
+        ]
 
     def group(self) -> Operations:
         """Return the life of a group: members join, commit, restart and leave, and its offsets may be deleted."""
@@ -153,16 +187,25 @@ class LifeCycles:
             return []
         rng, group = self._rng, {"group": GROUP_WITH_MEMBERS}
         members = [
-            {**group, "client": client, "second_consumer": True, "topics": [self._topic],
-             "instance": rng.choice((None, f"returning-{client}"))}
-            for client in self._members[:rng.between(1, 2)]]
+            {
+                **group,
+                "client": client,
+                "second_consumer": True,
+                "topics": [self._topic],
+                "instance": rng.choice((None, f"returning-{client}")),
+            }
+            for client in self._members[: rng.between(1, 2)]
+        ]
         deletions: Operations = [
             {**group, "f": "delete-group"},
-            {**group, "f": "delete-offsets", "partitions": partitions_of([self._topic])[:rng.between(1, PARTITIONS)]}]
+            {**group, "f": "delete-offsets", "partitions": partitions_of([self._topic])[: rng.between(1, PARTITIONS)]},
+        ]
         retention = self._retention()
         life = [
-            {**member, **step} for member in members
-            for step in ({"f": "subscribe"}, {"f": "poll"}, {"f": "commit-offsets", **retention})]
+            {**member, **step}
+            for member in members
+            for step in ({"f": "subscribe"}, {"f": "poll"}, {"f": "commit-offsets", **retention})
+        ]
         if rng.chance(1, 2):
             life.append({**rng.choice(members), "f": "subscribe", "restart": "leave"})
         life += rng.sample(deletions, rng.below(2))  # the coordinator must refuse it

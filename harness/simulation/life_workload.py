@@ -17,8 +17,15 @@ from fencepost.model.kernel.randomness import Stream
 
 #: The chance, in percent, that a seed uses each part. "reads" adds concurrent reads to the plain writes.
 WEIGHTS = {
-    "topic": 40, "settings": 20, "acls": 20, "quotas": 15, "credentials": 15, "offsets": 25, "group": 30,
-    "producer": 30, "reads": 40,
+    "topic": 40,
+    "settings": 20,
+    "acls": 20,
+    "quotas": 15,
+    "credentials": 15,
+    "offsets": 25,
+    "group": 30,
+    "producer": 30,
+    "reads": 40,
 }
 #: The mean length of a life, with the pause before the next.
 _LIFE_US = 5_000_000
@@ -59,7 +66,7 @@ def _lives(life: Callable[[], Operations], rng: Stream, clients: int, times: Pha
     span_us = times.heal_us - times.faults_us
     steps = [step for _ in range(max(2, span_us // _LIFE_US)) for step in life()]
     last = life()
-    steps += last[:rng.below(len(last) + 1)]
+    steps += last[: rng.below(len(last) + 1)]
     gaps = [0 if rng.chance(1, 4) else rng.between(1, 1000) for _ in steps]
     total, at_us, client = sum(gaps) + rng.between(1, 1000), times.faults_us, rng.below(clients)
     writes = []
@@ -76,16 +83,22 @@ def _is_load(operation: dict[str, Any], times: Phases) -> bool:
 def _busy_partitions(plain: Operations) -> list[list[Any]]:
     """Return the partitions that the load writes to after the heal. The others are idle on purpose."""
     busy = [
-        [operation["topic"], operation["partition"]] for operation in plain
-        if operation["f"] == "produce" and operation.get("quiet") == "load"]
+        [operation["topic"], operation["partition"]]
+        for operation in plain
+        if operation["f"] == "produce" and operation.get("quiet") == "load"
+    ]
     return busy or partitions_of(TOPICS)
 
 
 def thinned(plain: Operations, number: int, rng: Stream, times: Phases) -> Operations:
     """Return the operations without `number` of those in `_THINNED`, but with at least three quarters of them."""
     places = [
-        place for place, operation in enumerate(plain) if operation["f"] in _THINNED and _is_load(operation, times)
-        and operation.keys().isdisjoint(("restart", "busy_us", "batches"))]
+        place
+        for place, operation in enumerate(plain)
+        if operation["f"] in _THINNED
+        and _is_load(operation, times)
+        and operation.keys().isdisjoint(("restart", "busy_us", "batches"))
+    ]
     dropped = set(rng.sample(places, min(number, len(places) // 4)))
     return [operation for place, operation in enumerate(plain) if place not in dropped]
 
@@ -111,8 +124,14 @@ def _reads_of(write: dict[str, Any], rng: Stream) -> Operations:
 
 def _offset_reads(write: dict[str, Any]) -> Operations:
     return [
-        {"f": "fetch-offsets", "group": write.get("group", NAME), "partitions": partitions_of((*TOPICS, NAME)),
-         "require_stable": stable} for stable in (True, False)]
+        {
+            "f": "fetch-offsets",
+            "group": write.get("group", NAME),
+            "partitions": partitions_of((*TOPICS, NAME)),
+            "require_stable": stable,
+        }
+        for stable in (True, False)
+    ]
 
 
 def _reads_during(write: dict[str, Any], rng: Stream, clients: int) -> Operations:
@@ -120,7 +139,8 @@ def _reads_during(write: dict[str, Any], rng: Stream, clients: int) -> Operation
     others = rng.shuffled([client for client in range(clients) if client != write["client"]])
     return [
         {**read, "at_us": write["at_us"] + rng.below(rng.choice(_READ_DELAYS_US)), "client": client}
-        for read, client in zip(_reads_of(write, rng), others, strict=False)]
+        for read, client in zip(_reads_of(write, rng), others, strict=False)
+    ]
 
 
 def _late_recreation(plain: Operations) -> Operations:
@@ -136,6 +156,8 @@ def _final_reads(writes: Operations, rng: Stream, times: Phases) -> Operations:
     """Return one read of each object that was written, except for partitions: the plain workload reads those."""
     reads = {
         (read["f"], read.get("key"), read.get("group")): {**read, "client": write["client"]}
-        for write in writes for read in _reads_of(write, rng)
-        if read["f"] != "list-offsets" and read.get("require_stable", True)}
+        for write in writes
+        for read in _reads_of(write, rng)
+        if read["f"] != "list-offsets" and read.get("require_stable", True)
+    }
     return [{**read, "at_us": times.final_us, "quiet": "service"} for read in reads.values()]

@@ -23,31 +23,45 @@ def has_recovered(state: Mapping[str, Any], outside: Collection[int] = ()) -> bo
     if state.get("operator", {}).get("next") is not None:
         return False
     nodes: list[dict[str, Any]] = [
-        node for name, node in state["nodes"].items() if int(name) not in outside and not node.get("removed")]
+        node for name, node in state["nodes"].items() if int(name) not in outside and not node.get("removed")
+    ]
     if not all(node["running"] and not node["paused"] for node in nodes):
         return False
     brokers = [node["broker"] for node in nodes if "broker" in node]
     return (
         _has_leader([node["raft"] for node in nodes if node.get("raft", {}).get("voter")])
-        and _has_leader([{**node["zookeeper"], "epoch": node["zookeeper"]["current_epoch"]}
-                     for node in nodes if "zookeeper" in node])
+        and _has_leader(
+            [
+                {**node["zookeeper"], "epoch": node["zookeeper"]["current_epoch"]}
+                for node in nodes
+                if "zookeeper" in node
+            ]
+        )
         and _has_idle_controller([node["controller"] for node in nodes if "controller" in node])
         and all(broker["state"] == "RUNNING" and not broker.get("fenced") for broker in brokers)
-        and _have_same_metadata(brokers) and _are_in_sync(brokers, outside)
-        and all(group["state"] in _SETTLED for broker in brokers for group in broker["groups"].values()))
+        and _have_same_metadata(brokers)
+        and _are_in_sync(brokers, outside)
+        and all(group["state"] in _SETTLED for broker in brokers for group in broker["groups"].values())
+    )
 
 
 def have_converged(members: Collection[ListeningMember], state: Mapping[str, Any], partitions: Collection[str]) -> bool:
     """Return whether these consumers are the members of their groups, and own each subscribed partition once."""
-    groups = {name: group for node in state["nodes"].values() for name, group in
-              node.get("broker", {}).get("groups", {}).items()}
+    groups = {
+        name: group
+        for node in state["nodes"].values()
+        for name, group in node.get("broker", {}).get("groups", {}).items()
+    }
     for name in {member.group for member in members}:
         own = [member for member in members if member.group == name]
         topics = {topic for member in own for topic in member.topics}
         owned = sorted(partition_name(partition) for member in own for partition in member.assignment)
-        if (not all(member.joined for member in own) or name not in groups
-                or sorted(groups[name]["members"]) != sorted(member.member_id for member in own)
-                or owned != sorted(one for one in partitions if one.rpartition("-")[0] in topics)):
+        if (
+            not all(member.joined for member in own)
+            or name not in groups
+            or sorted(groups[name]["members"]) != sorted(member.member_id for member in own)
+            or owned != sorted(one for one in partitions if one.rpartition("-")[0] in topics)
+        ):
             return False
     return True
 
@@ -56,8 +70,10 @@ def _has_leader(servers: Collection[dict[str, Any]]) -> bool:
     """Return whether one server leads and all others follow in its epoch. True if there are no servers."""
     states = sorted(server["state"] for server in servers)
     return not servers or (
-        len({server["epoch"] for server in servers}) == 1 and states.count("leader") + states.count("leading") == 1
-        and states.count("follower") + states.count("following") == len(states) - 1)
+        len({server["epoch"] for server in servers}) == 1
+        and states.count("leader") + states.count("leading") == 1
+        and states.count("follower") + states.count("following") == len(states) - 1
+    )
 
 
 def _has_idle_controller(controllers: Collection[dict[str, Any]]) -> bool:
@@ -83,8 +99,9 @@ def _are_in_sync(brokers: Collection[dict[str, Any]], outside: Collection[int]) 
             leads = partition["role"] == "leader"
             leaders[name, partition["topic_id"]] = leaders.get((name, partition["topic_id"]), 0) + leads
             if leads and (
-                    sorted(partition["isr"]) != sorted(set(partition["replicas"]).difference(outside))
-                    or len(partition["maximal_isr"]) != len(partition["isr"])
-                    or partition["high_watermark"] != partition["log_end_offset"]):
+                sorted(partition["isr"]) != sorted(set(partition["replicas"]).difference(outside))
+                or len(partition["maximal_isr"]) != len(partition["isr"])
+                or partition["high_watermark"] != partition["log_end_offset"]
+            ):
                 return False
     return all(count == 1 for count in leaders.values())

@@ -60,25 +60,44 @@ _ZK: Ranges = {
 }
 #: The settings of brokers and controllers, by mode.
 SERVER_RANGES: dict[str, Ranges] = {
-    "kraft": {**_EVERY_MODE, **_KRAFT}, "zk": {**_EVERY_MODE, **_ZK}, "migration": {**_EVERY_MODE, **_KRAFT, **_ZK}}
+    "kraft": {**_EVERY_MODE, **_KRAFT},
+    "zk": {**_EVERY_MODE, **_ZK},
+    "migration": {**_EVERY_MODE, **_KRAFT, **_ZK},
+}
 #: Segments so short, and a cleaner so busy, that the internal topics are compacted many times in a run.
 COMPACTION_RANGES: Ranges = {"log.roll.ms": (20, 1000), "log.cleaner.backoff.ms": (100, 1500)}
 ENSEMBLE_RANGES: Ranges = {
-    "tickTime": (100, 300), "initLimit": (3, 15), "syncLimit": (2, 8), "snapCount": (10, 200),
-    "fastleader.minNotificationInterval": (5, 80), "fastleader.maxNotificationInterval": (100, 1500)}
+    "tickTime": (100, 300),
+    "initLimit": (3, 15),
+    "syncLimit": (2, 8),
+    "snapCount": (10, 200),
+    "fastleader.minNotificationInterval": (5, 80),
+    "fastleader.maxNotificationInterval": (100, 1500),
+}
 #: These times are in Kafka's scale, because the profile shortens the settings of clients.
 CONSUMER_RANGES: Ranges = {
-    "session.timeout.ms": (10_000, 45_000), "heartbeat.interval.ms": (1500, 9000),
-    "max.poll.interval.ms": (30_000, 120_000), "metadata.max.age.ms": (5000, 100_000), "retry.backoff.ms": (50, 1000),
-    "fetch.max.wait.ms": (250, 2500), "max.poll.records": (1, 100)}
+    "session.timeout.ms": (10_000, 45_000),
+    "heartbeat.interval.ms": (1500, 9000),
+    "max.poll.interval.ms": (30_000, 120_000),
+    "metadata.max.age.ms": (5000, 100_000),
+    "retry.backoff.ms": (50, 1000),
+    "fetch.max.wait.ms": (250, 2500),
+    "max.poll.records": (1, 100),
+}
 #: Also in Kafka's scale. A producer must not give up before the longest request.timeout.ms.
 PRODUCER_RANGES: Ranges = {
-    "delivery.timeout.ms": (40_000, 200_000), "max.block.ms": (40_000, 120_000), "retry.backoff.max.ms": (200, 3000),
-    "max.in.flight.requests.per.connection": (1, 5)}
+    "delivery.timeout.ms": (40_000, 200_000),
+    "max.block.ms": (40_000, 120_000),
+    "retry.backoff.max.ms": (200, 3000),
+    "max.in.flight.requests.per.connection": (1, 5),
+}
 _MINOR: Ranges = {"add.partitions.to.txn.retry.backoff.ms": (1, 20)}
 _MINOR_KRAFT: Ranges = {
-    **_MINOR, "fencepost.raft.max.fetch.wait.ms": (15, 60), "fencepost.raft.election.backoff.base.ms": (2, 50),
-    "unclean.leader.election.interval.ms": (100, 8000)}
+    **_MINOR,
+    "fencepost.raft.max.fetch.wait.ms": (15, 60),
+    "fencepost.raft.election.backoff.base.ms": (2, 50),
+    "unclean.leader.election.interval.ms": (100, 8000),
+}
 #: The settings of servers that vary only in the seeds whose producers' settings vary.
 MINOR_RANGES: dict[str, Ranges] = {"kraft": _MINOR_KRAFT, "zk": _MINOR, "migration": _MINOR_KRAFT}
 
@@ -87,13 +106,16 @@ TRANSACTION_RANGES: Ranges = {
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": (20, 1000),
     "transaction.state.log.num.partitions": (1, 3),
     "transaction.state.log.load.buffer.size": (BYTES_PER_RECORD, 64 * BYTES_PER_RECORD),
-    "add.partitions.to.txn.retry.backoff.max.ms": (1, 200), "fencepost.producer.epoch.max": (3, 24),
+    "add.partitions.to.txn.retry.backoff.max.ms": (1, 200),
+    "fencepost.producer.epoch.max": (3, 24),
     # A retry must often come before the transaction or the consumer's session times out.
-    "request.timeout.ms": (500, 1000)}
+    "request.timeout.ms": (500, 1000),
+}
 #: An id expires only if both are short.
 ID_EXPIRY_RANGES: Ranges = {
     "transactional.id.expiration.ms": (500, 6000),
-    "transaction.remove.expired.transaction.cleanup.interval.ms": (100, 1000)}
+    "transaction.remove.expired.transaction.cleanup.interval.ms": (100, 1000),
+}
 
 #: (interval, timeout): a cluster works only if the timeout is at least twice the interval.
 _WITHIN = (

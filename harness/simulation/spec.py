@@ -116,34 +116,61 @@ class RunSpec:
 
     def __post_init__(self) -> None:
         if not self.duration_us:
-            is_short = (self.faults is None and self.workload is None and self.mode != "migration"
-                        and self.profile in _SHORT_TIMES)
+            is_short = (
+                self.faults is None
+                and self.workload is None
+                and self.mode != "migration"
+                and self.profile in _SHORT_TIMES
+            )
             object.__setattr__(self, "duration_us", GENERATED_DURATION_US if is_short else DEFAULT_DURATION_US)
 
     def to_data(self) -> dict[str, Any]:
         """Return the spec as `spec.json` stores it."""
         ensemble = {"zookeeper_properties": self.zookeeper_properties} if self.mode in ON_ZOOKEEPER else {}
-        own = {name: given for name, given in (
-            ("sources", self.sources), ("producer_properties", self.producer_properties),
-            ("consumer_properties", self.consumer_properties), ("assignments", self.assignments)) if given}
+        own = {
+            name: given
+            for name, given in (
+                ("sources", self.sources),
+                ("producer_properties", self.producer_properties),
+                ("consumer_properties", self.consumer_properties),
+                ("assignments", self.assignments),
+            )
+            if given
+        }
         return {
-            "version": VERSION, "mode": self.mode, "seed": self.seed, "profile": self.profile,
-            "shape": self._shape_data(), "duration_us": self.duration_us, "properties": self.properties, **own,
+            "version": VERSION,
+            "mode": self.mode,
+            "seed": self.seed,
+            "profile": self.profile,
+            "shape": self._shape_data(),
+            "duration_us": self.duration_us,
+            "properties": self.properties,
+            **own,
             **ensemble,
-            "topic_config": self.topic_config, "consumer_config": self.consumer_config, "bugs": list(self.bugs),
-            "excuses": self.excuses, "steady": self.steady, "faults": self.faults, "workload": self.workload,
+            "topic_config": self.topic_config,
+            "consumer_config": self.consumer_config,
+            "bugs": list(self.bugs),
+            "excuses": self.excuses,
+            "steady": self.steady,
+            "faults": self.faults,
+            "workload": self.workload,
         }
 
     def _shape_data(self) -> dict[str, Any]:
         shape = self.shape
-        own = {name: list(ids) for name, ids in (
-            ("broker_ids", shape.own_broker_ids), ("controller_ids", shape.own_controller_ids),
-            *((name, getattr(shape, name)) for name in RACK_FIELDS)) if ids}
+        own = {
+            name: list(ids)
+            for name, ids in (
+                ("broker_ids", shape.own_broker_ids),
+                ("controller_ids", shape.own_controller_ids),
+                *((name, getattr(shape, name)) for name in RACK_FIELDS),
+            )
+            if ids
+        }
         if self.mode == "zk":
             return {"zookeepers": shape.zookeepers, "brokers": shape.brokers, "clients": shape.clients, **own}
         ensemble = {"zookeepers": shape.zookeepers} if self.mode == "migration" else {"combined": shape.combined}
-        return {
-            "controllers": shape.controllers, "brokers": shape.brokers, **ensemble, "clients": shape.clients, **own}
+        return {"controllers": shape.controllers, "brokers": shape.brokers, **ensemble, "clients": shape.clients, **own}
 
     @property
     def name(self) -> str:
@@ -175,8 +202,10 @@ def uses_transactions(spec: RunSpec) -> bool:
 def spec_from_data(data: Any, where: str) -> RunSpec:
     """Read a spec. Raises InputError for a field that is missing, unknown or out of range."""
     if isinstance(data, dict) and "target" in data:
-        raise InputError(f"{where}: a run on real servers cannot be replayed, because it is not deterministic; "
-                         f"`fencepost real {data['target']} --schedule RUN_DIR` injects the same faults again")
+        raise InputError(
+            f"{where}: a run on real servers cannot be replayed, because it is not deterministic; "
+            f"`fencepost real {data['target']} --schedule RUN_DIR` injects the same faults again"
+        )
     reader = _Reader(data, where, "a spec")
     if reader.take("version", _whole(1), VERSION) != VERSION:
         raise InputError(f"{where}: version {data['version']} cannot be read; this Fencepost reads version {VERSION}")
@@ -217,8 +246,10 @@ def in_stored_form(spec: RunSpec, where: str) -> RunSpec:
     if workload is not None:
         workload = read_operations(workload, where, spec.shape.clients)
     if isinstance(faults, list | tuple):
-        faults = [stored_form(fault.to_data() if isinstance(fault, Fault) else fault, f"{where}: fault {index}")
-                  for index, fault in enumerate(faults)]
+        faults = [
+            stored_form(fault.to_data() if isinstance(fault, Fault) else fault, f"{where}: fault {index}")
+            for index, fault in enumerate(faults)
+        ]
     if faults is not None:
         check_faults(faults, where)
     return replace(spec, workload=workload, faults=faults)
@@ -237,15 +268,19 @@ def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_writ
     read_topic_properties(Property(name, value, where) for name, value in spec.topic_config.items())
     read_old_consumer_properties(Property(name, value, where) for name, value in spec.consumer_config.items())
     for scope, given in (("producer", spec.producer_properties), ("consumer", spec.consumer_properties)):
-        read_client_file((Property(name, value, where) for name, value in given.items()), scope,
-                         RELEASE_OF_MODE[spec.mode])
+        read_client_file(
+            (Property(name, value, where) for name, value in given.items()), scope, RELEASE_OF_MODE[spec.mode]
+        )
     read_zookeeper_properties(
-        [Property(name, value, where) for name, value in spec.zookeeper_properties.items()], typed=True)
+        [Property(name, value, where) for name, value in spec.zookeeper_properties.items()], typed=True
+    )
     config = config_of(spec)
     min_isr = spec.topic_config.get("min.insync.replicas")
     if min_isr is not None and int(min_isr) > config.kafka.default_replication_factor:
-        raise InputError(f"{where}: min.insync.replicas={min_isr}: must be at most "
-                         f"default.replication.factor ({config.kafka.default_replication_factor})")
+        raise InputError(
+            f"{where}: min.insync.replicas={min_isr}: must be at most "
+            f"default.replication.factor ({config.kafka.default_replication_factor})"
+        )
     check_assignments(spec.assignments, spec.shape, config.kafka, where)
     if spec.workload_kind not in ("", *WORKLOADS):
         raise InputError(f"{where}: the workload is {spec.workload_kind!r:.60}; it must be {' or '.join(WORKLOADS)}")
@@ -259,8 +294,10 @@ def check_spec(spec: RunSpec, where: str, schedule: str | None = None, hand_writ
         last = max(spec.workload, key=lambda operation: operation["at_us"])
         end_us = phases(spec.mode, spec.duration_us, config, spec.shape).end_us
         if last["at_us"] >= end_us:
-            raise InputError(f"{schedule or where}: a {last['f']} is due at {seconds(last['at_us'])}, but the run ends "
-                             f"at {seconds(end_us)}; give it an earlier `at`, or the run a longer duration")
+            raise InputError(
+                f"{schedule or where}: a {last['f']} is due at {seconds(last['at_us'])}, but the run ends "
+                f"at {seconds(end_us)}; give it an earlier `at`, or the run a longer duration"
+            )
 
 
 def config_of(spec: RunSpec) -> EffectiveConfig:
@@ -271,13 +308,21 @@ def config_of(spec: RunSpec) -> EffectiveConfig:
     consumer = consumer_config_with(spec.bugs, spec.mode, spec.consumer_config)
     servers = kafka_config_with(spec.bugs, spec.mode, spec.properties)
     if spec.mode in ON_ZOOKEEPER and int(servers.setdefault(TRANSACTION_VERSION, "1")) > 1:
-        raise InputError(f"{TRANSACTION_VERSION}={servers[TRANSACTION_VERSION]}: this needs Kafka 4.0, which has no "
-                         "ZooKeeper; use it with --mode kraft")
+        raise InputError(
+            f"{TRANSACTION_VERSION}={servers[TRANSACTION_VERSION]}: this needs Kafka 4.0, which has no "
+            "ZooKeeper; use it with --mode kraft"
+        )
     if spec.mode in ON_ZOOKEEPER:
         servers[GROUP_PROTOCOLS] = CLASSIC  # Kafka 3.9 has the other protocol only as a preview in KRaft mode
     config = effective_config(
-        spec.profile, servers, spec.shape.brokers, consumer, spec.zookeeper_properties, spec.producer_properties,
-        consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties))
+        spec.profile,
+        servers,
+        spec.shape.brokers,
+        consumer,
+        spec.zookeeper_properties,
+        spec.producer_properties,
+        consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties),
+    )
     check_groups(config, spec.mode, None)
     return config
 
@@ -303,8 +348,11 @@ def _loses_majority(spec: RunSpec) -> bool:
     """
     if spec.workload is not None or spec.profile in (AS_CONFIGURED, SHORTENED):
         return False
-    targets = [fault.get("target", {}) for fault in spec.faults or ()
-               if has_trait(str(fault.get("kind")), Trait.WIPES_DISK) and fault.get("asked")]
+    targets = [
+        fault.get("target", {})
+        for fault in spec.faults or ()
+        if has_trait(str(fault.get("kind")), Trait.WIPES_DISK) and fault.get("asked")
+    ]
     by_id = {target.get("id") for target in targets}.intersection(spec.shape.controller_ids())
     wiped: int = len(by_id) + sum(target.get("role", "").endswith("controller") for target in targets)
     return wiped >= 2 and 2 * wiped >= spec.shape.controllers
@@ -313,8 +361,9 @@ def _loses_majority(spec: RunSpec) -> bool:
 def check_faults(faults: Any, where: str) -> list[Fault]:
     """Read a schedule. Raises InputError, which names the fault and the field."""
     if not isinstance(faults, list):
-        raise InputError(f"{where}: a schedule must be a list of faults, as in [{{...}}, {{...}}], not "
-                         f"{_json_word(faults)}")
+        raise InputError(
+            f"{where}: a schedule must be a list of faults, as in [{{...}}, {{...}}], not {_json_word(faults)}"
+        )
     try:
         schedule = schedule_from_data(faults, where)
     except FaultError as error:
@@ -334,16 +383,22 @@ def _check_schedule(spec: RunSpec, config: EffectiveConfig, where: str, hand_wri
     """Raise InputError if the schedule is impossible in the spec's cluster."""
     faults, shape = check_faults(spec.faults, where), spec.shape
     setting = Topology(
-        spec.mode, () if spec.mode == "zk" else shape.controller_ids(), shape.broker_ids(),
-        shape.zookeeper_ids() if spec.mode in ON_ZOOKEEPER else (), shape.client_ids(), shape.rack_members(),
-        config.kafka.log_directories)
+        spec.mode,
+        () if spec.mode == "zk" else shape.controller_ids(),
+        shape.broker_ids(),
+        shape.zookeeper_ids() if spec.mode in ON_ZOOKEEPER else (),
+        shape.client_ids(),
+        shape.rack_members(),
+        config.kafka.log_directories,
+    )
     try:
         check_schedule(faults, setting, where)
         if hand_written:
             partitions = {
                 **dict.fromkeys((*TOPICS, *EXTRA_TOPICS), PARTITIONS),
                 OFFSETS_TOPIC: config.kafka.offsets_topic_num_partitions,
-                TRANSACTIONS_TOPIC: config.kafka.transaction_state_log_num_partitions}
+                TRANSACTIONS_TOPIC: config.kafka.transaction_state_log_num_partitions,
+            }
             check_hand_written(faults, setting, partitions, spec.duration_us, where)
     except FaultError as error:
         raise InputError(str(error)) from None
@@ -360,34 +415,47 @@ def asked_in_header(faults: Sequence[dict[str, Any]]) -> dict[str, Any]:
         **{why: sorted({fault["kind"] for fault in faults if fault.get(why)}) for why in ("asked", "beyond")},
         "scheduled_faults": len(faults),
         "until_points": [
-            [place, fault["until"]["point"]] for place, fault in enumerate(faults)
-            if "until" in fault and "draws" not in fault],
+            [place, fault["until"]["point"]]
+            for place, fault in enumerate(faults)
+            if "until" in fault and "draws" not in fault
+        ],
         "requested_faults": [
-            place for place, fault in enumerate(faults)
-            if fault.get("asked") or (fault.get("beyond") and "draws" not in fault)]}
+            place
+            for place, fault in enumerate(faults)
+            if fault.get("asked") or (fault.get("beyond") and "draws" not in fault)
+        ],
+    }
     return {name: value for name, value in fields.items() if value}
 
 
 def check_shape(shape: Shape, where: str) -> None:
     """Raise InputError if the model does not support these numbers of nodes or these ids."""
     for name, value, highest in (
-        ("controllers", shape.controllers, MAX_CONTROLLERS), ("brokers", shape.brokers, MAX_BROKERS),
-        ("clients", shape.clients, MAX_CLIENTS), ("zookeepers", shape.zookeepers, MAX_ZOOKEEPERS),
+        ("controllers", shape.controllers, MAX_CONTROLLERS),
+        ("brokers", shape.brokers, MAX_BROKERS),
+        ("clients", shape.clients, MAX_CLIENTS),
+        ("zookeepers", shape.zookeepers, MAX_ZOOKEEPERS),
     ):
         if not 1 <= value <= highest:
             raise InputError(f"{where}: {name}={value}: must be a whole number from 1 to {highest}")
     if shape.combined and shape.brokers < shape.controllers:
-        raise InputError(f"{where}: brokers={shape.brokers}: must be at least the number of controllers "
-                         f"({shape.controllers}); with --combined each of them is a broker too")
-    for name, ids, number in (("broker_ids", shape.own_broker_ids, shape.brokers),
-                              ("controller_ids", shape.own_controller_ids, shape.controllers)):
+        raise InputError(
+            f"{where}: brokers={shape.brokers}: must be at least the number of controllers "
+            f"({shape.controllers}); with --combined each of them is a broker too"
+        )
+    for name, ids, number in (
+        ("broker_ids", shape.own_broker_ids, shape.brokers),
+        ("controller_ids", shape.own_controller_ids, shape.controllers),
+    ):
         if ids and len(set(ids)) != number:
             raise InputError(f"{where}: {name} must have one id for each of {number} nodes")
     others = () if shape.combined else shape.controller_ids()
     if len({*shape.broker_ids(), *others}) < shape.brokers + len(others) or not all(
-            0 <= node_id < FIRST_CLIENT_ID for node_id in (*shape.broker_ids(), *others)):
-        raise InputError(f"{where}: the ids of brokers and controllers must differ, and be from 0 to "
-                         f"{FIRST_CLIENT_ID - 1}")
+        0 <= node_id < FIRST_CLIENT_ID for node_id in (*shape.broker_ids(), *others)
+    ):
+        raise InputError(
+            f"{where}: the ids of brokers and controllers must differ, and be from 0 to {FIRST_CLIENT_ID - 1}"
+        )
 
 
 def _shape(data: dict[str, Any], mode: str, where: str) -> Shape:
@@ -446,7 +514,8 @@ class _Reader:
         """Raise InputError if the object has a field that was not taken."""
         for name in self._rest:
             raise InputError(
-                f"{self._where}: {self._what} has an unknown field {name!r}; {did_you_mean(name, self._known)}")
+                f"{self._where}: {self._what} has an unknown field {name!r}; {did_you_mean(name, self._known)}"
+            )
 
 
 def _whole(low: int) -> _Check:

@@ -53,18 +53,31 @@ def recovery_us(mode: str, effective: EffectiveConfig) -> dict[str, int]:
     if mode != "kraft":
         quorum_us, brokers_us = _ensemble_us(effective), _registrations_us(effective)
     if mode != "zk":
-        quorum_us += 3 * (config.controller_quorum_fetch_timeout_us + 2 * config.controller_quorum_election_timeout_us
-                          + config.controller_quorum_election_backoff_max_us)
+        quorum_us += 3 * (
+            config.controller_quorum_fetch_timeout_us
+            + 2 * config.controller_quorum_election_timeout_us
+            + config.controller_quorum_election_backoff_max_us
+        )
         brokers_us += 2 * config.broker_session_timeout_us + 2 * config.broker_heartbeat_interval_us
     replicas_us = (
-        config.replica_lag_time_max_us * 3 // 2 + config.replica_fetch_backoff_us + config.replica_fetch_wait_max_us)
+        config.replica_lag_time_max_us * 3 // 2 + config.replica_fetch_backoff_us + config.replica_fetch_wait_max_us
+    )
     groups_us = client.session_timeout_us + config.group_initial_rebalance_delay_us + client.heartbeat_interval_us
     if client.uses_consumer_protocol:
-        groups_us = max(groups_us, config.group_consumer_session_timeout_us
-                        + config.group_consumer_assignment_interval_us + config.group_consumer_heartbeat_interval_us)
+        groups_us = max(
+            groups_us,
+            config.group_consumer_session_timeout_us
+            + config.group_consumer_assignment_interval_us
+            + config.group_consumer_heartbeat_interval_us,
+        )
     return {
-        "connections": connections_us, "quorum": quorum_us, "brokers": brokers_us, "replicas": replicas_us,
-        "groups": groups_us, "clients": client.request_timeout_us}
+        "connections": connections_us,
+        "quorum": quorum_us,
+        "brokers": brokers_us,
+        "replicas": replicas_us,
+        "groups": groups_us,
+        "clients": client.request_timeout_us,
+    }
 
 
 def _ensemble_us(effective: EffectiveConfig) -> int:

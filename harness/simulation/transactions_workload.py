@@ -48,8 +48,17 @@ MANUAL = "manual"
 _PRODUCERS, _WORKERS = (0, 1, 3), (2, 4, 5)
 _COMMON = (("txn", 30), ("burst", 12), ("transform", 36))
 _RARE = (
-    ("empty", 3), ("too large", 4), ("timeout", 5), ("crash", 5), ("rival", 6), ("zombie", 8), ("idle", 4),
-    ("deleted", 2), ("slow", 12), ("mixed", 8))
+    ("empty", 3),
+    ("too large", 4),
+    ("timeout", 5),
+    ("crash", 5),
+    ("rival", 6),
+    ("zombie", 8),
+    ("idle", 4),
+    ("deleted", 2),
+    ("slow", 12),
+    ("mixed", 8),
+)
 #: The plain operations that make room for transactions, and the share of them that stays, in percent.
 _THINNED, _KEPT = ("produce", "poll", "commit-offsets", "fetch-offsets", "describe-config", "describe-topics"), 30
 #: An episode costs about as much CPU time as this many plain operations.
@@ -59,8 +68,14 @@ _SERVICE_ATTEMPTS = 3
 
 
 def with_transactions(
-    plain: Operations, rng: Stream, clients: int, replication_factor: int, config: EffectiveConfig, times: Phases,
-    isolation_level: str | None = None, density: int = 1,
+    plain: Operations,
+    rng: Stream,
+    clients: int,
+    replication_factor: int,
+    config: EffectiveConfig,
+    times: Phases,
+    isolation_level: str | None = None,
+    density: int = 1,
 ) -> Operations:
     """Return the workload with transactions in place of most of its load, sorted by time.
 
@@ -81,29 +96,42 @@ def with_transactions(
 
 
 def _is_thinned(operation: dict[str, Any]) -> bool:
-    return operation["f"] in _THINNED and operation.get("quiet") != "service" and not (
-        operation.keys() & {"restart", "busy_us", "second_consumer", "offsets"})
+    return (
+        operation["f"] in _THINNED
+        and operation.get("quiet") != "service"
+        and not (operation.keys() & {"restart", "busy_us", "second_consumer", "offsets"})
+    )
 
 
 def service_transaction(key: str, client: int, at_us: int, topic: str, partition: int) -> Operations:
     """Return the test that a new producer of the id can commit."""
     test = {"at_us": at_us, "client": client, "key": key, "quiet": "service"}
-    return [{**test, "f": "init-transactions"},
-            {**test, "f": "txn", "steps": [["send", topic, partition]], "attempts": _SERVICE_ATTEMPTS}]
+    return [
+        {**test, "f": "init-transactions"},
+        {**test, "f": "txn", "steps": [["send", topic, partition]], "attempts": _SERVICE_ATTEMPTS},
+    ]
 
 
 def committed_reads(topics: tuple[str, ...], groups: list[str], clients: int, at_us: int) -> Operations:
     """Return the final reads at read_committed, and those of the groups' offsets."""
     reads: Operations = [
-        *({"f": "final-read", "topic": topic, "partition": index, "isolation_level": READ_COMMITTED}
-          for topic, index in partitions_of(topics)),
-        *({"f": "final-offsets", "group": group, "partitions": partitions_of(topics)} for group in groups)]
+        *(
+            {"f": "final-read", "topic": topic, "partition": index, "isolation_level": READ_COMMITTED}
+            for topic, index in partitions_of(topics)
+        ),
+        *({"f": "final-offsets", "group": group, "partitions": partitions_of(topics)} for group in groups),
+    ]
     return [{"at_us": at_us, "client": place % clients, **read, "quiet": "service"} for place, read in enumerate(reads)]
 
 
 class _Generator:
     def __init__(
-        self, rng: Stream, clients: int, replication_factor: int, config: EffectiveConfig, times: Phases,
+        self,
+        rng: Stream,
+        clients: int,
+        replication_factor: int,
+        config: EffectiveConfig,
+        times: Phases,
         isolation_level: str | None,
     ) -> None:
         self._rng = rng
@@ -117,28 +145,49 @@ class _Generator:
         self._aborts_one_in = rng.choice((3, 6))
         self._batches_per_send = rng.between(1, 2)
         self._is_static = rng.chance(1, 3)
-        self._producers = _PRODUCERS[:rng.between(2, 3)]
-        self._workers = _WORKERS[:rng.between(2, 3)]
+        self._producers = _PRODUCERS[: rng.between(2, 3)]
+        self._workers = _WORKERS[: rng.between(2, 3)]
         #: transactional id -> (its client, its timeout). The ids in `_abandoned` are left to time out.
         self._ids: dict[str, tuple[int, int]] = {}
         self._abandoned: list[str] = []
         self._has_doomed_topic = False
         self._offsets = count(1)
         self._episodes: dict[str, Callable[[int], Operations]] = {
-            "txn": self._plain, "burst": self._burst, "transform": self._transform, "empty": self._empty,
-            "too large": self._too_large, "timeout": self._timeout, "crash": self._crash, "rival": self._rival,
-            "zombie": self._zombie, "idle": self._idle, "deleted": self._deleted, "slow": self._slow,
-            "mixed": self._mixed}
+            "txn": self._plain,
+            "burst": self._burst,
+            "transform": self._transform,
+            "empty": self._empty,
+            "too large": self._too_large,
+            "timeout": self._timeout,
+            "crash": self._crash,
+            "rival": self._rival,
+            "zombie": self._zombie,
+            "idle": self._idle,
+            "deleted": self._deleted,
+            "slow": self._slow,
+            "mixed": self._mixed,
+        }
 
     def beginning(self, at_us: int) -> Operations:
         """Return one transaction of a producer and one of each worker, so that the faults meet working ones."""
         kafka = self._config.kafka
-        allow = {"at_us": self._times.faults_us // 2, "client": 0, "f": "create-acl", "key": "transactional-id:*",
-                 "principal": "User:*", "operation": "ALL", "permission": "ALLOW", "retry": True,
-                 "repeat_until_us": services_us(self._times)}
+        allow = {
+            "at_us": self._times.faults_us // 2,
+            "client": 0,
+            "f": "create-acl",
+            "key": "transactional-id:*",
+            "principal": "User:*",
+            "operation": "ALL",
+            "permission": "ALLOW",
+            "retry": True,
+            "repeat_until_us": services_us(self._times),
+        }
         is_closed = bool(kafka.authorizer_class_name) and not kafka.allow_everyone_if_no_acl_found
-        return [*[allow] * is_closed, self._txn(at_us, [self._send(INPUT)], "commit"),
-                *(self._work(at_us, worker=worker) for worker in self._workers)]
+        return [
+            *[allow] * is_closed,
+            self._txn(at_us, [self._send(INPUT)], "commit"),
+            *(self._work(at_us, worker=worker) for worker in self._workers),
+        ]
 
     def episode(self, at_us: int) -> Operations:
         if at_us >= self._times.heal_us:
@@ -149,17 +198,26 @@ class _Generator:
         """Return the tests of all ids and the final reads. A test can block its client, so the groups' come first."""
         times = self._times
         longest_us = (times.final_us - times.heal_us) // 4 - self._config.kafka.transaction_abort_interval_us
-        ids = [(key, client) for key, (client, timeout_us) in self._ids.items()
-               if key not in self._abandoned or timeout_us > longest_us]
-        tests = [test for key, client in ids for test in service_transaction(
-            key, client, at_us, self._rng.choice((INPUT, OUTPUT)), self._rng.below(PARTITIONS))]
+        ids = [
+            (key, client)
+            for key, (client, timeout_us) in self._ids.items()
+            if key not in self._abandoned or timeout_us > longest_us
+        ]
+        tests = [
+            test
+            for key, client in ids
+            for test in service_transaction(
+                key, client, at_us, self._rng.choice((INPUT, OUTPUT)), self._rng.below(PARTITIONS)
+            )
+        ]
         return [*tests, *committed_reads(TOPICS, [PIPELINE, MANUAL], self._clients, times.final_us)]
 
     def with_isolation_level(self, operation: dict[str, Any]) -> dict[str, Any]:
         """Return the operation; a poll gets the level of its group, and every other `list-offsets` read_committed."""
         if self._isolation_level is None and (
-                (operation["f"] == "poll" and operation["group"] == GROUPS[0])
-                or (operation["f"] == "list-offsets" and self._rng.chance(1, 2))):
+            (operation["f"] == "poll" and operation["group"] == GROUPS[0])
+            or (operation["f"] == "list-offsets" and self._rng.chance(1, 2))
+        ):
             return {**operation, "isolation_level": READ_COMMITTED}
         if operation["f"] == "final-read":
             return {**operation, "isolation_level": "read_uncommitted"}
@@ -173,8 +231,15 @@ class _Generator:
             timeout_us = max(1000, self._config.producer.transaction_timeout_us // rng.choice((1, 2, 6, 12)))
             self._ids[key] = client % self._clients, timeout_us
         end = end or ("abort" if rng.chance(1, self._aborts_one_in) else "commit")
-        return {"at_us": at_us, "client": client % self._clients, "f": "txn", "key": key, "steps": steps, "end": end,
-                "timeout_us": self._ids[key][1]}
+        return {
+            "at_us": at_us,
+            "client": client % self._clients,
+            "f": "txn",
+            "key": key,
+            "steps": steps,
+            "end": end,
+            "timeout_us": self._ids[key][1],
+        }
 
     def _txn(
         self, at_us: int, steps: list[list[Any]], end: str | None = None, producer: int | None = None, name: str = ""
@@ -192,9 +257,13 @@ class _Generator:
     ) -> dict[str, Any]:
         worker = self._rng.choice(self._workers) if worker is None else worker
         return {
-            **self._operation(at_us, f"worker-{worker}", worker, steps or [], end), "group": PIPELINE,
-            "topics": [INPUT], "instance": f"worker-{worker % self._clients}" if self._is_static else None,
-            "output": OUTPUT, "isolation_level": self._isolation_level or READ_COMMITTED}
+            **self._operation(at_us, f"worker-{worker}", worker, steps or [], end),
+            "group": PIPELINE,
+            "topics": [INPUT],
+            "instance": f"worker-{worker % self._clients}" if self._is_static else None,
+            "output": OUTPUT,
+            "isolation_level": self._isolation_level or READ_COMMITTED,
+        }
 
     def _send(self, topic: str | None = None) -> list[Any]:
         rng = self._rng
@@ -213,13 +282,26 @@ class _Generator:
 
     def _input(self, at_us: int, client: int) -> dict[str, Any]:
         """Return a write by another client that gives the pipeline something to do."""
-        return {"at_us": max(at_us - 20_000, 0), "client": (client + 1) % self._clients, "f": "produce", "topic": INPUT,
-                "partition": self._rng.below(PARTITIONS), "count": 1, "acks": -1, "idempotent": True}
+        return {
+            "at_us": max(at_us - 20_000, 0),
+            "client": (client + 1) % self._clients,
+            "f": "produce",
+            "topic": INPUT,
+            "partition": self._rng.below(PARTITIONS),
+            "count": 1,
+            "acks": -1,
+            "idempotent": True,
+        }
 
     def _offset_read(self, at_us: int, client: int, within_us: int) -> dict[str, Any]:
-        return {"at_us": at_us + self._rng.between(1, within_us), "client": (client + 1) % self._clients,
-                "f": "fetch-offsets", "group": PIPELINE, "partitions": partitions_of((INPUT,)),
-                "require_stable": self._rng.chance(3, 4)}
+        return {
+            "at_us": at_us + self._rng.between(1, within_us),
+            "client": (client + 1) % self._clients,
+            "f": "fetch-offsets",
+            "group": PIPELINE,
+            "partitions": partitions_of((INPUT,)),
+            "require_stable": self._rng.chance(3, 4),
+        }
 
     # --- episodes -------------------------------------------------------------------------------------------------
 
@@ -231,9 +313,14 @@ class _Generator:
         rng, send = self._rng, self._send()
         producer = rng.choice(self._producers)
         return [
-            self._txn(at_us, [send, *rng.choice(([], [["flush"]], [self._pause()], [["flush"], self._send()]))],
-                      rng.choice(("commit", "abort")), producer)
-            for _ in range(rng.between(2, 3))]
+            self._txn(
+                at_us,
+                [send, *rng.choice(([], [["flush"]], [self._pause()], [["flush"], self._send()]))],
+                rng.choice(("commit", "abort")),
+                producer,
+            )
+            for _ in range(rng.between(2, 3))
+        ]
 
     def _slow(self, at_us: int) -> Operations:
         rng, send = self._rng, self._send()
@@ -242,11 +329,18 @@ class _Generator:
         pause_us = min(slow[0]["timeout_us"] // 2, self._config.producer.request_timeout_us // 4)
         if at_us + 2 * pause_us >= self._times.heal_us:
             return self._burst(at_us)
-        read = {"at_us": at_us + rng.between(1, 2 * pause_us), "client": (producer + 1) % self._clients,
-                "f": "list-offsets", "topic": send[1], "partition": send[2],
-                "isolation_level": self._isolation_level or READ_COMMITTED}
-        return [read, *({**each, "steps": [send, ["pause", pause_us], *rng.choice(([], [self._send()]))]}
-                        for each in slow)]
+        read = {
+            "at_us": at_us + rng.between(1, 2 * pause_us),
+            "client": (producer + 1) % self._clients,
+            "f": "list-offsets",
+            "topic": send[1],
+            "partition": send[2],
+            "isolation_level": self._isolation_level or READ_COMMITTED,
+        }
+        return [
+            read,
+            *({**each, "steps": [send, ["pause", pause_us], *rng.choice(([], [self._send()]))]} for each in slow),
+        ]
 
     def _transform(self, at_us: int) -> Operations:
         rng = self._rng
@@ -276,8 +370,11 @@ class _Generator:
 
     def _crash(self, at_us: int) -> Operations:
         rng = self._rng
-        crash = self._work(at_us, end="crash") if rng.chance(1, 2) else self._txn(
-            at_us, [*self._steps(), rng.choice((["flush"], self._send()))], "crash")
+        crash = (
+            self._work(at_us, end="crash")
+            if rng.chance(1, 2)
+            else self._txn(at_us, [*self._steps(), rng.choice((["flush"], self._send()))], "crash")
+        )
         if rng.chance(1, 2):
             key = f"{self._prefix}-gone-{len(self._abandoned)}"
             self._abandoned.append(key)
@@ -321,14 +418,30 @@ class _Generator:
         other = {"client": (own["client"] + 1) % self._clients, "group": MANUAL}
         if rng.chance(1, 4):  # an earlier offset reaches its retention
             pause[1] = min(own["timeout_us"] // 2, self._config.producer.request_timeout_us // 3)
-            return [{"at_us": at_us, "client": own["client"], "f": "commit-offsets", "group": MANUAL,
-                     "offsets": [[*place, next(self._offsets)]], "retention_us": pause[1] // 4 + 1}, own]
-        write: dict[str, Any] = rng.weighted((
-            ({"f": "commit-offsets", "offsets": [[*place, next(self._offsets)]]}, 4),
-            ({"f": "delete-offsets", "partitions": [place]}, 1), ({"f": "delete-group"}, 1)))
+            return [
+                {
+                    "at_us": at_us,
+                    "client": own["client"],
+                    "f": "commit-offsets",
+                    "group": MANUAL,
+                    "offsets": [[*place, next(self._offsets)]],
+                    "retention_us": pause[1] // 4 + 1,
+                },
+                own,
+            ]
+        write: dict[str, Any] = rng.weighted(
+            (
+                ({"f": "commit-offsets", "offsets": [[*place, next(self._offsets)]]}, 4),
+                ({"f": "delete-offsets", "partitions": [place]}, 1),
+                ({"f": "delete-group"}, 1),
+            )
+        )
         read = {"f": "fetch-offsets", "partitions": [place], "require_stable": rng.chance(3, 4)}
-        return [own, {**other, **write, "at_us": at_us + rng.between(1, pause[1] + 5_000)},
-                {**other, **read, "at_us": at_us + pause[1] + rng.between(5_000, 100_000)}]
+        return [
+            own,
+            {**other, **write, "at_us": at_us + rng.between(1, pause[1] + 5_000)},
+            {**other, **read, "at_us": at_us + pause[1] + rng.between(5_000, 100_000)},
+        ]
 
     def _idle(self, at_us: int) -> Operations:
         return [self._txn(at_us, [self._send()], producer=self._producers[0], name="idle")]
@@ -338,6 +451,10 @@ class _Generator:
             return self._plain(at_us)
         self._has_doomed_topic = True
         txn = self._txn(at_us, [self._send(DOOMED_TOPIC), self._send(), ["flush"], ["pause", 100_000]])
-        deletion = {"at_us": at_us + self._rng.between(20_000, 150_000), "client": (txn["client"] + 1) % self._clients,
-                    "f": "delete-topic", "key": DOOMED_TOPIC}
+        deletion = {
+            "at_us": at_us + self._rng.between(20_000, 150_000),
+            "client": (txn["client"] + 1) % self._clients,
+            "f": "delete-topic",
+            "key": DOOMED_TOPIC,
+        }
         return [*topic_creations([DOOMED_TOPIC], self._times.faults_us // 2, self._factor, {}), txn, deletion]

@@ -58,12 +58,24 @@ _ACL_RESOURCES = ("topic:clicks", "group:reporting")
 #: If allow.everyone.if.no.acl.found is false, the administrator first allows everything on these resources.
 _EVERYTHING = ("topic:*", "group:*", f"cluster:{CLUSTER_NAME}")
 _RECOVERY_MIX = (
-    ("produce", 42), ("poll", 26), ("commit-offsets", 13), ("fetch-offsets", 6), ("describe-config", 2),
+    ("produce", 42),
+    ("poll", 26),
+    ("commit-offsets", 13),
+    ("fetch-offsets", 6),
+    ("describe-config", 2),
     ("describe-topics", 2),
 )
 _MIX = (
-    *_RECOVERY_MIX, ("subscribe", 1), ("alter-config", 1), ("elect-leader", 1), ("reassign", 1), ("slow consumer", 1),
-    ("restart", 1), ("take-over", 1), ("topic", 2), ("denial", 1),
+    *_RECOVERY_MIX,
+    ("subscribe", 1),
+    ("alter-config", 1),
+    ("elect-leader", 1),
+    ("reassign", 1),
+    ("slow consumer", 1),
+    ("restart", 1),
+    ("take-over", 1),
+    ("topic", 2),
+    ("denial", 1),
 )
 _ACKS = ((-1, 8), (1, 1), (0, 1))
 #: The purpose of an operation in the recovery period.
@@ -96,8 +108,13 @@ class RandomSource(Protocol):
 
 
 def generate_workload(
-    rng: RandomSource, shape: Shape, config: KafkaConfig, client: ClientConfig, times: Phases,
-    topic_config: Mapping[str, str], varies: bool = False,
+    rng: RandomSource,
+    shape: Shape,
+    config: KafkaConfig,
+    client: ClientConfig,
+    times: Phases,
+    topic_config: Mapping[str, str],
+    varies: bool = False,
 ) -> Operations:
     """Return the operations of all clients, sorted by time. With `varies`, the load differs from seed to seed."""
     generator = _WorkloadGenerator(rng, shape, config, client, times, topic_config, varies)
@@ -115,7 +132,8 @@ def generate_workload(
         for _ in generated:
             at_us += (1 + rng.below(2 * mean_us)) * (2 if quiet else 1)
     operations += generate_invalid_requests(
-        rng, TOPICS, shape.broker_ids(), shape.clients, times.faults_us, times.heal_us)
+        rng, TOPICS, shape.broker_ids(), shape.clients, times.faults_us, times.heal_us
+    )
     operations += late_services(shape.clients, client, times, config.replica_fetch_wait_max_us)
     operations += _soon(late_writes(TOPICS, shape.clients, times), client.heartbeat_interval_us)
     operations.sort(key=_time)
@@ -153,7 +171,7 @@ def keeping_placement(
             brokers = list(dict.fromkeys([*wanted, *shape.broker_ids()]))
             names = [racks.get(broker) for broker in brokers]
             place_in_rack = {broker: names[:place].count(names[place]) for place, broker in enumerate(brokers)}
-            kept.append({**operation, "replicas": sorted(brokers, key=place_in_rack.__getitem__)[:len(wanted)]})
+            kept.append({**operation, "replicas": sorted(brokers, key=place_in_rack.__getitem__)[: len(wanted)]})
     return kept
 
 
@@ -162,18 +180,37 @@ def topic_creations(
 ) -> Operations:
     """Return operations in which client 0 creates the topics. It retries each until the topic exists."""
     return [
-        {"at_us": at_us + place, "client": 0, "f": "create-topic", "key": topic, "partitions": PARTITIONS,
-         "replication_factor": replication_factor, "configs": dict(topic_config), "retry": True}
-        for place, topic in enumerate(topics)]
+        {
+            "at_us": at_us + place,
+            "client": 0,
+            "f": "create-topic",
+            "key": topic,
+            "partitions": PARTITIONS,
+            "replication_factor": replication_factor,
+            "configs": dict(topic_config),
+            "retry": True,
+        }
+        for place, topic in enumerate(topics)
+    ]
 
 
 def late_writes(topics: Sequence[str], clients: int, times: Phases) -> Operations:
     """Return one write to every partition, late in the recovery period. A healthy cluster must acknowledge them."""
     at_us = times.heal_us + (times.final_us - times.heal_us) * 3 // 4
     return [
-        {"at_us": at_us, "client": place % clients, "f": "produce", "topic": topic, "partition": index, "count": 1,
-         "acks": -1, "idempotent": True, **_SERVICE}
-        for place, (topic, index) in enumerate(partitions_of(topics))]
+        {
+            "at_us": at_us,
+            "client": place % clients,
+            "f": "produce",
+            "topic": topic,
+            "partition": index,
+            "count": 1,
+            "acks": -1,
+            "idempotent": True,
+            **_SERVICE,
+        }
+        for place, (topic, index) in enumerate(partitions_of(topics))
+    ]
 
 
 def services_us(times: Phases) -> int:
@@ -187,8 +224,11 @@ def without_load(remaining: Sequence[dict[str, Any]], stale_us: int) -> Operatio
     A client that was blocked may still have operations due before `stale_us`. Of those, only the ones with `retry`
     stay.
     """
-    return [operation for operation in remaining if operation.get("quiet") != "load"
-            and (operation["at_us"] >= stale_us or operation.get("retry"))]
+    return [
+        operation
+        for operation in remaining
+        if operation.get("quiet") != "load" and (operation["at_us"] >= stale_us or operation.get("retry"))
+    ]
 
 
 def late_services(clients: int, config: ClientConfig, times: Phases, unseen_us: int) -> Operations:
@@ -205,18 +245,46 @@ def late_services(clients: int, config: ClientConfig, times: Phases, unseen_us: 
     members = {membership(client)["group"]: client for client in range(clients)}
     polls = [{"client": client, "f": "poll", **membership(client)} for client in range(clients)]
     services: Operations = [
-        *({"at_us": join_us, "client": client, "f": "subscribe", "restart": "leave", **membership(client)}
-          for client in members.values()),
+        *(
+            {"at_us": join_us, "client": client, "f": "subscribe", "restart": "leave", **membership(client)}
+            for client in members.values()
+        ),
         *({"at_us": join_us + 2 * config.heartbeat_interval_us, **poll} for poll in polls),
         *_soon([{"at_us": commit_us + after_us, **poll} for after_us in polled_us for poll in polls], apart_us),
-        {"at_us": join_us, "client": 0, "f": "create-topic", "key": topic, "partitions": 1, "replication_factor": 1,
-         "configs": {}, "retry": True},
-        {"at_us": join_us + 1, "client": 0, "f": "alter-config", "key": topic, "name": "retention.ms",
-         "value": "86400000", "retry": True},
-        {"at_us": join_us + 2, "client": 0, "f": "create-acl", "key": f"topic:{topic}", "principal": "User:*",
-         "operation": "ALL", "permission": "ALLOW", "retry": True},
-        *({"at_us": commit_us + polled_us[2] + 1, "client": client, "f": "commit-offsets", **membership(client)}
-          for client in members.values())]
+        {
+            "at_us": join_us,
+            "client": 0,
+            "f": "create-topic",
+            "key": topic,
+            "partitions": 1,
+            "replication_factor": 1,
+            "configs": {},
+            "retry": True,
+        },
+        {
+            "at_us": join_us + 1,
+            "client": 0,
+            "f": "alter-config",
+            "key": topic,
+            "name": "retention.ms",
+            "value": "86400000",
+            "retry": True,
+        },
+        {
+            "at_us": join_us + 2,
+            "client": 0,
+            "f": "create-acl",
+            "key": f"topic:{topic}",
+            "principal": "User:*",
+            "operation": "ALL",
+            "permission": "ALLOW",
+            "retry": True,
+        },
+        *(
+            {"at_us": commit_us + polled_us[2] + 1, "client": client, "f": "commit-offsets", **membership(client)}
+            for client in members.values()
+        ),
+    ]
     return [{**operation, **_SERVICE} for operation in services]
 
 
@@ -224,10 +292,13 @@ def final_reads(topics: Sequence[str], extra_topics: Sequence[str], clients: int
     """Return one read of every partition and of every group's offsets, then of the extra topics."""
     groups = [{"f": "final-offsets", "group": group, "partitions": partitions_of(topics)} for group in GROUPS]
     reads: Operations = [
-        *({"f": "final-read", "topic": topic, "partition": index} for topic, index in partitions_of(topics)), *groups,
-        *({"f": "final-read", "topic": topic, "partition": index} for topic, index in partitions_of(extra_topics))]
-    return [{"at_us": times.final_us, "client": place % clients, **read, **_SERVICE}
-            for place, read in enumerate(reads)]
+        *({"f": "final-read", "topic": topic, "partition": index} for topic, index in partitions_of(topics)),
+        *groups,
+        *({"f": "final-read", "topic": topic, "partition": index} for topic, index in partitions_of(extra_topics)),
+    ]
+    return [
+        {"at_us": times.final_us, "client": place % clients, **read, **_SERVICE} for place, read in enumerate(reads)
+    ]
 
 
 def brought_forward(remaining: Sequence[Operations], now_us: int, pause_us: int) -> list[Operations]:
@@ -248,15 +319,29 @@ def brought_forward(remaining: Sequence[Operations], now_us: int, pause_us: int)
             due_us -= due_us % _ROUND_US  # a round time is easier to read
         sooner[time_us] = due_us
     return [
-        sorted(({**operation, "at_us": sooner[operation["at_us"]]} if operation.get("quiet") == "service"
-                and operation["at_us"] > now_us else operation for operation in operations), key=_time)
-        for operations in remaining]
+        sorted(
+            (
+                {**operation, "at_us": sooner[operation["at_us"]]}
+                if operation.get("quiet") == "service" and operation["at_us"] > now_us
+                else operation
+                for operation in operations
+            ),
+            key=_time,
+        )
+        for operations in remaining
+    ]
 
 
 class _WorkloadGenerator:
     def __init__(
-        self, rng: RandomSource, shape: Shape, config: KafkaConfig, client: ClientConfig, times: Phases,
-        topic_config: Mapping[str, str], varies: bool,
+        self,
+        rng: RandomSource,
+        shape: Shape,
+        config: KafkaConfig,
+        client: ClientConfig,
+        times: Phases,
+        topic_config: Mapping[str, str],
+        varies: bool,
     ) -> None:
         self._rng = rng
         self._shape = shape
@@ -272,8 +357,7 @@ class _WorkloadGenerator:
         self._settings = 0
         begin_us = rng.between(times.faults_us, times.heal_us)
         idle = rng.sample(partitions_of(TOPICS), rng.between(1, 2))
-        self._idle = {
-            (topic, index): rng.between(*_IDLE_CYCLE_US) if varies else 0 for topic, index in idle}
+        self._idle = {(topic, index): rng.between(*_IDLE_CYCLE_US) if varies else 0 for topic, index in idle}
         self._idle_from_us = begin_us
         self._partitions = [(topic, index) for topic, index in partitions_of(TOPICS)]
         #: The number of partitions of each extra topic that should exist.
@@ -286,9 +370,18 @@ class _WorkloadGenerator:
     def preparations(self, at_us: int) -> Operations:
         """Return the creation of the topics, then of the ACLs that allow access. Each is retried until it succeeds."""
         creations = topic_creations(TOPICS, at_us, self._factor, self._topic_config) + [
-            {"at_us": at_us + len(TOPICS) + place, "client": 0, "f": "create-acl", "key": key, "principal": "User:*",
-             "operation": "ALL", "permission": "ALLOW", "retry": True}
-            for place, key in enumerate(self._opened)]
+            {
+                "at_us": at_us + len(TOPICS) + place,
+                "client": 0,
+                "f": "create-acl",
+                "key": key,
+                "principal": "User:*",
+                "operation": "ALL",
+                "permission": "ALLOW",
+                "retry": True,
+            }
+            for place, key in enumerate(self._opened)
+        ]
         return [{**creation, "repeat_until_us": services_us(self._times)} for creation in creations]
 
     def denial_deletions(self, at_us: int) -> Operations:
@@ -328,14 +421,22 @@ class _WorkloadGenerator:
         if f in ("poll", "commit-offsets", "subscribe"):
             return {**operation, **membership(client)}
         if f == "fetch-offsets":
-            return {**operation, "group": rng.choice(GROUPS), "partitions": partitions_of(TOPICS),
-                    "require_stable": rng.chance(5, 6)}
+            return {
+                **operation,
+                "group": rng.choice(GROUPS),
+                "partitions": partitions_of(TOPICS),
+                "require_stable": rng.chance(5, 6),
+            }
         if f == "describe-config":
             return {**operation, "key": rng.choice(TOPICS)}
         if f == "alter-config":
             self._settings += 1
-            return {**operation, "key": rng.choice(TOPICS), "name": "retention.ms",
-                    "value": str(86_400_000 + self._settings)}
+            return {
+                **operation,
+                "key": rng.choice(TOPICS),
+                "name": "retention.ms",
+                "value": str(86_400_000 + self._settings),
+            }
         partition = f"{rng.choice(TOPICS)}-{rng.below(PARTITIONS)}"
         if f == "elect-leader":
             return {**operation, "key": partition, "election_type": "preferred"}
@@ -354,8 +455,12 @@ class _WorkloadGenerator:
         rng = self._rng
         acks = rng.weighted(_ACKS)
         return {
-            "topic": topic, "partition": partition, "count": rng.between(1, self._largest_batch), "acks": acks,
-            "idempotent": acks == -1 and rng.below(2) < self._idempotent}
+            "topic": topic,
+            "partition": partition,
+            "count": rng.between(1, self._largest_batch),
+            "acks": acks,
+            "idempotent": acks == -1 and rng.below(2) < self._idempotent,
+        }
 
     # --- episodes -------------------------------------------------------------------------------------------------
 
@@ -369,9 +474,13 @@ class _WorkloadGenerator:
     def _restart(self, client: int, at_us: int) -> Operations:
         poll = {**self._single("poll", client, at_us), "restart": self._rng.choice(("leave", "crash"))}
         others = [other for other in self._members_of(poll["group"]) if other != client]
-        return [poll, *(
-            self._single("commit-offsets", other, at_us + self._rng.between(1, self._session_us // 5))
-            for other in others)]
+        return [
+            poll,
+            *(
+                self._single("commit-offsets", other, at_us + self._rng.between(1, self._session_us // 5))
+                for other in others
+            ),
+        ]
 
     def _take_over(self, client: int, at_us: int) -> Operations:
         owners = [other for other in range(self._shape.clients) if membership(other)["instance"] and other != client]
@@ -380,8 +489,11 @@ class _WorkloadGenerator:
         owner = self._rng.choice(owners)
         poll = {"at_us": at_us, "client": client, "f": "poll", **membership(owner)}
         commit_us = at_us + self._rng.between(1, self._session_us // 5)
-        return [poll, self._single("commit-offsets", owner, commit_us),
-                {**poll, "at_us": commit_us, "f": "commit-offsets"}]
+        return [
+            poll,
+            self._single("commit-offsets", owner, commit_us),
+            {**poll, "at_us": commit_us, "f": "commit-offsets"},
+        ]
 
     def _members_of(self, group: str) -> list[int]:
         return [client for client in range(self._shape.clients) if membership(client)["group"] == group]
@@ -396,15 +508,28 @@ class _WorkloadGenerator:
                 return operations
             at_us += rng.between(1, 200_000)
         partitions = self._extra[topic] = rng.between(1, PARTITIONS)
-        operations.append({
-            "at_us": at_us, "client": self._any_client(), "f": "create-topic", "key": topic, "partitions": partitions,
-            "replication_factor": self._factor, "configs": {}})
+        operations.append(
+            {
+                "at_us": at_us,
+                "client": self._any_client(),
+                "f": "create-topic",
+                "key": topic,
+                "partitions": partitions,
+                "replication_factor": self._factor,
+                "configs": {},
+            }
+        )
         for _ in range(rng.between(1, 3)):
             at_us += rng.between(20_000, 400_000)
             if at_us < self._times.heal_us:
-                operations.append({
-                    "at_us": at_us, "client": self._any_client(), "f": "produce",
-                    **self._produce(topic, rng.below(partitions))})
+                operations.append(
+                    {
+                        "at_us": at_us,
+                        "client": self._any_client(),
+                        "f": "produce",
+                        **self._produce(topic, rng.below(partitions)),
+                    }
+                )
         return operations
 
     def _denial(self, client: int, at_us: int) -> Operations:
@@ -415,9 +540,14 @@ class _WorkloadGenerator:
         key = rng.weighted(tuple(zip(_ACL_RESOURCES, (3, 1), strict=True)))
         principal = rng.choice(self._members_of(GROUPS[1]) or [client]) if key == _ACL_RESOURCES[1] else client
         denial = {
-            "at_us": at_us, "client": self._any_client(), "f": "create-acl", "key": key,
-            "principal": f"User:client{principal}", "operation": rng.choice(("READ", "WRITE", "ALL")),
-            "permission": "DENY"}
+            "at_us": at_us,
+            "client": self._any_client(),
+            "f": "create-acl",
+            "key": key,
+            "principal": f"User:client{principal}",
+            "operation": rng.choice(("READ", "WRITE", "ALL")),
+            "permission": "DENY",
+        }
         self._denials.append(denial)
         self._denied.append(denial)
         denied = self._single("commit-offsets" if key == _ACL_RESOURCES[1] else "produce", principal, at_us)

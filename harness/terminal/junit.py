@@ -17,7 +17,8 @@ from fencepost.harness.terminal.notes import expected_losses, notes_of
 from fencepost.histories.escaping import printable
 
 JUNIT = OutputKind(
-    "a JUnit report", rb'<\?xml version="1\.0" encoding="utf-8"\?>\r?\n<testsuites>\r?\n<testsuite name="fencepost ')
+    "a JUnit report", rb'<\?xml version="1\.0" encoding="utf-8"\?>\r?\n<testsuites>\r?\n<testsuite name="fencepost '
+)
 _OPTION = "--junit"
 #: The verdict of a case that does not count.
 SKIPPED = "skipped"
@@ -45,14 +46,24 @@ def case_of(name: str, results: Mapping[str, Any], replay: str, seconds: float =
     """Return the case for a verdict with `violations` and `evidence`, as `--json` prints it."""
     lines = []
     for violation in results["violations"]:
-        lines += [f"{violation['rule']}: {violation['message']}",
-                  *(f"  because {cause}" for cause in violation.get("because", ()))]
+        lines += [
+            f"{violation['rule']}: {violation['message']}",
+            *(f"  because {cause}" for cause in violation.get("because", ())),
+        ]
     lines = lines or list(results["evidence"]["gaps"])
     notes = [
-        *results.get("notes", ()), *notes_of(results),
-        *expected_losses(excuse["reason"] for excuse in results.get("excused", ()))]
-    return Case(name, results["verdict"], next(iter(lines), ""), (*lines, f"replay: {replay}"), seconds,
-                tuple(dict.fromkeys(notes)))
+        *results.get("notes", ()),
+        *notes_of(results),
+        *expected_losses(excuse["reason"] for excuse in results.get("excused", ())),
+    ]
+    return Case(
+        name,
+        results["verdict"],
+        next(iter(lines), ""),
+        (*lines, f"replay: {replay}"),
+        seconds,
+        tuple(dict.fromkeys(notes)),
+    )
 
 
 def check_junit(path: Path) -> None:
@@ -80,11 +91,14 @@ def write_junit(path: Path | None, command: str, cases: Callable[[], Iterable[Ca
     for case in cases():
         verdicts[case.verdict] += 1
         seconds += case.seconds
-    totals = (f'tests="{verdicts.total()}" failures="{verdicts["invalid"]}" errors="{verdicts["unknown"]}" '
-              f'skipped="{verdicts[SKIPPED]}" time="{seconds:.3f}"')
+    totals = (
+        f'tests="{verdicts.total()}" failures="{verdicts["invalid"]}" errors="{verdicts["unknown"]}" '
+        f'skipped="{verdicts[SKIPPED]}" time="{seconds:.3f}"'
+    )
     with output_file(path, JUNIT, _OPTION) as file:
-        file.write(f'<?xml version="1.0" encoding="utf-8"?>\n<testsuites>\n<testsuite name={quoteattr(suite)} '
-                   f"{totals}>\n")
+        file.write(
+            f'<?xml version="1.0" encoding="utf-8"?>\n<testsuites>\n<testsuite name={quoteattr(suite)} {totals}>\n'
+        )
         file.writelines(f"{tostring(_element(case, command), encoding='unicode')}\n" for case in cases())
         file.write("</testsuite>\n</testsuites>\n")
 

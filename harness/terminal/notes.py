@@ -18,8 +18,9 @@ _OF_VALID_RUNS = (ServedClients.name, ExactlyOnce.name, RequestedFaults.name)
 def checker_notes(verdict: str, checkers: Iterable[tuple[str, Iterable[str]]]) -> list[str]:
     """Return the notes that are shown with the verdict. checkers: the name and the notes of each."""
     shown = (BeyondPromises.name, *(_OF_VALID_RUNS if verdict == "valid" else ()))
-    return [note for name, notes in checkers if name in shown for note in notes
-            if not note.startswith("nothing to check")]
+    return [
+        note for name, notes in checkers if name in shown for note in notes if not note.startswith("nothing to check")
+    ]
 
 
 def notes_of(data: Mapping[str, Any]) -> list[str]:
@@ -29,8 +30,10 @@ def notes_of(data: Mapping[str, Any]) -> list[str]:
 
 def shared_notes(first: Iterable[str], second: Iterable[str]) -> list[str]:
     """Return the notes of one run that another has too, though perhaps with other numbers."""
+
     def without_numbers(note: str) -> str:
         return re.sub(r"(?<= )\d[\d.,]* \w+|^\d+ expected loss(es)?", "#", note)
+
     others = set(map(without_numbers, second))
     return [note for note in first if without_numbers(note) in others]
 

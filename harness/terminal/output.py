@@ -75,15 +75,30 @@ def print_run_details(result: "RunResult", data: dict[str, Any], verbose: bool) 
     """Print the size of the run, its coverage, its downtime, and the faults that were skipped."""
     page = Printer()
     spec, coverage = result.spec, data["coverage"]
-    print_detail(page, "run", [
-        f"{spec.mode}, seed {spec.seed}, {spec.nodes}; {duration(spec.duration_us)} of faults, "
-        f"{duration(result.end_us)} in all; {count(data['events'], 'event')}"])
-    changes = "" if spec.mode == ENSEMBLE else (
-        f"{count(coverage['controller_fail_overs'], 'controller failover')}, "
-        f"{count(coverage['isr_changes'], 'ISR change')}, ")
-    print_detail(page, "coverage", [
-        f"{count(sum(coverage['faults'].values()), 'fault')} ({', '.join(coverage['faults']) or 'none'}), {changes}"
-        f"{count(len(coverage['errors']), 'error code')}"])
+    print_detail(
+        page,
+        "run",
+        [
+            f"{spec.mode}, seed {spec.seed}, {spec.nodes}; {duration(spec.duration_us)} of faults, "
+            f"{duration(result.end_us)} in all; {count(data['events'], 'event')}"
+        ],
+    )
+    changes = (
+        ""
+        if spec.mode == ENSEMBLE
+        else (
+            f"{count(coverage['controller_fail_overs'], 'controller failover')}, "
+            f"{count(coverage['isr_changes'], 'ISR change')}, "
+        )
+    )
+    print_detail(
+        page,
+        "coverage",
+        [
+            f"{count(sum(coverage['faults'].values()), 'fault')} ({', '.join(coverage['faults']) or 'none'}), {changes}"
+            f"{count(len(coverage['errors']), 'error code')}"
+        ],
+    )
     print_detail(page, "migration", coverage.get("migrations", ()))
     for label, lines in data.get("figures", {}).items():
         print_detail(page, label, lines)
@@ -135,9 +150,15 @@ def print_verdict(page: Printer, data: dict[str, Any], verbose: bool = False, la
 def print_evidence(page: Printer, data: dict[str, Any], verbose: bool) -> None:
     """Print why a run is unknown and what its workload did not test; with `verbose`, what was not checked."""
     # Results that an earlier version stored have no `evidence`.
-    evidence = data.get("evidence") or {"left_out": {}, "gaps": [
-        f"{checker['checker']}: {note}" for checker in data["checkers"] if checker["verdict"] == "unknown"
-        for note in checker["notes"]]}
+    evidence = data.get("evidence") or {
+        "left_out": {},
+        "gaps": [
+            f"{checker['checker']}: {note}"
+            for checker in data["checkers"]
+            if checker["verdict"] == "unknown"
+            for note in checker["notes"]
+        ],
+    }
     page.listed("unknown", evidence["gaps"], 2)
     page.listed("note", notes_of(data), 2)
     if verbose and evidence["left_out"]:
@@ -177,14 +198,26 @@ def print_explanation(page: Printer, violation: dict[str, Any]) -> None:
         for remark in step["remarks"]:
             page.line(f"{'':<16}{remark}", hang=18, style="yellow" if step["kind"] == "contrary" else "dim")
     for label, outcome in (("passes ", "passes"), ("fails  ", "fails"), ("differs", "fails otherwise")):
-        page.listed(label, [one["change"] + (f": breaks {joined(one['rules'])}" if label == "differs" else "")
-                            for one in violation.get("experiments", ()) if one["outcome"] == outcome], 4)
+        page.listed(
+            label,
+            [
+                one["change"] + (f": breaks {joined(one['rules'])}" if label == "differs" else "")
+                for one in violation.get("experiments", ())
+                if one["outcome"] == outcome
+            ],
+            4,
+        )
     parting = violation.get("parting")
     if parting:
-        page.listed("parts  ", [
-            f"at {seconds(parting['time_us'])} from the run {parting['run']}",
-            *(f"only here: {line}" for line in parting["failing"][:1]),
-            *(f"only there: {line}" for line in parting["passing"][:1])], 4)
+        page.listed(
+            "parts  ",
+            [
+                f"at {seconds(parting['time_us'])} from the run {parting['run']}",
+                *(f"only here: {line}" for line in parting["failing"][:1]),
+                *(f"only there: {line}" for line in parting["passing"][:1]),
+            ],
+            4,
+        )
 
 
 def print_replay_lines(page: Printer, replay: str, explains: bool, indent: int = 2) -> None:

@@ -84,8 +84,13 @@ class Progress(ProgressListener):
                 print(words, file=sys.stderr, flush=True)
                 return
             if self._live is None:
-                self._live = Live(console=self._console, transient=True, auto_refresh=False, redirect_stdout=False,
-                                  redirect_stderr=False)
+                self._live = Live(
+                    console=self._console,
+                    transient=True,
+                    auto_refresh=False,
+                    redirect_stdout=False,
+                    redirect_stderr=False,
+                )
                 self._live.start()
             self._live.update(Text(words, no_wrap=True, overflow="crop"), refresh=True)
 

@@ -19,13 +19,20 @@ def replay_data(result: "Replay") -> dict[str, Any]:
     """Return the JSON of a replay. If the model has changed and the replay differs, it has the stored violations."""
     stands_alone = result.verdict == "unknown"
     return {
-        "verdict": result.verdict, "identical": result.verdict == "valid", "model": result.model,
-        "written_by": result.results.get("written_by"), "refused": result.refused,
-        "digest": result.digest, "stored_digest": result.stored_digest, "events": result.events,
+        "verdict": result.verdict,
+        "identical": result.verdict == "valid",
+        "model": result.model,
+        "written_by": result.results.get("written_by"),
+        "refused": result.refused,
+        "digest": result.digest,
+        "stored_digest": result.stored_digest,
+        "events": result.events,
         "violations": result.results.get("violations", []) if stands_alone else [],
         "excused": result.results.get("excused", []) if stands_alone else [],
-        "difference": result.difference, "stored": result.stored,
-        "replayed": result.replayed, "notes": list(result.notes),
+        "difference": result.difference,
+        "stored": result.stored,
+        "replayed": result.replayed,
+        "notes": list(result.notes),
     }
 
 
@@ -48,8 +55,11 @@ def _print_stored(page: Printer, result: "Replay") -> None:
     """Print why the replay is not the stored run, then the stored verdict."""
     from fencepost.harness.runs.replay import SINCE
 
-    now = (f"this version cannot run it again: {result.refused}" if result.refused is not None else
-           f"the replay differs from event {result.difference} on")
+    now = (
+        f"this version cannot run it again: {result.refused}"
+        if result.refused is not None
+        else f"the replay differs from event {result.difference} on"
+    )
     page.line(f"{SINCE[result.model]}; {now}", style="yellow")
     results = {"checkers": [], "excused": [], "violations": [], "verdict": "unknown", **result.results}
     results["violations"] = [{"because": [], **violation} for violation in results["violations"]]
@@ -73,8 +83,9 @@ def print_moment(moment: "Moment") -> None:
     names = NodeNames(moment.header)
     page.line((f"{seconds(moment.time_us)}", "bold"), f"  {moment.why}", hang=2)
     if not moment.is_replayed:
-        page.line("the model has changed and the replay differs; this state comes from the stored history:",
-                  style="yellow")
+        page.line(
+            "the model has changed and the replay differs; this state comes from the stored history:", style="yellow"
+        )
     rows: list[tuple[str, ...]] = []
     for node_id, node in moment.state["nodes"].items():
         name = names(int(node_id))
@@ -91,8 +102,14 @@ def print_moment(moment: "Moment") -> None:
                 page.line(f"  {part:<14}{facts(state)}", hang=16)
         rows += [
             # Only a leader maintains an ISR.
-            (partition, name, *(plain(None if fact == "isr" and state.get("role") != "leader" else state.get(fact))
-                                for fact in _PARTITION_FACTS))
+            (
+                partition,
+                name,
+                *(
+                    plain(None if fact == "isr" and state.get("role") != "leader" else state.get(fact))
+                    for fact in _PARTITION_FACTS
+                ),
+            )
             for partition, state in partitions.items()
         ]
     if rows:

@@ -9,12 +9,19 @@ from fencepost.nemesis.core.fields import FIELDS
 
 #: Descriptions of target roles. Any other role is written as "a <role>".
 _TARGETS = {
-    "active-controller": "the active controller", "standby-controller": "a standby controller",
-    "zookeeper": "a ZooKeeper server", "zookeeper-leader": "the ZooKeeper leader",
-    "zookeeper-follower": "a ZooKeeper follower", "leader": "the leader of {partition}",
-    "follower": "a follower of {partition}", "coordinator": "the coordinator of {partition}", "node": "node {id}",
-    "here": "the node that hit the failpoint", "peer": "the other end of the message",
-    "previous": "the node of the previous fault", "struck": "{name}",
+    "active-controller": "the active controller",
+    "standby-controller": "a standby controller",
+    "zookeeper": "a ZooKeeper server",
+    "zookeeper-leader": "the ZooKeeper leader",
+    "zookeeper-follower": "a ZooKeeper follower",
+    "leader": "the leader of {partition}",
+    "follower": "a follower of {partition}",
+    "coordinator": "the coordinator of {partition}",
+    "node": "node {id}",
+    "here": "the node that hit the failpoint",
+    "peer": "the other end of the message",
+    "previous": "the node of the previous fault",
+    "struck": "{name}",
     "transaction-coordinator": "the transaction coordinator of {transactional_id}",
 }
 
@@ -22,9 +29,12 @@ _TARGETS = {
 def scheduled_fault_words(fault: Mapping[str, Any], schedule: Sequence[Mapping[str, Any]]) -> str:
     """Describe a fault without its time: "cut-roles of the leader of orders-0 for 5.301 s (others: brokers)"."""
     # The names that the nemesis generates mean nothing to a reader.
-    names = {other["name"]: f"the node of {other['kind']} " + (
-        f"at {rounded_duration(other['at_us'])}" if "at_us" in other else f"at {other['at_point']['point']}")
-        for other in schedule if "name" in other}
+    names = {
+        other["name"]: f"the node of {other['kind']} "
+        + (f"at {rounded_duration(other['at_us'])}" if "at_us" in other else f"at {other['at_point']['point']}")
+        for other in schedule
+        if "name" in other
+    }
     words = str(fault["kind"])
     if fault.get("target"):
         words += f" of {_target_words(fault['target'], names)}"
@@ -35,10 +45,17 @@ def scheduled_fault_words(fault: Mapping[str, Any], schedule: Sequence[Mapping[s
     if "until" in fault:
         words += f" or until {fault['until']['point']}"
     details = [
-        f"{name.removesuffix('_us').replace('_', ' ')}: " + (
-            _target_words(value, names) if name == "other"
-            else rounded_duration(value) if name.endswith("_us") else str(value))
-        for name in FIELDS if name != "remains" and (value := fault.get(name)) is not None]
+        f"{name.removesuffix('_us').replace('_', ' ')}: "
+        + (
+            _target_words(value, names)
+            if name == "other"
+            else rounded_duration(value)
+            if name.endswith("_us")
+            else str(value)
+        )
+        for name in FIELDS
+        if name != "remains" and (value := fault.get(name)) is not None
+    ]
     return f"{words} ({', '.join(details)})" if details else words
 
 

@@ -48,8 +48,10 @@ class Printer:
 
         hang: the indentation of continuation lines; None means that of the first line.
         """
-        text = Text.assemble(*(
-            printable(part) if isinstance(part, str) else (printable(part[0]), part[1]) for part in parts), style=style)
+        text = Text.assemble(
+            *(printable(part) if isinstance(part, str) else (printable(part[0]), part[1]) for part in parts),
+            style=style,
+        )
         if self.width is None:
             self.console.print(text)
             return

@@ -80,8 +80,12 @@ def observe_contents(
 def observe_deletions(cluster: SimulatedCluster, event: Event) -> None:
     """A subscriber of the recorder: record `app-log` for a topic when a client asks to delete it."""
     if event.f == "delete-topic" and event.type == INVOKE:
-        partitions = {name for broker in cluster.running_brokers().values()
-                      for name in broker.replica_manager.partitions if name.rpartition("-")[0] == event.key}
+        partitions = {
+            name
+            for broker in cluster.running_brokers().values()
+            for name in broker.replica_manager.partitions
+            if name.rpartition("-")[0] == event.key
+        }
         for node, partition, value in current_logs(cluster, sorted(partitions), is_final=False):
             cluster.recorder.observe(cluster.now_us, "app-log", node, partition, value, None, None)
 
@@ -107,15 +111,23 @@ def current_logs(
     """
     brokers = cluster.running_brokers()
     for partition in partitions:
-        leaders = [(node, brokers[node].replica_manager.partitions[partition])
-                   for node in cluster.leaders_of(partition)]
+        leaders = [
+            (node, brokers[node].replica_manager.partitions[partition]) for node in cluster.leaders_of(partition)
+        ]
         if leaders:
             node, leader = max(leaders, key=lambda one: one[1].leader_epoch)
             end_offset = leader.high_watermark if is_final else leader.log.end_offset
             kept = [batch for batch in leader.log.batches() if batch.end_offset <= end_offset]
-            yield node, partition, {
-                "start_offset": leader.log.start_offset, "end_offset": end_offset,
-                "is_compacted": _is_compacted(kept, leader.log.start_offset), "batches": _with_states(kept)}
+            yield (
+                node,
+                partition,
+                {
+                    "start_offset": leader.log.start_offset,
+                    "end_offset": end_offset,
+                    "is_compacted": _is_compacted(kept, leader.log.start_offset),
+                    "batches": _with_states(kept),
+                },
+            )
 
 
 def _is_compacted(batches: Iterable[RecordBatch], offset: int) -> bool:

@@ -88,9 +88,18 @@ class WireExecution(Execution):
         self.gateway = Gateway(self.context, self._apis, self.operations)
         self.hosts = [
             ApplicationHost(
-                client.node_id, f"application {client.index}", cluster.simulation, cluster.network, client.index,
-                client.config, cluster.brokers, self.recorder, len(cluster.clients))
-            for client in cluster.clients]
+                client.node_id,
+                f"application {client.index}",
+                cluster.simulation,
+                cluster.network,
+                client.index,
+                client.config,
+                cluster.brokers,
+                self.recorder,
+                len(cluster.clients),
+            )
+            for client in cluster.clients
+        ]
         for host in self.hosts:
             host.gateway = self.gateway
         cluster.clients[:] = self.hosts
@@ -187,7 +196,7 @@ class WireExecution(Execution):
         earlier = self.spec.faults or []
         faults = [stored_form(fault, f"the faults: fault {index}") for index, fault in enumerate(faults, len(earlier))]
         check_spec(replace(self.spec, faults=[*earlier, *faults]), "the faults")
-        added = [fault.to_data() for fault in schedule_from_data([*earlier, *faults], "the faults")[len(earlier):]]
+        added = [fault.to_data() for fault in schedule_from_data([*earlier, *faults], "the faults")[len(earlier) :]]
         for fault in added:
             if fault.get("at_us") is not None:
                 fault["at_us"] += self.cluster.now_us
@@ -197,7 +206,7 @@ class WireExecution(Execution):
         return [*earlier, *added]
 
     def _add_faults(self, schedule: list[dict[str, Any]]) -> None:
-        added = schedule_from_data(schedule, "the faults")[len(self.spec.faults or ()):]
+        added = schedule_from_data(schedule, "the faults")[len(self.spec.faults or ()) :]
         self.spec = replace(self.spec, faults=schedule)
         self.header.update(asked_in_header(schedule))
         self.injector.add(added)
@@ -243,8 +252,9 @@ class WireExecution(Execution):
         self._changes.abandon_all()
         cluster.observe_derived_state()
         if self.wire_spec.contents is not None:
-            observe_contents(self.wire_spec.contents, cluster, self.operations.batches,
-                             self.wire_spec.limits.decompressed_bytes)
+            observe_contents(
+                self.wire_spec.contents, cluster, self.operations.batches, self.wire_spec.limits.decompressed_bytes
+            )
         self.recorder.fault(now_us, "quiet-end", None, cluster.describe())
 
     # --- the state of the cluster -------------------------------------------------------------------------------------

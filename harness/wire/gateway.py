@@ -106,8 +106,12 @@ class Gateway:
         channel = self._free_channels.pop() if self._free_channels else len(self._connections)
         connection = self._connections[number] = ClientConnection(number, host, broker_id, channel)
         connection.stream = host.network.open(
-            host, broker_id, f"application {channel}", partial(self._on_response, connection),
-            partial(self._drop, connection))
+            host,
+            broker_id,
+            f"application {channel}",
+            partial(self._on_response, connection),
+            partial(self._drop, connection),
+        )
 
     def receive(self, number: int, data: bytes) -> None:
         """Take bytes from a client, and send each complete request to the broker."""
@@ -143,7 +147,8 @@ class Gateway:
                 return
             frame = self._decoded(bytes(unread[_LENGTH_BYTES:end]))
             if not connection.is_held and report_leaving(
-                    connection.host, connection.broker_id, connection.stream, frame):
+                connection.host, connection.broker_id, connection.stream, frame
+            ):
                 connection.is_held = True
                 connection.host.schedule(0, self.receive, connection.number, b"")
                 return
@@ -163,8 +168,11 @@ class Gateway:
             return request_class(api.name)(api.name, header, reader.request(api.name, header.version))
         if api is not None and header.api_key == API_VERSIONS:
             return request_class(api.name)(api.name, header._replace(version=0), Message(is_unsupported=True))
-        raise MalformedError(f"API {header.api_key} is not supported" if api is None else
-                             f"version {header.version} of {request_class(api.name).__name__} is not supported")
+        raise MalformedError(
+            f"API {header.api_key} is not supported"
+            if api is None
+            else f"version {header.version} of {request_class(api.name).__name__} is not supported"
+        )
 
     # --- to the clients -----------------------------------------------------------------------------------------------
 

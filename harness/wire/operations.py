@@ -28,8 +28,12 @@ from fencepost.model.protocol.records import RecordBatch
 
 #: The errors that prove that a request of a transactional producer had no effect.
 _FENCED = (
-    errors.PRODUCER_FENCED, errors.INVALID_PRODUCER_EPOCH, errors.INVALID_PRODUCER_ID_MAPPING, errors.INVALID_TXN_STATE,
-    errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
+    errors.PRODUCER_FENCED,
+    errors.INVALID_PRODUCER_EPOCH,
+    errors.INVALID_PRODUCER_ID_MAPPING,
+    errors.INVALID_TXN_STATE,
+    errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+)
 
 
 class Operations:
@@ -76,7 +80,9 @@ class Operations:
         if frame.api == "produce":
             results = {
                 partition["batch"]: partition
-                for topic in values["responses"] for partition in topic["partition_responses"]}
+                for topic in values["responses"]
+                for partition in topic["partition_responses"]
+            }
             for operation in opened:
                 self._complete_produce(operation, results.get(operation.value["batch"]))
         elif opened and opened[0].f == "app-commit":
@@ -115,10 +121,20 @@ class Operations:
                 self.batches[partition.batch] = data
                 header = read_header(data.ljust(HEADER_BYTES, b"\xff"))
                 producer = [header.producer_id, header.producer_epoch, header.base_sequence]
-                operations.append(("app-produce", f"{self._context.name_in(topic)}-{partition.index}", {
-                    "batch": partition.batch, "count": header.record_count, "acks": request.acks,
-                    "producer": producer if header.producer_id >= 0 else None,
-                    "transactional_id": request.transactional_id, "timeout_ms": request.timeout}))
+                operations.append(
+                    (
+                        "app-produce",
+                        f"{self._context.name_in(topic)}-{partition.index}",
+                        {
+                            "batch": partition.batch,
+                            "count": header.record_count,
+                            "acks": request.acks,
+                            "producer": producer if header.producer_id >= 0 else None,
+                            "transactional_id": request.transactional_id,
+                            "timeout_ms": request.timeout,
+                        },
+                    )
+                )
         return operations
 
     def _commit_of(self, request: Message) -> dict[str, Any]:
@@ -126,11 +142,14 @@ class Operations:
         return {
             "offsets": {
                 f"{self._context.name_in(topic)}-{partition.partition_index}": partition.committed_offset
-                for topic in request.topics for partition in topic.partitions},
+                for topic in request.topics
+                for partition in topic.partitions
+            },
             "member": request.get("member_id", ""),
             "generation": request.get("generation_id_or_member_epoch", request.get("generation_id", -1)),
             "producer": [request.producer_id, request.producer_epoch] if is_transactional else None,
-            "transactional_id": request.get("transactional_id")}
+            "transactional_id": request.get("transactional_id"),
+        }
 
     def _complete_produce(self, operation: OpenOperation, result: Values | None) -> None:
         if result is None:  # the request names the partition twice, and Kafka takes only the last batch
@@ -144,7 +163,10 @@ class Operations:
     def _complete_commit(self, operation: OpenOperation, values: Values) -> None:
         refused = {
             f"{topic['name']}-{partition['partition_index']}": partition["error_code"]
-            for topic in values["topics"] for partition in topic["partitions"] if partition["error_code"]}
+            for topic in values["topics"]
+            for partition in topic["partitions"]
+            if partition["error_code"]
+        }
         if len(refused) < len(operation.value["offsets"]) or not refused:
             offsets = {name: offset for name, offset in operation.value["offsets"].items() if name not in refused}
             self._processes.complete(operation, OK, offsets=offsets, refused=refused)
@@ -168,9 +190,17 @@ def _membership(frame: RequestFrame) -> list[tuple[str, str, dict[str, Any]]]:
         topics, session_ms = request.subscribed_topic_names or (), None
     else:
         return []
-    return [("app-join", request.group_id, {
-        "topics": list(topics), "session_timeout_ms": session_ms,
-        "rebalance_timeout_ms": request.get("rebalance_timeout", session_ms)})]
+    return [
+        (
+            "app-join",
+            request.group_id,
+            {
+                "topics": list(topics),
+                "session_timeout_ms": session_ms,
+                "rebalance_timeout_ms": request.get("rebalance_timeout", session_ms),
+            },
+        )
+    ]
 
 
 def _reads(frame: RequestFrame, values: Values) -> list[tuple[str, str, dict[str, Any]]]:
@@ -178,23 +208,51 @@ def _reads(frame: RequestFrame, values: Values) -> list[tuple[str, str, dict[str
     request = frame.message
     if frame.api == "fetch":
         return [
-            ("app-fetch", f"{topic['topic']}-{partition['partition_index']}", {
-                "offset": partition["fetch_offset"], "read_committed": bool(request.isolation_level),
-                "batches": [[_name(batch), batch.base_offset, batch.end_offset] for batch in partition["batches"]],
-                "aborted": [
-                    [one["producer_id"], one["first_offset"]] for one in partition["aborted_transactions"] or ()]})
-            for topic in values.get("responses", ()) for partition in topic["partitions"] if partition.get("batches")]
+            (
+                "app-fetch",
+                f"{topic['topic']}-{partition['partition_index']}",
+                {
+                    "offset": partition["fetch_offset"],
+                    "read_committed": bool(request.isolation_level),
+                    "batches": [[_name(batch), batch.base_offset, batch.end_offset] for batch in partition["batches"]],
+                    "aborted": [
+                        [one["producer_id"], one["first_offset"]] for one in partition["aborted_transactions"] or ()
+                    ],
+                },
+            )
+            for topic in values.get("responses", ())
+            for partition in topic["partitions"]
+            if partition.get("batches")
+        ]
     if frame.api == "offset_fetch":
         return [
-            ("app-fetch-offsets", group["group_id"], {"offsets": {
-                f"{topic['name']}-{partition['partition_index']}": partition["committed_offset"]
-                for topic in group["topics"] for partition in topic["partitions"] if not partition["error_code"]}})
-            for group in values["groups"] if group["error_code"] is None]
+            (
+                "app-fetch-offsets",
+                group["group_id"],
+                {
+                    "offsets": {
+                        f"{topic['name']}-{partition['partition_index']}": partition["committed_offset"]
+                        for topic in group["topics"]
+                        for partition in topic["partitions"]
+                        if not partition["error_code"]
+                    }
+                },
+            )
+            for group in values["groups"]
+            if group["error_code"] is None
+        ]
     if values.get("assigned") is not None:
-        return [("app-assignment", request.group_id, {
-            "member": values.get("member_id") or request.member_id,
-            "generation": values.get("member_epoch", request.get("generation_id")),
-            "partitions": list(map(partition_name, values["assigned"]))})]
+        return [
+            (
+                "app-assignment",
+                request.group_id,
+                {
+                    "member": values.get("member_id") or request.member_id,
+                    "generation": values.get("member_epoch", request.get("generation_id")),
+                    "partitions": list(map(partition_name, values["assigned"])),
+                },
+            )
+        ]
     return []
 
 

@@ -248,8 +248,10 @@ class WireServer:
         return bound
 
     def _cannot_listen(self, number: int, error: Exception) -> InputError:
-        return InputError(f"cannot listen on {self._host}:{number}: {getattr(error, 'strerror', None) or error}; "
-                          "choose another address or port")
+        return InputError(
+            f"cannot listen on {self._host}:{number}: {getattr(error, 'strerror', None) or error}; "
+            "choose another address or port"
+        )
 
     def _switch(self, port: _Port) -> None:
         if port.is_listening:
@@ -322,7 +324,7 @@ class WireServer:
     def _flush(self, client: _Client) -> None:
         try:
             if client.unsent:
-                del client.unsent[:client.socket.send(client.unsent)]
+                del client.unsent[: client.socket.send(client.unsent)]
         except BlockingIOError:
             pass
         except OSError:

@@ -23,10 +23,17 @@ _MIB = 1 << 20
 
 #: Three replicas, as in production; and short times to detect a failure, so that a failover takes a few seconds.
 LIVE_PROPERTIES = {
-    "default.replication.factor": "3", "min.insync.replicas": "2", "offsets.topic.num.partitions": "3",
-    "transaction.state.log.num.partitions": "3", "group.initial.rebalance.delay.ms": "0",
-    "broker.heartbeat.interval.ms": "500", "broker.session.timeout.ms": "2000", "replica.lag.time.max.ms": "4000",
-    "replica.fetch.backoff.ms": "100", "replica.socket.timeout.ms": "3000", "controller.socket.timeout.ms": "3000",
+    "default.replication.factor": "3",
+    "min.insync.replicas": "2",
+    "offsets.topic.num.partitions": "3",
+    "transaction.state.log.num.partitions": "3",
+    "group.initial.rebalance.delay.ms": "0",
+    "broker.heartbeat.interval.ms": "500",
+    "broker.session.timeout.ms": "2000",
+    "replica.lag.time.max.ms": "4000",
+    "replica.fetch.backoff.ms": "100",
+    "replica.socket.timeout.ms": "3000",
+    "controller.socket.timeout.ms": "3000",
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
     # The model follows Kafka 4.0, where brokers learn of a commit only after this wait. Since 4.1 they do at once.
     "fencepost.raft.max.fetch.wait.ms": "20",
@@ -37,9 +44,14 @@ _LIVE_ON_ZOOKEEPER = {"zookeeper.session.timeout.ms": "6000"}
 
 #: The broker properties that only real clients can notice, with Kafka's defaults.
 WIRE_PROPERTIES = {
-    "auto.create.topics.enable": "true", "delete.topic.enable": "true", "message.max.bytes": "1048588",
-    "fetch.max.bytes": "57671680", "socket.request.max.bytes": "104857600", "log.message.timestamp.type": "CreateTime",
-    "log.message.timestamp.before.max.ms": "9223372036854775807", "log.message.timestamp.after.max.ms": "3600000",
+    "auto.create.topics.enable": "true",
+    "delete.topic.enable": "true",
+    "message.max.bytes": "1048588",
+    "fetch.max.bytes": "57671680",
+    "socket.request.max.bytes": "104857600",
+    "log.message.timestamp.type": "CreateTime",
+    "log.message.timestamp.before.max.ms": "9223372036854775807",
+    "log.message.timestamp.after.max.ms": "3600000",
     "offset.metadata.max.bytes": "4096",
 }
 
@@ -90,13 +102,24 @@ class WireSpec:
 
     def to_data(self) -> dict[str, Any]:
         """Return the spec as JSON data."""
-        return {"run": self.run.to_data(), "topics": list(map(asdict, self.topics)), "properties": self.properties,
-                "limits": asdict(self.limits), "contents": self.contents and asdict(self.contents)}
+        return {
+            "run": self.run.to_data(),
+            "topics": list(map(asdict, self.topics)),
+            "properties": self.properties,
+            "limits": asdict(self.limits),
+            "contents": self.contents and asdict(self.contents),
+        }
 
 
 def wire_spec(
-    seed: int = 0, *, brokers: int = 3, instances: int = 1, topics: Iterable[Topic] = (),
-    properties: Mapping[str, str] | None = None, faults: Iterable[dict[str, Any]] = (), mode: str = "kraft",
+    seed: int = 0,
+    *,
+    brokers: int = 3,
+    instances: int = 1,
+    topics: Iterable[Topic] = (),
+    properties: Mapping[str, str] | None = None,
+    faults: Iterable[dict[str, Any]] = (),
+    mode: str = "kraft",
 ) -> WireSpec:
     """Return the spec of a cluster with `LIVE_PROPERTIES` and the user's broker properties. Raises InputError."""
     given = dict(properties or {})
@@ -108,8 +131,14 @@ def wire_spec(
     replication = {"default.replication.factor": str(factor), "min.insync.replicas": str(min(2, factor))}
     defaults = {**LIVE_PROPERTIES, **({} if mode == "kraft" else _LIVE_ON_ZOOKEEPER), **replication}
     run = RunSpec(
-        seed, mode, "kafka-defaults", Shape(brokers=brokers, clients=instances), properties={**defaults, **given},
-        workload=[], faults=[stored_form(fault, f"fault {index}") for index, fault in enumerate(faults)])
+        seed,
+        mode,
+        "kafka-defaults",
+        Shape(brokers=brokers, clients=instances),
+        properties={**defaults, **given},
+        workload=[],
+        faults=[stored_form(fault, f"fault {index}") for index, fault in enumerate(faults)],
+    )
     spec = WireSpec(run, tuple(topics), own)
     check_wire_spec(spec, "the cluster")
     return spec
@@ -129,8 +158,10 @@ def check_wire_spec(spec: WireSpec, where: str) -> None:
             raise InputError(f"topic {topic.name}: the cluster creates this internal topic itself; remove it")
         if names.count(topic.name) > 1:
             raise InputError(f"topic {topic.name}: it is given twice")
-        for what, number, most in (("partitions", topic.partitions, spec.limits.partitions),
-                                   ("replicas", topic.replication_factor, spec.run.shape.brokers)):
+        for what, number, most in (
+            ("partitions", topic.partitions, spec.limits.partitions),
+            ("replicas", topic.replication_factor, spec.run.shape.brokers),
+        ):
             if type(number) is not int or not (number == -1 or 1 <= number <= most):
                 raise InputError(f"topic {topic.name}: it has {number!r:.60} {what}; it must have 1 to {most}")
         read_topic_properties(Property(name, value, f"topic {topic.name}") for name, value in topic.configs.items())
@@ -143,8 +174,13 @@ def wire_spec_from_data(data: Any, where: str) -> WireSpec:
     try:
         limits = Limits(**{item.name: int(data["limits"][item.name]) for item in fields(Limits)})
         topics = tuple(Topic(**topic) for topic in data["topics"])
-        spec = WireSpec(spec_from_data(data["run"], where), topics, dict(data["properties"]), limits,
-                        ContentSpec(**data["contents"]) if data.get("contents") else None)
+        spec = WireSpec(
+            spec_from_data(data["run"], where),
+            topics,
+            dict(data["properties"]),
+            limits,
+            ContentSpec(**data["contents"]) if data.get("contents") else None,
+        )
         check_wire_spec(spec, where)
     except (AttributeError, KeyError, TypeError, ValueError):
         raise InputError(f"{where}: the spec of the cluster is damaged") from None

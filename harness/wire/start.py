@@ -26,13 +26,22 @@ def start_services(cluster: SimulatedCluster, spec: WireSpec, host: Node) -> Non
     _run_until(cluster, partial(_all_serve, cluster), "the brokers did not start")
     admin = cluster.config.administrator
     requests = [(broker_id, InitProducerIdRequest(admin)) for broker_id in cluster.brokers]
-    for broker_id, request in (*requests, *(
-            (cluster.brokers[0], FindCoordinatorRequest("any", admin, kind)) for kind in (False, True))):
+    for broker_id, request in (
+        *requests,
+        *((cluster.brokers[0], FindCoordinatorRequest("any", admin, kind)) for kind in (False, True)),
+    ):
         host.request(broker_id, "start", request, _MAX_START_US, _ignore)
     for topic in spec.topics:
-        cluster.administer({
-            "f": "create-topic", "key": topic.name, "partitions": topic.partitions, "retry": True,
-            "replication_factor": topic.replication_factor, "configs": {**spec.run.topic_config, **topic.configs}})
+        cluster.administer(
+            {
+                "f": "create-topic",
+                "key": topic.name,
+                "partitions": topic.partitions,
+                "retry": True,
+                "replication_factor": topic.replication_factor,
+                "configs": {**spec.run.topic_config, **topic.configs},
+            }
+        )
     names = [OFFSETS_TOPIC, TRANSACTIONS_TOPIC, *(topic.name for topic in spec.topics)]
     _run_until(cluster, partial(_have_leaders, cluster, names), "the topics got no leaders")
     _run_until(cluster, partial(_have_coordinators, cluster), "the coordinators did not load")
@@ -58,19 +67,25 @@ def _all_serve(cluster: SimulatedCluster) -> bool:
     brokers = cluster.running_brokers()
     return all(MalformedFrame in cluster.node(broker_id).handlers for broker_id in cluster.brokers) and all(
         sum(other.active for other in broker.image.brokers.values()) == len(cluster.brokers)
-        for broker in brokers.values())
+        for broker in brokers.values()
+    )
 
 
 def _have_leaders(cluster: SimulatedCluster, topics: list[str]) -> bool:
     images = [broker.image for broker in cluster.running_brokers().values()]
     return all(
         topic in image.topics and all(state.leader >= 0 for state in image.topic_partitions(image.topics[topic]))
-        for image in images for topic in topics)
+        for image in images
+        for topic in topics
+    )
 
 
 def _have_coordinators(cluster: SimulatedCluster) -> bool:
     """A coordinator may begin to load a second after its election, and answers NOT_COORDINATOR until then."""
     events = cluster.recorder.events
-    led = {event.key for event in events if event.f == "leader-start"
-           and str(event.key).rpartition("-")[0] in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)}
+    led = {
+        event.key
+        for event in events
+        if event.f == "leader-start" and str(event.key).rpartition("-")[0] in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)
+    }
     return led <= {event.key for event in events if event.f in ("coordinator-loaded", "txn-coordinator-loaded")}

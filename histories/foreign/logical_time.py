@@ -69,9 +69,12 @@ def _break_ties(lines: Sequence[HistoryOp], times: list[int], notes: list[str]) 
     unit = max(steps) + 1
     if unit == 1:
         return times, PLAIN_CLOCK
-    notes.append("lines with the same time are read in file order" if is_sorted else
-                 "the lines are not sorted by time: operations with the same time overlap, unless they belong to one "
-                 "process")
+    notes.append(
+        "lines with the same time are read in file order"
+        if is_sorted
+        else "the lines are not sorted by time: operations with the same time overlap, unless they belong to one "
+        "process"
+    )
     clock = Clock(unit, min(times))
     return [(time - clock.origin) * unit + step for time, step in zip(times, steps, strict=True)], clock
 

@@ -16,15 +16,40 @@ IGNORE = "ignore"
 #: Fields that only some models read.
 MODEL_FIELDS = ("version", "expected_version", "offset", "generation", "session", "ephemeral", "final?")
 #: The fields that `--field` can map to.
-TARGETS = ("type", "process", "f", "key", "value", "error", "time", "index", "call", "return", "input", "output",
-           "expected", "applied", "found", "unknown", *MODEL_FIELDS, IGNORE)
+TARGETS = (
+    "type",
+    "process",
+    "f",
+    "key",
+    "value",
+    "error",
+    "time",
+    "index",
+    "call",
+    "return",
+    "input",
+    "output",
+    "expected",
+    "applied",
+    "found",
+    "unknown",
+    *MODEL_FIELDS,
+    IGNORE,
+)
 INPUT, OUTPUT = "input", "output"
 _SIDES = {"input": INPUT, "invoke": INPUT, "output": OUTPUT, "completion": OUTPUT}
 #: Groups of synonyms for one function. A model accepts any of them for its own name.
 _SYNONYMS = (
-    ("read", "get", "load", "readinit"), ("write", "put", "set", "store"), ("cas", "compareandset", "compareandswap"),
-    ("delete", "del", "remove"), ("acquire", "lock", "trylock"), ("release", "unlock"), ("enqueue", "enq", "offer"),
-    ("dequeue", "deq"), ("txn", "transaction"))
+    ("read", "get", "load", "readinit"),
+    ("write", "put", "set", "store"),
+    ("cas", "compareandset", "compareandswap"),
+    ("delete", "del", "remove"),
+    ("acquire", "lock", "trylock"),
+    ("release", "unlock"),
+    ("enqueue", "enq", "offer"),
+    ("dequeue", "deq"),
+    ("txn", "transaction"),
+)
 _SEPARATORS = re.compile(r"[\s_?-]")
 _WORDS = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+|[0-9]+")
 
@@ -63,7 +88,8 @@ class NameMapping:
         #: (INPUT, OUTPUT or "" for both; normalized name) -> one of TARGETS.
         self.fields: dict[tuple[str, str], str] = {}
         self.functions = {
-            normalize_name(str(theirs).lstrip(":")): ours.lstrip(":") for theirs, ours in (functions or {}).items()}
+            normalize_name(str(theirs).lstrip(":")): ours.lstrip(":") for theirs, ours in (functions or {}).items()
+        }
         #: The normalized names of the functions whose results, or whose arguments, are ignored.
         self.ignored_results: list[str] = []
         self.ignored_arguments: list[str] = []

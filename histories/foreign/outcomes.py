@@ -7,26 +7,50 @@ from fencepost.histories.event import FAIL, INFO, OK
 from fencepost.histories.foreign.names import normalize_name
 
 #: Functions that change the object and return none of its values.
-COMMANDS = frozenset({"write", "put", "set", "store", "cas", "compareandset", "compareandswap", "enqueue", "push",
-                      "delete"})
+COMMANDS = frozenset(
+    {"write", "put", "set", "store", "cas", "compareandset", "compareandswap", "enqueue", "push", "delete"}
+)
 #: Functions that return true or false to say whether they succeeded.
 ATTEMPTS = frozenset({"cas", "compareandset", "compareandswap", "acquire", "lock", "trylock"})
 #: Functions that take no argument except a key, and return what they find.
 QUERIES = frozenset({"read", "syncread", "get", "load", "dequeue", "pop"})
 #: The functions that clients commonly call.
-CLIENT_FUNCTIONS = COMMANDS | ATTEMPTS | QUERIES | {
-    "txn", "add", "remove", "append", "release", "unlock", "transfer", "broadcast", "insert", "send", "poll", "assign",
-    "subscribe", "generate", "drain"}
+CLIENT_FUNCTIONS = (
+    COMMANDS
+    | ATTEMPTS
+    | QUERIES
+    | {
+        "txn",
+        "add",
+        "remove",
+        "append",
+        "release",
+        "unlock",
+        "transfer",
+        "broadcast",
+        "insert",
+        "send",
+        "poll",
+        "assign",
+        "subscribe",
+        "generate",
+        "drain",
+    }
+)
 
-_SUCCESS = frozenset({
-    "ok", "success", "succeeded", "successful", "done", "ack", "acked", "stored", "committed", "true"})
+_SUCCESS = frozenset(
+    {"ok", "success", "succeeded", "successful", "done", "ack", "acked", "stored", "committed", "true"}
+)
 _NO_ERROR = frozenset({"", "nil", "<nil>", "null", "none", "noerror", "noerr", "errnone", "errok"})
 _NOT_FOUND = re.compile(r"nokey|notfound|nosuchkey|keydoesnotexist|keyerror|^(err)?(queue)?empty$")
-_REFUSED = re.compile(r"errversion|badversion|mismatch|preconditionfailed|comparefailed|casfailed|didnotsucceed|"
-                      r"notequal|nonode|nodeexists|alreadyexists|illegalgeneration|^fail(ed)?$|^rejected$")
+_REFUSED = re.compile(
+    r"errversion|badversion|mismatch|preconditionfailed|comparefailed|casfailed|didnotsucceed|"
+    r"notequal|nonode|nodeexists|alreadyexists|illegalgeneration|^fail(ed)?$|^rejected$"
+)
 _FAILURE_WORDS = re.compile(
     r"^err|error|fail|timeout|timedout|deadline|abort|reject|refus|denied|unknown|indeterminate|"
-                      r"maybe|unavailable|conflict|exception|cancel|^false$")
+    r"maybe|unavailable|conflict|exception|cancel|^false$"
+)
 #: Only this many characters of a string are examined.
 _MAX_CHARACTERS = 300
 

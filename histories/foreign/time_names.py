@@ -10,30 +10,90 @@ from fencepost.histories.foreign.names import words_of
 EVENT, CALL, RETURN, DURATION, OTHER = "time", "call", "return", "duration", "other"
 SECOND_NS = 10**9
 
-_UNITS_NS = {word: unit_ns for unit_ns, words in {
-    1: "ns nano nanos nsec nsecs nanosecond nanoseconds",
-    10**3: "us micro micros usec usecs microsecond microseconds",
-    10**6: "ms milli millis msec msecs millisecond milliseconds",
-    SECOND_NS: "s sec secs second seconds",
-}.items() for word in words.split()}
-_CLOCKS = frozenset({
-    "asctime", "at", "clock", "date", "datetime", "hrtime", "instant", "mono", "monotonic", "nanotime", "now",
-    "stamp", "t", "tick", "ticks", "time", "timestamp", "tm", "ts", "tstamp", "unix", "unixtime", "uptime", "utc",
-    "wall", "wallclock", "walltime", "when"})
+_UNITS_NS = {
+    word: unit_ns
+    for unit_ns, words in {
+        1: "ns nano nanos nsec nsecs nanosecond nanoseconds",
+        10**3: "us micro micros usec usecs microsecond microseconds",
+        10**6: "ms milli millis msec msecs millisecond milliseconds",
+        SECOND_NS: "s sec secs second seconds",
+    }.items()
+    for word in words.split()
+}
+_CLOCKS = frozenset(
+    {
+        "asctime",
+        "at",
+        "clock",
+        "date",
+        "datetime",
+        "hrtime",
+        "instant",
+        "mono",
+        "monotonic",
+        "nanotime",
+        "now",
+        "stamp",
+        "t",
+        "tick",
+        "ticks",
+        "time",
+        "timestamp",
+        "tm",
+        "ts",
+        "tstamp",
+        "unix",
+        "unixtime",
+        "uptime",
+        "utc",
+        "wall",
+        "wallclock",
+        "walltime",
+        "when",
+    }
+)
 #: Words that may stand next to a clock or a unit without changing its meaning.
-_QUALIFIERS = frozenset({
-    "abs", "created", "epoch", "event", "evt", "iso", "local", "log", "logged", "observed", "occurred", "op", "real",
-    "recorded", "rel", "relative", "sim", "system", "virtual"})
-_ROLES = {word: role for role, words in {
-    CALL: "call called calltime start started starttime begin began invoke invoked invocation",
-    RETURN: "return returned returntime end ended endtime finish finished complete completed completion stop",
-    DURATION: "duration dur latency elapsed took rtt",
-}.items() for word in words.split()}
+_QUALIFIERS = frozenset(
+    {
+        "abs",
+        "created",
+        "epoch",
+        "event",
+        "evt",
+        "iso",
+        "local",
+        "log",
+        "logged",
+        "observed",
+        "occurred",
+        "op",
+        "real",
+        "recorded",
+        "rel",
+        "relative",
+        "sim",
+        "system",
+        "virtual",
+    }
+)
+_ROLES = {
+    word: role
+    for role, words in {
+        CALL: "call called calltime start started starttime begin began invoke invoked invocation",
+        RETURN: "return returned returntime end ended endtime finish finished complete completed completion stop",
+        DURATION: "duration dur latency elapsed took rtt",
+    }.items()
+    for word in words.split()
+}
 #: Words that name a time only next to a clock or a unit: `response_ns` is a time, but `response` is not.
-_ROLES_OF_TIMES = {word: role for role, words in {
-    CALL: "request req send sent issue issued inv before from 0",
-    RETURN: "response resp reply recv receive received ret done ok after to 1",
-}.items() for word in words.split()}
+_ROLES_OF_TIMES = {
+    word: role
+    for role, words in {
+        CALL: "request req send sent issue issued inv before from 0",
+        RETURN: "response resp reply recv receive received ret done ok after to 1",
+    }.items()
+    for word in words.split()
+}
 #: A name and its unit in one word, such as `timens`.
 _JOINED = re.compile(r"\b(t|ts|time|timestamp|call|return|start|end)([num]s|nanos?|micros?|millis?)\b")
 

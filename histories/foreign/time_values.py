@@ -10,16 +10,30 @@ from fencepost.histories.foreign.time_names import SECOND_NS
 
 #: The notations. Times in different notations cannot be compared. All but numbers are read as seconds.
 NUMBER, DATE, LOCAL_DATE, TIME_OF_DAY, WITH_UNIT = (
-    "a number", "a date with a time zone", "a date without a time zone", "a time of day", "a time with a unit")
+    "a number",
+    "a date with a time zone",
+    "a date without a time zone",
+    "a time of day",
+    "a time with a unit",
+)
 
 _NUMBER = re.compile(r"[+-]?[0-9]{1,30}(?:\.[0-9]{1,30})?(?:[eE][+-]?[0-9]{1,2})?")
 #: ISO 8601 and RFC 3339, also as Go (`+0100 CET m=+0.1`) and Java (`[Europe/Paris]`) print them.
 _DATE = re.compile(
     r"(\d{4}[-/]?\d\d[-/]?\d\d)[T ](\d\d:?\d\d(?::?\d\d)?)(?:[.,](\d{1,30}))? ?(Z|UTC|GMT|[+-]\d\d(?::?\d\d)?)?"
-    r"(?:(?<=[+-]\d{4}) [\w+-]+(?: m=\S+)?|\[[\w/+-]+\])?", re.ASCII | re.IGNORECASE)
+    r"(?:(?<=[+-]\d{4}) [\w+-]+(?: m=\S+)?|\[[\w/+-]+\])?",
+    re.ASCII | re.IGNORECASE,
+)
 _TIME_OF_DAY = re.compile(r"([01]?\d|2[0-3]):([0-5]\d):([0-5]\d(?:[.,]\d{1,30})?)Z?", re.ASCII)
-_UNITS_NS = {"ns": 1, "us": 10**3, "\N{MICRO SIGN}s": 10**3, "ms": 10**6, "s": SECOND_NS, "m": 60 * SECOND_NS,
-             "h": 3_600 * SECOND_NS}
+_UNITS_NS = {
+    "ns": 1,
+    "us": 10**3,
+    "\N{MICRO SIGN}s": 10**3,
+    "ms": 10**6,
+    "s": SECOND_NS,
+    "m": 60 * SECOND_NS,
+    "h": 3_600 * SECOND_NS,
+}
 _PART = re.compile(rf"([0-9]{{1,20}}(?:\.[0-9]{{1,20}})?) ?({'|'.join(_UNITS_NS)})")
 _PARTS = re.compile(f"(?:{_PART.pattern})+")
 #: The fields for seconds and nanoseconds in Rust's SystemTime and Duration, and in Protocol Buffers.

@@ -49,14 +49,26 @@ __all__ = ["FORMATS", "RUN", "format_of", "read_operations", "write_edn", "write
 
 #: The reader of each format.
 FORMATS: dict[str, Callable[[Lines], Iterator[HistoryOp]]] = {
-    EDN: read_edn, JSON_LINES: read_json_lines, INTERVALS: read_intervals, LOG: read_log_lines, RUN: read_run_history,
-    PLUME: read_plume, DBCOP: read_dbcop, BINCODE: read_bincode, COBRA: read_cobra, S2: read_s2_events,
+    EDN: read_edn,
+    JSON_LINES: read_json_lines,
+    INTERVALS: read_intervals,
+    LOG: read_log_lines,
+    RUN: read_run_history,
+    PLUME: read_plume,
+    DBCOP: read_dbcop,
+    BINCODE: read_bincode,
+    COBRA: read_cobra,
+    S2: read_s2_events,
 }
 
 
 def read_operations(
-    source: Source, format: str | None = None, name: str | None = None, notes: list[str] | None = None,  # noqa: A002
-    *, reading: ReadContext | None = None,
+    source: Source,
+    format: str | None = None,
+    name: str | None = None,
+    notes: list[str] | None = None,  # noqa: A002
+    *,
+    reading: ReadContext | None = None,
 ) -> Iterator[HistoryOp]:
     """Yield the operations of a history, in file order.
 

@@ -38,7 +38,9 @@ _TOKEN = re.compile(
         | \#[_{] | [()\[\]{}]
         | [^\s,"()\[\]{};\\]+                  # a number, keyword, symbol, or tag
         | [^\s,]                               # a stray character
-    )""", re.VERBOSE | re.DOTALL)
+    )""",
+    re.VERBOSE | re.DOTALL,
+)
 _INTEGER = re.compile(r"[+-]?[0-9]+N?")
 _HEXADECIMAL = re.compile(r"[+-]?0[xX][0-9a-fA-F]+")
 _FLOAT = re.compile(r"[+-]?[0-9]+(?:\.[0-9]*)?(?:[eE][+-]?[0-9]+)?M?")
@@ -47,7 +49,13 @@ _ESCAPED = {"n": "\n", "t": "\t", "r": "\r", "b": "\b", "f": "\f"}
 _WRITTEN = {"\\": "\\\\", '"': '\\"', "\n": "\\n", "\t": "\\t", "\r": "\\r"}
 _CHARACTERS = {"newline": "\n", "return": "\r", "space": " ", "tab": "\t", "formfeed": "\f", "backspace": "\b"}
 _NAMED: dict[str, Any] = {
-    "nil": None, "true": True, "false": False, "##Inf": float("inf"), "##-Inf": float("-inf"), "##NaN": float("nan")}
+    "nil": None,
+    "true": True,
+    "false": False,
+    "##Inf": float("inf"),
+    "##-Inf": float("-inf"),
+    "##NaN": float("nan"),
+}
 _CLOSES = {"[": "]", "(": ")", "{": "}", "#{": "}"}
 _NOTHING = object()
 
@@ -84,8 +92,10 @@ def distinct_keys(keys: list[Any]) -> list[Any]:
     first: dict[Any, str] = {}
     for key in sorted(keys, key=lambda key: isinstance(key, TextKey)):
         first.setdefault(key, _notation(key))
-    return [key if first[key] == _notation(key) else _OtherKey(key if isinstance(key, str) else write_form(key))
-            for key in keys]
+    return [
+        key if first[key] == _notation(key) else _OtherKey(key if isinstance(key, str) else write_form(key))
+        for key in keys
+    ]
 
 
 def _notation(key: Any) -> str:
@@ -182,7 +192,9 @@ class _Reader:
             frame = self._stack[-1]
             raise self._lines.error(
                 f"truncated: the history ends within this {frame.opened!r} (its writer was killed or the disk was "
-                "full)", frame.line)
+                "full)",
+                frame.line,
+            )
         if self._tag:
             raise self._lines.error("truncated: a tag is not followed by a value", self._tag)
 

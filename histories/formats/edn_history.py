@@ -33,7 +33,8 @@ def write_edn(ops: Iterable[HistoryOp], file: IO[str]) -> None:
         # An operation that was read from EDN already has its keywords.
         in_edn = isinstance(op.f, Keyword) or not isinstance(op.f, str)
         fields: dict[str, Any] = {
-            keyword(name): value if in_edn else with_keywords(value) for name, value in fields_of(op).items()}
+            keyword(name): value if in_edn else with_keywords(value) for name, value in fields_of(op).items()
+        }
         fields[Keyword("type")] = Keyword(op.type)
         if not in_edn:
             fields[Keyword("f")] = keyword(op.f)

@@ -50,10 +50,18 @@ def _operations(lines: Lines, objects: Iterable[tuple[int, Any]]) -> Iterator[Hi
         if type(data) is dict and is_named(data) and not is_renaming:  # fast path: every field as Jepsen writes it
             get = data.get
             index, time, type_, process, f = get("index", position), get("time"), get("type"), get("process"), get("f")
-            if type(process) is int and type(index) is int and index >= 0 and isinstance(f, str) and (
-                    time is None or (type(time) is int and FIRST_TIME <= time <= LAST_TIME)) and type_ in TYPES:
-                yield new(HistoryOp, (index, time, _TYPES[type_], process, f, get("key"), get("value"), get("error"),
-                                      _NOTHING, number))
+            if (
+                type(process) is int
+                and type(index) is int
+                and index >= 0
+                and isinstance(f, str)
+                and (time is None or (type(time) is int and FIRST_TIME <= time <= LAST_TIME))
+                and type_ in TYPES
+            ):
+                yield new(
+                    HistoryOp,
+                    (index, time, _TYPES[type_], process, f, get("key"), get("value"), get("error"), _NOTHING, number),
+                )
                 position += 1
                 continue
         op = reader.operation(number, position, data)
@@ -81,7 +89,8 @@ class _Reader:
         lines = self._lines
         if not isinstance(written, dict):
             raise lines.error(
-                f"an operation is expected, a map with type, process, f and value, not {str(written)[:60]!r}", number)
+                f"an operation is expected, a map with type, process, f and value, not {str(written)[:60]!r}", number
+            )
         data = renamed(written, lines.reading)
         given = data.get("type")
         type_ = _TYPES.get(given.strip().lower()) if isinstance(given, str) else None
@@ -97,8 +106,18 @@ class _Reader:
         extra = {name: data[name] for name in data if name not in _NAMED}
         time = time_of(lines, number, "time", data.get("time"))
         index = _whole(lines, number, "index", data.get("index"))
-        return HistoryOp(position if index is None or index < 0 else index, time, type_, process, f, data.get("key"),
-                         data.get("value"), data.get("error"), extra or _NOTHING, number)
+        return HistoryOp(
+            position if index is None or index < 0 else index,
+            time,
+            type_,
+            process,
+            f,
+            data.get("key"),
+            data.get("value"),
+            data.get("error"),
+            extra or _NOTHING,
+            number,
+        )
 
     def _is_remark(self, data: dict[Any, Any]) -> bool:
         """Return whether an `info` line has no process, and cannot be the completion of an operation."""
@@ -124,8 +143,11 @@ class _Reader:
         if isinstance(f, int) and self._lines.reading.names.function(f):
             return str(f).lower()
         if not isinstance(f, str) and data.get("process") != NEMESIS:  # the nemesis may use a vector: [:db :kill]
-            raise self._lines.error(f"f is {f!r:.40}, not a name" + (
-                f"; give it one, such as --function {f}=write" if isinstance(f, int) else ""), number)
+            raise self._lines.error(
+                f"f is {f!r:.40}, not a name"
+                + (f"; give it one, such as --function {f}=write" if isinstance(f, int) else ""),
+                number,
+            )
         return f
 
     def _type_error(self, number: int, data: dict[Any, Any]) -> HistoryError:
@@ -136,8 +158,10 @@ class _Reader:
             hint = f"; add --field {other}=type"
         elif wrapper := next((name for name, value in data.items() if holds_operation(value)), None):
             hint = f"; the field {wrapper!s:.40} holds operations: write each as a line of its own"
-        elif given is None and sum(
-                name not in _NAMED - {"time"} and parse_time(value) is not None for name, value in data.items()) > 1:
+        elif (
+            given is None
+            and sum(name not in _NAMED - {"time"} and parse_time(value) is not None for name, value in data.items()) > 1
+        ):
             hint = "; if a line is a whole operation, name its two times with --field NAME=call --field NAME=return"
         elif isinstance(given, str) and data.get("process") is None and "f" not in data:
             hint = "; to skip such lines, " + ignoring(f"--function {given:.40}", "none is part of an operation")
@@ -147,7 +171,13 @@ class _Reader:
 def fields_of(op: HistoryOp) -> dict[str, Any]:
     """Return the operation's fields under Jepsen's names. Fields that are None are omitted, except `value`."""
     fields: dict[str, Any] = {
-        "index": op.index, "time": op.time, "type": op.type, "process": op.process, "f": op.f, "key": op.key}
+        "index": op.index,
+        "time": op.time,
+        "type": op.type,
+        "process": op.process,
+        "f": op.f,
+        "key": op.key,
+    }
     fields = {name: value for name, value in fields.items() if value is not None}
     fields["value"] = op.value
     if op.error is not None:

@@ -29,12 +29,17 @@ def in_order(ops: Iterable[HistoryOp]) -> list[HistoryOp]:
     """Return the events sorted by time. If the order changes, they get new indexes."""
     lines = list(ops)
     if lines and isinstance(lines[0], SessionOp):
-        return [line._replace(index=index, value=_without_results(line.value) if line.type == INVOKE else line.value,
-                              extra={**line.extra, REAL_TIME: False})
-                for index, line in enumerate(lines)]
+        return [
+            line._replace(
+                index=index,
+                value=_without_results(line.value) if line.type == INVOKE else line.value,
+                extra={**line.extra, REAL_TIME: False},
+            )
+            for index, line in enumerate(lines)
+        ]
     if any(isinstance(line, IntervalOp) for line in lines):
         lines = _one_at_a_time(lines)
-    times, latest = [], -2**63
+    times, latest = [], -(2**63)
     for line in lines:
         latest = line.time if line.time is not None and line.time > latest else latest
         times.append(latest if line.time is None else line.time)
@@ -61,7 +66,7 @@ def _one_at_a_time(lines: list[HistoryOp]) -> list[HistoryOp]:
         call, ret = lines[place], lines[place + 1]
         if call.time is not None and busy.get(call.process, call.time - 1) >= call.time:
             name = f"operation {place // 2}"
-            result[place:place + 2] = [call._replace(process=name), ret._replace(process=name)]
+            result[place : place + 2] = [call._replace(process=name), ret._replace(process=name)]
         elif ret.time is not None:
             busy[call.process] = ret.time
     return result

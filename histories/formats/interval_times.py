@@ -26,8 +26,11 @@ def time_fields(names: Iterable[str], known: Iterable[str] = ()) -> dict[str, st
     if RETURN in found and EVENT in found:
         found.setdefault(CALL, found[EVENT])
     has_return = RETURN in found or RETURN in known
-    return {role: name for role, name in found.items()
-            if role in ((CALL, RETURN) if has_return else (CALL, DURATION)) and role not in known}
+    return {
+        role: name
+        for role, name in found.items()
+        if role in ((CALL, RETURN) if has_return else (CALL, DURATION)) and role not in known
+    }
 
 
 class IntervalTimes:
@@ -50,8 +53,11 @@ class IntervalTimes:
             return called, None
         call_name, return_name = names.get(CALL, CALL), names.get(RETURN, RETURN)
         returned = self._time(return_name, end, number)
-        if (returned is not None and self._lines.reading.time_notation == NUMBER
-                and (_unit_ns(call_name) is None) != (_unit_ns(return_name) is None)):
+        if (
+            returned is not None
+            and self._lines.reading.time_notation == NUMBER
+            and (_unit_ns(call_name) is None) != (_unit_ns(return_name) is None)
+        ):
             self._lines.remark(f'"{call_name}" and "{return_name}" are taken to have the same unit')
         return called, returned
 
@@ -76,7 +82,9 @@ class IntervalTimes:
         if (own_ns is None) != (call_ns is None):
             raise self._lines.error(
                 f"the call and {name} may have different units; give both names a unit, such as start_us and "
-                "latency_ms, or write the time of the return", number)
+                "latency_ms, or write the time of the return",
+                number,
+            )
         self._lines.remark(f'each operation is taken to return "{name}" after its call')
         return called + self._converted(name, duration.amount, own_ns or 1, call_ns or 1, number)
 

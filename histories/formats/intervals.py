@@ -33,12 +33,27 @@ from fencepost.histories.formats.source import Lines
 #: Porcupine's EventKind is a bool in Go.
 _KINDS = {"call": CALL, "return": RETURN, False: CALL, True: RETURN}
 _INPUT = spellings(
-    f="op operation optype opcode func function fn method action cmd command", key="k",
-    value="val v arg arg1 argument", new="arg2 to newvalue newval", expected="from old oldvalue oldval expect",
-    type="kind", version="", expected_version="", offset="", generation="", session="", ephemeral="")
+    f="op operation optype opcode func function fn method action cmd command",
+    key="k",
+    value="val v arg arg1 argument",
+    new="arg2 to newvalue newval",
+    expected="from old oldvalue oldval expect",
+    type="kind",
+    version="",
+    expected_version="",
+    offset="",
+    generation="",
+    session="",
+    ephemeral="",
+)
 _AROUND = spellings(
-    call="", return_="", process="client clientid processid thread threadid worker",
-    input="in request req", output="out result response resp reply", id="")
+    call="",
+    return_="",
+    process="client clientid processid thread threadid worker",
+    input="in request req",
+    output="out result response resp reply",
+    id="",
+)
 #: The known field names, by location. The fields of the input and of the outcome may also appear next to `call`.
 _TABLES = {"": {**outputs.FIELDS, **_INPUT, **_AROUND}, INPUT: _INPUT, OUTPUT: outputs.FIELDS}
 _OUTCOME = frozenset({"error", "ok", "applied", "swapped", "found", "unknown"})
@@ -80,7 +95,8 @@ class _Reader:
         refusal = None
         sample = "".join(self._lines.sample())
         self._has_returns = RETURN in self._lines.reading.names.fields.values() or RETURN in time_fields(
-            dict.fromkeys(_NAME.findall(sample)))
+            dict.fromkeys(_NAME.findall(sample))
+        )
         objects = read_forms(self._lines) if _EDN_MAP.search(sample) else read_values(self._lines)
         for self._number, raw in objects:  # error messages use this line number
             if not isinstance(raw, dict):
@@ -99,8 +115,10 @@ class _Reader:
             raise refusal
         if self._like_returns:
             name = self._like_returns[0][:40]
-            raise self._error(f"no operation has a return; say what {name} is with --field {name}=NAME, where NAME is "
-                              "return only if it is when the response arrived")
+            raise self._error(
+                f"no operation has a return; say what {name} is with --field {name}=NAME, where NAME is "
+                "return only if it is when the response arrived"
+            )
 
     def _look_for_return(self, raw: dict[str, Any], data: dict[str, Any]) -> None:
         """Keep the fields that are a time after the call in every line. They matter if no line has a return."""
@@ -110,8 +128,10 @@ class _Reader:
             return
         others = {*(self._written.get(ours) for ours in (CALL, "f", "key", "process", "id")), "value"}
         self._like_returns = [
-            name for name in (raw if self._like_returns is None else self._like_returns)
-            if name not in others and (time := parse_time(raw.get(name))) and time.amount >= called.amount]
+            name
+            for name in (raw if self._like_returns is None else self._like_returns)
+            if name not in others and (time := parse_time(raw.get(name))) and time.amount >= called.amount
+        ]
 
     def _is_marker(self, data: dict[str, Any]) -> bool:
         if CALL in data and ("f" in data or "input" in data):
@@ -122,8 +142,11 @@ class _Reader:
         return is_marker(kind, data, self._lines.reading.names)
 
     def _without_call(self, data: dict[str, Any]) -> Exception:
-        times = [name for name, value in data.items() if isinstance(name, StructField) and parse_time(value)
-                 and (time_name(name) or isinstance(value, str))]
+        times = [
+            name
+            for name, value in data.items()
+            if isinstance(name, StructField) and parse_time(value) and (time_name(name) or isinstance(value, str))
+        ]
         hint = f"; if {times[0][:40]} is when it began, add --field {times[0][:40]}=call" if times else ""
         return self._error(f"the operation has no field call{hint}")
 
@@ -150,20 +173,23 @@ class _Reader:
         return fields
 
     def _plan(self, names: list[str], side: str) -> list[str]:
-        """Return our name for each field. If two fields have one meaning, prefer the user's choice, then our own name.
-        """
+        """Return our name for each field. If two fields have one meaning, prefer the user's choice, then our own name."""
         table, mapping = _TABLES[side], self._lines.reading.names
         chosen = {name: mapping.field(name, side, table.get(normalize_name(name))) for name in names}
         targets: dict[str, str] = {}
         for name in sorted(
-            names, key=lambda name: (chosen[name] is None, normalize_name(name) != table.get(normalize_name(name)))):
+            names, key=lambda name: (chosen[name] is None, normalize_name(name) != table.get(normalize_name(name)))
+        ):
             target = chosen[name] or table.get(normalize_name(name))
             if target is not None and (target == IGNORE or target not in targets.values()):
                 targets[name] = target
         if not side:
             free = [name for name in names if name not in targets]
-            targets |= {name: role for role, name in time_fields(free, [*targets.values()]).items()
-                        if role != DURATION or not self._has_returns}
+            targets |= {
+                name: role
+                for role, name in time_fields(free, [*targets.values()]).items()
+                if role != DURATION or not self._has_returns
+            }
         taken = set(table.values()) | set(targets.values())
         return [targets.get(name) or StructField(f"{name}_" if name in taken else name) for name in names]
 
@@ -187,8 +213,7 @@ class _Reader:
             else:
                 raise self._error(f"the input is {request_input!r:.60}; it must name the function as f or op")
         invocation = IntervalOp._make(self._invocation(called, client, data))
-        if answer is None and normalize_name(
-            invocation.f) in QUERIES and not has_input:  # `value` holds the result
+        if answer is None and normalize_name(invocation.f) in QUERIES and not has_input:  # `value` holds the result
             answer, invocation = invocation.value, invocation._replace(value=None)
         type_, result, error, extra, ok = self._output(invocation.f, answer, beside)
         if stated not in (None, OK):
@@ -196,9 +221,24 @@ class _Reader:
         if returned is None:
             self._lines.remark("operations without a return are read as indeterminate")
             type_, returned, ok = INFO, called, None
-        return [(invocation, None), (IntervalOp(
-            self._position + 1, returned, type_, client, invocation.f, invocation.key, result, error,
-            extra or _NOTHING, self._number), ok)]
+        return [
+            (invocation, None),
+            (
+                IntervalOp(
+                    self._position + 1,
+                    returned,
+                    type_,
+                    client,
+                    invocation.f,
+                    invocation.key,
+                    result,
+                    error,
+                    extra or _NOTHING,
+                    self._number,
+                ),
+                ok,
+            ),
+        ]
 
     @staticmethod
     def _merged(fields: dict[str, Any], beside: dict[str, Any]) -> dict[str, Any]:
@@ -212,22 +252,31 @@ class _Reader:
         kind, identity, value = data.pop("type"), data.pop("id", None), data.pop("value", None)
         if not isinstance(kind, (str, bool)) or kind not in _KINDS or not isinstance(identity, (int, str)):
             raise self._error(
-                f"kind {kind!r:.20}, id {identity!r:.20}: the kind must be call or return, the id a number")
+                f"kind {kind!r:.20}, id {identity!r:.20}: the kind must be call or return, the id a number"
+            )
         client = data.pop("process", f"operation {identity}")
         if _KINDS[kind] == RETURN:
             invocation = self._open.pop(identity, None)
             if invocation is None:
                 raise self._error(
-                    f"the return of {identity}, which has no open call; each completion needs an invoke before it")
+                    f"the return of {identity}, which has no open call; each completion needs an invoke before it"
+                )
             self._busy.pop(invocation.process, None)
             type_, result, error, extra, ok = self._output(invocation.f, data.pop("output", value), data)
-            return [(invocation._replace(index=self._position, type=type_, value=result, error=error, extra=extra,
-                                         line=self._number), ok)]
+            return [
+                (
+                    invocation._replace(
+                        index=self._position, type=type_, value=result, error=error, extra=extra, line=self._number
+                    ),
+                    ok,
+                )
+            ]
         if identity in self._open:
             raise self._error(f"the call {identity} is open already")
         if isinstance(client, (int, str)) and client in self._busy:
-            self._lines.remark(f"client {client} has overlapping operations: each further one is treated as a "
-                               "separate client")
+            self._lines.remark(
+                f"client {client} has overlapping operations: each further one is treated as a separate client"
+            )
             client = f"operation {identity}"
         value = data.pop("input", value)
         fields = self._merged(self._named(value, INPUT), data) if isinstance(value, dict) else {**data, "value": value}
@@ -268,19 +317,23 @@ class _Reader:
         if mapped is not None or isinstance(f, str):
             return mapped or str(f).lower()
         if type(f) is not int or not 0 <= f < len(_NUMBERED[0]):
-            raise self._error(f"the function is {str(f).lower()}; give it a name, such as --function "
-                                f"{str(f).lower()}=write")
+            raise self._error(
+                f"the function is {str(f).lower()}; give it a name, such as --function {str(f).lower()}=write"
+            )
         return _NUMBERED["key" not in fields or "new" in fields][f]
 
     def _output(self, f: str, given: Any, beside: dict[str, Any]) -> Output:
         if isinstance(given, dict) and (
-            "Persisted" in given or "persisted" in given):  # etcd's response, which its model parses
+            "Persisted" in given or "persisted" in given
+        ):  # etcd's response, which its model parses
             return Output(INFO if given.get("Error", given.get("error")) else OK, given, None, {})
         fields = self._named(given, OUTPUT) if isinstance(given, dict) else {"value": given}
         return output_of(f, self._merged(fields, beside) if beside else fields, self._lines)
 
 
 def _function_suggestion(fields: dict[str, Any]) -> str:
-    unknown = sorted((name for name in fields if isinstance(name, StructField)),
-                     key=lambda name: normalize_name(str(fields[name])[:40]) not in CLIENT_FUNCTIONS)
+    unknown = sorted(
+        (name for name in fields if isinstance(name, StructField)),
+        key=lambda name: normalize_name(str(fields[name])[:40]) not in CLIENT_FUNCTIONS,
+    )
     return f"; if it has another name, add an option such as --field {unknown[0][:40]}=f" if unknown else ""

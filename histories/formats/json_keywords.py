@@ -57,8 +57,10 @@ def _unmarked_key(key: str) -> str:
 def marked(value: Any) -> Any:
     """Return a value with its keywords encoded for JSON. The names of micro-operations stay plain strings."""
     if isinstance(value, list | tuple):
-        return [[str(item[0]), *map(_marked_inside, item[1:])] if _is_micro_operation(item) else _marked_inside(item)
-                for item in value]
+        return [
+            [str(item[0]), *map(_marked_inside, item[1:])] if _is_micro_operation(item) else _marked_inside(item)
+            for item in value
+        ]
     return _marked_inside(value)
 
 
@@ -90,8 +92,10 @@ def _marked_key(key: Any) -> str:
 def with_keywords(value: Any) -> Any:
     """Return a value from JSON or Python with keywords in the positions where Jepsen's EDN has them."""
     if isinstance(value, list | tuple):
-        return [[Keyword(item[0]), *map(_with_keys, item[1:])] if _is_micro_operation(item) else _with_keys(item)
-                for item in value]
+        return [
+            [Keyword(item[0]), *map(_with_keys, item[1:])] if _is_micro_operation(item) else _with_keys(item)
+            for item in value
+        ]
     return _with_keys(value)
 
 
@@ -116,5 +120,6 @@ def _edn_key(key: Any) -> Any:
 
 
 def _is_micro_operation(item: Any) -> bool:
-    return isinstance(item, list | tuple) and len(item) > 0 and isinstance(item[0], str) and \
-        item[0] in _MICRO_OPERATIONS
+    return (
+        isinstance(item, list | tuple) and len(item) > 0 and isinstance(item[0], str) and item[0] in _MICRO_OPERATIONS
+    )

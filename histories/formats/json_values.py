@@ -33,8 +33,12 @@ def read_values(lines: Lines, unmark: Unmark | None = None) -> Iterator[tuple[in
 def _plain_objects(block: str) -> list[Any] | None:
     """Parse many lines at once, which is twice as fast. Return None unless each is one object and needs no check."""
     rows = block.removesuffix("\n").split("\n")
-    if block[0] != "{" or block.count("\n{") != len(rows) - 1 or ("\\" in block and has_marks(block)) or any(
-            row.count("[") + row.count("{") > MAX_DEPTH for row in rows if len(row) > 2 * MAX_DEPTH):
+    if (
+        block[0] != "{"
+        or block.count("\n{") != len(rows) - 1
+        or ("\\" in block and has_marks(block))
+        or any(row.count("[") + row.count("{") > MAX_DEPTH for row in rows if len(row) > 2 * MAX_DEPTH)
+    ):
         return None
     try:
         values: list[Any] = _DECODER.decode(f"[{','.join(rows)}]")
@@ -106,8 +110,12 @@ def check_depth(lines: Lines, text: str, value: Any) -> None:
         return
     level = [value] if isinstance(value, list | dict) else []
     for _ in range(MAX_DEPTH):
-        level = [item for held in level for item in (held.values() if isinstance(held, dict) else held)
-                 if isinstance(item, list | dict)]
+        level = [
+            item
+            for held in level
+            for item in (held.values() if isinstance(held, dict) else held)
+            if isinstance(item, list | dict)
+        ]
         if not level:
             return
     raise lines.error(TOO_DEEP)
@@ -149,26 +157,27 @@ def _array(lines: Lines, first: str, unmark: Unmark | None) -> Iterator[tuple[in
         place = _after_blanks(text, place)
         number += text.count("\n", counted, place)
         counted = place
-        if text[place:place + 1] == "]":
+        if text[place : place + 1] == "]":
             break
         try:
             value, end = _DECODER.raw_decode(text, place)
         except ValueError:
             if place >= len(text):
-                raise lines.error("truncated: the array has no end (its writer was killed or the disk was full)",
-                                    number) from None
-            raise lines.error(f"not JSON, or truncated: {text[place:place + 60].strip()!r}", number) from None
+                raise lines.error(
+                    "truncated: the array has no end (its writer was killed or the disk was full)", number
+                ) from None
+            raise lines.error(f"not JSON, or truncated: {text[place : place + 60].strip()!r}", number) from None
         except RecursionError:
             raise lines.error(TOO_DEEP, number) from None
         yield number, _read(lines, text[place:end], value, unmark)
         place = _after_blanks(text, end)
-        if text[place:place + 1] == ",":
+        if text[place : place + 1] == ",":
             place += 1
-        elif text[place:place + 1] != "]":
+        elif text[place : place + 1] != "]":
             number += text.count("\n", counted, place)
             counted = place
             raise lines.error("truncated: the array goes on without a comma or an end", number)
-    if text[place + 1:].strip():
+    if text[place + 1 :].strip():
         raise lines.error("something follows the end of the array", number)
 
 

@@ -30,7 +30,8 @@ _BEFORE = r"(?:^|jepsen\.(?:util|print|core)(?:: | - |\s+))"
 _BEGUN = re.compile(_BEFORE + r"(?:(?:[0-9]+|:nemesis)\t+:|[\w-]+[ \t]+:(?:invoke|ok|fail|info)[ \t]+:)")
 _OPERATION = re.compile(
     r"(?:^|[^\S\n])([0-9]+|:nemesis)[ \t]+:(invoke|ok|fail|info)[ \t]+"
-    r"(nil|:[^\s\[\]{}()]+|\[[^\t\n]*\])[ \t]+(\S[^\n]*)")
+    r"(nil|:[^\s\[\]{}()]+|\[[^\t\n]*\])[ \t]+(\S[^\n]*)"
+)
 #: The start of a log line: an optional date, time and zone, and then the level.
 _LOGGED = re.compile(r"(?:\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d\S*\s+)?(?:INFO|WARN|ERROR|DEBUG)\s")
 

@@ -14,16 +14,83 @@ from fencepost.histories.foreign.names import IGNORE, NameMapping, normalize_nam
 from fencepost.histories.foreign.operations import NEMESIS
 from fencepost.histories.foreign.outcomes import is_success, suggests_failure
 
-_TYPES = frozenset({
-    "annotation", "checkpoint", "comment", "config", "debug", "fault", "footer", "header", "heartbeat", "log", "mark",
-    "marker", "meta", "metadata", NEMESIS, "note", "phase", "setup", "stats", "summary", "teardown"})
+_TYPES = frozenset(
+    {
+        "annotation",
+        "checkpoint",
+        "comment",
+        "config",
+        "debug",
+        "fault",
+        "footer",
+        "header",
+        "heartbeat",
+        "log",
+        "mark",
+        "marker",
+        "meta",
+        "metadata",
+        NEMESIS,
+        "note",
+        "phase",
+        "setup",
+        "stats",
+        "summary",
+        "teardown",
+    }
+)
 #: Names of fields that belong to an operation.
-_FIELDS = frozenset({
-    "process", "p", "proc", "pid", "clientid", "f", "key", "value", "val", "v", "arg", "args", "error", "id", "opid",
-    "call", "return", "input", "output", "in", "out", "res", "result", "ret", "response", "reply", "status", "ok"})
+_FIELDS = frozenset(
+    {
+        "process",
+        "p",
+        "proc",
+        "pid",
+        "clientid",
+        "f",
+        "key",
+        "value",
+        "val",
+        "v",
+        "arg",
+        "args",
+        "error",
+        "id",
+        "opid",
+        "call",
+        "return",
+        "input",
+        "output",
+        "in",
+        "out",
+        "res",
+        "result",
+        "ret",
+        "response",
+        "reply",
+        "status",
+        "ok",
+    }
+)
 #: Words in the type of an invocation or a completion.
-_ENDS = frozenset({"invoke", "invocation", "call", "return", "ok", "okay", "info", "done", "complete", "completion",
-                   "result", "request", "response", "reply"})
+_ENDS = frozenset(
+    {
+        "invoke",
+        "invocation",
+        "call",
+        "return",
+        "ok",
+        "okay",
+        "info",
+        "done",
+        "complete",
+        "completion",
+        "result",
+        "request",
+        "response",
+        "reply",
+    }
+)
 _QUOTED_EVENT = re.compile(r'"type"\s*:\s*"(?:invoke|ok|fail)"|:type\s+:(?:invoke|ok|fail)\b')
 
 
@@ -57,5 +124,8 @@ def _has_operation_field(names: Iterable[Any]) -> bool:
 
 def _is_end(value: Any) -> bool:
     """Return whether the value is a word for the type of an invocation or a completion."""
-    return isinstance(value, str) and len(words := words_of(value[:40])) == 1 and (
-        words[0] in _ENDS or is_success(value) or suggests_failure(value))
+    return (
+        isinstance(value, str)
+        and len(words := words_of(value[:40])) == 1
+        and (words[0] in _ENDS or is_success(value) or suggests_failure(value))
+    )

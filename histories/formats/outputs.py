@@ -29,8 +29,16 @@ from fencepost.histories.foreign.time_values import NUMBER, parse_time
 from fencepost.histories.formats.source import Lines
 
 FIELDS = spellings(
-    value="val v result res ret retval returnvalue", error="err errmsg errormessage", ok="success succeeded",
-    applied="", swapped="acquired", found="exists", unknown="timeout timedout indeterminate", version="", offset="")
+    value="val v result res ret retval returnvalue",
+    error="err errmsg errormessage",
+    ok="success succeeded",
+    applied="",
+    swapped="acquired",
+    found="exists",
+    unknown="timeout timedout indeterminate",
+    version="",
+    offset="",
+)
 #: Functions whose result is true or false.
 _PREDICATES = ("contains", "check")
 
@@ -119,9 +127,13 @@ def _decided(
     has_attempts = any(normalize_name(f) in ATTEMPTS for f in (*sometimes_true, *(op.f for op, _ in held)))
     unused = {op.f for op, ok in held if ok is False and op.f not in sometimes_true and (has_attempts or op.value)}
     read = {repr(op.value) for op, _ in held if op.type == OK and normalize_name(op.f) in QUERIES and op.value}
-    if any(op.type == INVOKE and op.f not in sometimes_true and normalize_name(op.f) not in QUERIES
-           and repr(op.value) in read
-           for op, _ in held):
+    if any(
+        op.type == INVOKE
+        and op.f not in sometimes_true
+        and normalize_name(op.f) not in QUERIES
+        and repr(op.value) in read
+        for op, _ in held
+    ):
         unused |= {op.f for op, _ in held if op.f not in sometimes_true and normalize_name(op.f) not in QUERIES}
     ops = []
     for op, ok in held[1:]:
@@ -131,13 +143,17 @@ def _decided(
             lines.reading.leave_out_field("Ok")
             ops.append(op)
         elif normalize_name(op.f) in QUERIES and not op.value:
-            lines.remark(f"a {op.f} with Ok false is read as having found nothing; if it failed, add "
-                         "--field Ok=applied")
+            lines.remark(
+                f"a {op.f} with Ok false is read as having found nothing; if it failed, add --field Ok=applied"
+            )
             lines.reading.has_not_found_read = True
             ops.append(op._replace(value=None))
         elif op.f in sometimes_true:
             ops.append(op._replace(type=FAIL, value=None))
         else:
-            raise lines.error(f"every {op.f} has Ok false; say what that means with --field Ok=NAME, where NAME is "
-                              "applied if it failed, and ignore only if the field is never set", op.line)
+            raise lines.error(
+                f"every {op.f} has Ok false; say what that means with --field Ok=NAME, where NAME is "
+                "applied if it failed, and ignore only if the field is never set",
+                op.line,
+            )
     return ops

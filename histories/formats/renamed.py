@@ -11,12 +11,21 @@ from fencepost.histories.foreign.operations import ANSWER, NEMESIS, HistoryOp
 from fencepost.histories.foreign.outcomes import ATTEMPTS, is_error, type_of
 
 _COMMON = {
-    "type": "", "index": "", "time": "", "process": "client clientid processid thread threadid worker",
-    "f": "op operation func function fn method action cmd command", "key": "k", "error": "err", "version": "",
-    "expected_version": ""}
+    "type": "",
+    "index": "",
+    "time": "",
+    "process": "client clientid processid thread threadid worker",
+    "f": "op operation func function fn method action cmd command",
+    "key": "k",
+    "error": "err",
+    "version": "",
+    "expected_version": "",
+}
 #: Another spelling is used only if the line has no field with Jepsen's name.
-_SPELLINGS = {INPUT: spellings(**_COMMON, value="val v arg argument input"),
-              OUTPUT: spellings(**_COMMON, value="val v result ret retval returnvalue output")}
+_SPELLINGS = {
+    INPUT: spellings(**_COMMON, value="val v arg argument input"),
+    OUTPUT: spellings(**_COMMON, value="val v result ret retval returnvalue output"),
+}
 
 
 def renamed(data: dict[Any, Any], reading: ReadContext) -> dict[Any, Any]:
@@ -25,7 +34,8 @@ def renamed(data: dict[Any, Any], reading: ReadContext) -> dict[Any, Any]:
     if not names.fields and not _has_spelling(tuple(data)):
         return data
     type_ = data.get("type") or next(
-        (value for name, value in data.items() if (names.field(name) or normalize_name(str(name))) == "type"), None)
+        (value for name, value in data.items() if (names.field(name) or normalize_name(str(name))) == "type"), None
+    )
     side = INPUT if isinstance(type_, str) and type_.strip().lower() == INVOKE else OUTPUT
     if names.fields:
         data = _mapped(data, side, reading)
@@ -39,8 +49,12 @@ def renamed(data: dict[Any, Any], reading: ReadContext) -> dict[Any, Any]:
 
 @lru_cache(maxsize=1_024)
 def _has_spelling(names: tuple[Any, ...]) -> bool:
-    return any(table.get(normalize_name(name), name) != name
-               for name in names if isinstance(name, str) for table in _SPELLINGS.values())
+    return any(
+        table.get(normalize_name(name), name) != name
+        for name in names
+        if isinstance(name, str)
+        for table in _SPELLINGS.values()
+    )
 
 
 def _mapped(data: dict[Any, Any], side: str, reading: ReadContext) -> dict[Any, Any]:
@@ -106,7 +120,8 @@ def _is_among(functions: list[str], theirs: str, ours: str) -> bool:
 def _steps_renamed(value: Any, reading: ReadContext) -> Any:
     """If the value is a list of micro-operations, return it with their names mapped."""
     if not isinstance(value, list) or not all(
-            isinstance(step, list) and step and isinstance(step[0], str) for step in value):
+        isinstance(step, list) and step and isinstance(step[0], str) for step in value
+    ):
         return value
     steps = [[reading.names.function(step[0]) or step[0], *step[1:]] for step in value]
     kept = [step for step in steps if step[0] != IGNORE]

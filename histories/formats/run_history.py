@@ -21,6 +21,16 @@ def read_run_history(lines: Lines) -> Iterator[HistoryOp]:
             continue
         check_depth(lines, line, data)
         event = event_of(lines.name, lines.number, data)
-        yield HistoryOp(event.index, event.time_us, event.type, event.process, event.f, event.key, event.value,
-                        event.error, event.epochs or {}, lines.number)
+        yield HistoryOp(
+            event.index,
+            event.time_us,
+            event.type,
+            event.process,
+            event.f,
+            event.key,
+            event.value,
+            event.error,
+            event.epochs or {},
+            lines.number,
+        )
     lines.reading.gaps.append("the history has no last line: the run was interrupted, or the file is truncated")

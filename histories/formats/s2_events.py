@@ -30,8 +30,11 @@ def read_s2_events(lines: Lines) -> Iterator[HistoryOp]:
             raise lines.error("an event of S2 needs event (with Start or Finish), client_id and op_id", number)
         op_id, client = data["op_id"], data["client_id"]
         if (side == "Start") == (op_id in started):
-            raise lines.error(f"the {side} of operation {op_id}, which is {'' if side == 'Start' else 'not '}open; "
-                              "each operation has one Start and then one Finish", number)
+            raise lines.error(
+                f"the {side} of operation {op_id}, which is {'' if side == 'Start' else 'not '}open; "
+                "each operation has one Start and then one Finish",
+                number,
+            )
         if side == "Start":
             if variant not in _STARTS:
                 raise lines.error(f"the Start is {variant!r:.40}; it must be one of {', '.join(_STARTS)}", number)

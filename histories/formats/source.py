@@ -56,8 +56,9 @@ class Lines:
     remarks: notes for the user about how the text was interpreted, without duplicates.
     """
 
-    def __init__(self, file: IO[bytes], name: str, owned: IO[bytes] | None = None,
-                 reading: ReadContext | None = None) -> None:
+    def __init__(
+        self, file: IO[bytes], name: str, owned: IO[bytes] | None = None, reading: ReadContext | None = None
+    ) -> None:
         self.name = name
         self.reading = reading or ReadContext()
         self._unpaced_bytes = 0
@@ -159,8 +160,11 @@ class Lines:
     def notes(self) -> list[str]:
         """Return the remarks, and a note about the skipped lines."""
         lines = "1 line holds" if self._skipped == 1 else f"{self._skipped:,} lines hold"
-        skipped = [f"{lines} no operation and {'is' if self._skipped == 1 else 'are'} skipped, first "
-                       f"{self._first_skipped}"] if self._skipped else []
+        skipped = (
+            [f"{lines} no operation and {'is' if self._skipped == 1 else 'are'} skipped, first {self._first_skipped}"]
+            if self._skipped
+            else []
+        )
         return [*self.remarks, *skipped]
 
     def error(self, what: str, number: int | None = None) -> HistoryError:
@@ -168,8 +172,7 @@ class Lines:
         return HistoryError(f"{self.name} line {self.number if number is None else number}: {what}")
 
     def line_error(self, line: str, what: str, number: int | None = None) -> HistoryError:
-        """Return an error that quotes the line. If the line has no newline, report it as truncated instead of `what`.
-        """
+        """Return an error that quotes the line. If the line has no newline, report it as truncated instead of `what`."""
         how = what if line.endswith("\n") else "truncated (its writer was killed or the disk was full)"
         return self.error(f"{how}: {line.strip()[:60]!r}", number)
 
@@ -187,10 +190,12 @@ class Lines:
                     return self._long_line(line, number).decode("utf-8-sig")
             return line.decode("utf-8-sig") if number == 1 else line.decode()  # some editors add a byte-order mark
         except UnicodeDecodeError as error:
-            before = error.object[:error.start]
+            before = error.object[: error.start]
             column = len(before.rpartition(b"\n")[2])
-            raise self.error(f"not UTF-8 text ({error.reason} at byte {column} of the line); save it as UTF-8",
-                             number + (before.count(b"\n") if at_least_bytes else 0)) from None
+            raise self.error(
+                f"not UTF-8 text ({error.reason} at byte {column} of the line); save it as UTF-8",
+                number + (before.count(b"\n") if at_least_bytes else 0),
+            ) from None
         except _READ_ERRORS as error:
             raise self._read_error(error, number) from None
 
@@ -207,8 +212,11 @@ class Lines:
             line += piece
             self.pace()
             if len(line) > MAX_LINE_BYTES:
-                raise self.error(f"this line is longer than the limit of {MAX_LINE_BYTES // 1024**2} MiB; write one "
-                                   "operation a line", number)
+                raise self.error(
+                    f"this line is longer than the limit of {MAX_LINE_BYTES // 1024**2} MiB; write one "
+                    "operation a line",
+                    number,
+                )
         return line
 
 
@@ -303,7 +311,8 @@ def open_lines(source: Source, name: str | None = None, reading: ReadContext | N
 
 #: The files in which Jepsen and dbcop store a history, best first. A test that crashed may have only its log.
 _HISTORY_FILES = [
-    name + end for name in ("history.edn", "history.txt", "jepsen.log", "history.bincode") for end in ("", ".gz")]
+    name + end for name in ("history.edn", "history.txt", "jepsen.log", "history.bincode") for end in ("", ".gz")
+]
 
 
 def _file(path: Path) -> Path:

@@ -14,7 +14,7 @@ from fencepost.histories.foreign.time_values import DATE, LOCAL_DATE, NUMBER, TI
 from fencepost.histories.formats.source import Lines
 
 #: Times have 64 bits. The largest value is reserved for "never returned".
-FIRST_TIME, LAST_TIME = -2**63, 2**63 - 2
+FIRST_TIME, LAST_TIME = -(2**63), 2**63 - 2
 #: This many events are read ahead to find the time's field, and to see whether times have fractions.
 LOOK_AHEAD_EVENTS = 10_000
 #: Go writes this day for a time that was never set.
@@ -32,22 +32,29 @@ def time_of(lines: Lines, number: int, name: str, value: Any) -> Any:
         return None
     time, reading = parse_time(value), lines.reading
     if time is None:
-        raise lines.error(f"{name} is {value!r:.40}, not a time; write a number, or a date such as "
-                          "2026-03-01T10:00:00.125Z", number)
+        raise lines.error(
+            f"{name} is {value!r:.40}, not a time; write a number, or a date such as 2026-03-01T10:00:00.125Z", number
+        )
     if not FIRST_TIME <= time.amount <= LAST_TIME:
         raise lines.error(f"{name} is {value!r:.40}, {_BEYOND}", number)
     reading.time_notation = reading.time_notation or time.notation
     if time.notation != reading.time_notation:
-        raise lines.error(f"{name} is {value!r:.40}, {time.notation}, but an earlier time is {reading.time_notation}; "
-                          "write all times in one way", number)
+        raise lines.error(
+            f"{name} is {value!r:.40}, {time.notation}, but an earlier time is {reading.time_notation}; "
+            "write all times in one way",
+            number,
+        )
     return checked_fraction(lines, number, name, time.amount)
 
 
 def checked_fraction(lines: Lines, number: int, name: str, time: int | Decimal) -> int | Decimal:
     """Return the time. Raises HistoryError if it has a fraction, and the times were already taken as whole numbers."""
     if lines.reading.time_scale == 1 and time != int(time):
-        raise lines.error(f"{name} is {time}, but the first {LOOK_AHEAD_EVENTS:,} events have no time with a fraction; "
-                          "write all times in one way", number)
+        raise lines.error(
+            f"{name} is {time}, but the first {LOOK_AHEAD_EVENTS:,} events have no time with a fraction; "
+            "write all times in one way",
+            number,
+        )
     return int(time) if lines.reading.time_scale == 1 else time
 
 
@@ -61,8 +68,12 @@ def with_time_field(ops: Iterator[HistoryOp], lines: Lines) -> Iterator[HistoryO
     clients = [op for op in ahead if op.process != NEMESIS]
     calls, returns = ([op for op in clients if (op.type == INVOKE) is side] for side in (True, False))
     of_calls, of_returns = _candidates(calls or returns, CALL), _candidates(returns or calls, RETURN)
-    pairs = [(call, end) for call, one in of_calls.items() for end, other in of_returns.items()
-             if call == end or (one.unit_ns == other.unit_ns and (one.role == CALL or other.role == RETURN))]
+    pairs = [
+        (call, end)
+        for call, one in of_calls.items()
+        for end, other in of_returns.items()
+        if call == end or (one.unit_ns == other.unit_ns and (one.role == CALL or other.role == RETURN))
+    ]
     if not pairs or (len(pairs) > 1 and all(of_calls[call].is_vague for call, _ in pairs)):  # `secs` and `nanos`
         return chain(ahead, ops)
     names = next((pair for pair in pairs if pair[0] == pair[1]), pairs[0])
@@ -75,8 +86,11 @@ def with_time_field(ops: Iterator[HistoryOp], lines: Lines) -> Iterator[HistoryO
 def _candidates(ops: Sequence[HistoryOp], role: str) -> dict[str, TimeName]:
     """Return the fields that hold the time of the event or of this role, the one with most distinct values first."""
     names = dict.fromkeys(name for op in ops if op.time is None for name in op.extra)
-    found = {name: meaning for name in names
-             if (meaning := time_name(name)) and (meaning.role in (EVENT, role) or meaning.is_vague)}
+    found = {
+        name: meaning
+        for name in names
+        if (meaning := time_name(name)) and (meaning.role in (EVENT, role) or meaning.is_vague)
+    }
     distinct = {name: len({parse_time(op.extra.get(name)) for op in ops} - {None}) for name in found}
     ranked = sorted(found, key=lambda name: (found[name].is_vague, -distinct[name], found[name].unit_ns or 10**6))
     return {name: found[name] for name in ranked if distinct[name]}
@@ -115,11 +129,15 @@ def _scaled(ops: Iterator[HistoryOp], scale: int, notation: str | None, first: D
             yield op
             continue
         if notation != NUMBER and type(op.time) is int:
-            raise HistoryError(f"line {op.line}: the time {op.time} is a number, but another one is {notation}; write "
-                               "all times in one way")
+            raise HistoryError(
+                f"line {op.line}: the time {op.time} is a number, but another one is {notation}; write "
+                "all times in one way"
+            )
         if notation == TIME_OF_DAY and abs(op.time - first) > _HALF_A_DAY_S:
-            raise HistoryError(f"line {op.line}: the times of day are more than 12 hours apart, so midnight may lie "
-                               "between them; write each time with its date")
+            raise HistoryError(
+                f"line {op.line}: the times of day are more than 12 hours apart, so midnight may lie "
+                "between them; write each time with its date"
+            )
         time = round(op.time * scale)
         if not FIRST_TIME <= time <= LAST_TIME:
             raise HistoryError(f"line {op.line}: the time {op.time}, multiplied by {scale:,}, is {_BEYOND}")

@@ -31,8 +31,10 @@ def check_completions(calls: Sequence[Call], repeating: Collection[str], reading
     Raises HistoryError if a completion contradicts its invocation.
     """
     checked = list(calls)
-    commands = {f: next((name for name in synonyms(f) if name in repeating or name in _REFUSABLE), None)
-                for f in {call.f for call in calls}}
+    commands = {
+        f: next((name for name in synonyms(f) if name in repeating or name in _REFUSABLE), None)
+        for f in {call.f for call in calls}
+    }
     for place, call in enumerate(calls):
         result = call.result
         if result is None or call.type != OK or (result == call.argument and result is not False):
@@ -56,8 +58,9 @@ def _command(call: Call, f: str, repeats: bool, reading: ReadContext) -> Call:
     if (suggests_failure(result) and (argument is not None or f in _BARE)) or (repeats and not _agrees(call)):
         raise HistoryError(
             f"line {call.line}: {call.f} was invoked with {argument!r:.40} but completed ok with {result!r:.40}; "
-            "correct the history, or " +
-            ignoring(f"--field {call.f}.result", f"that says nothing about what {call.f} did"))
+            "correct the history, or "
+            + ignoring(f"--field {call.f}.result", f"that says nothing about what {call.f} did")
+        )
     return call._replace(result=None) if repeats and argument is not None and is_success(result) else call
 
 
@@ -66,8 +69,11 @@ def _agrees(call: Call) -> bool:
     if is_success(result) and not (result is True and argument is False):
         return True
     if type(result) is int and not isinstance(argument, int | float | None):  # a count or a version
-        return normalize_name(call.f) not in ATTEMPTS or result == 1 or (
-            isinstance(argument, list) and result in argument[-1:])
+        return (
+            normalize_name(call.f) not in ATTEMPTS
+            or result == 1
+            or (isinstance(argument, list) and result in argument[-1:])
+        )
     return _fills(argument, result)
 
 
@@ -84,7 +90,8 @@ def _has_only_filled_reads(argument: list[Any], result: Any) -> bool:
         return False
     for asked, got in zip(argument, result, strict=True):
         if asked != got and not (
-                type(got) is list and len(got) == 3 and got[0] == "r" and asked == ["r", got[1], None]):
+            type(got) is list and len(got) == 3 and got[0] == "r" and asked == ["r", got[1], None]
+        ):
             return False
     return True
 
@@ -92,15 +99,24 @@ def _has_only_filled_reads(argument: list[Any], result: Any) -> bool:
 def _compare_transaction(call: Call) -> None:
     """Raise HistoryError if more than the values of reads changed. Kafka's sends and polls are not checked here."""
     argument, result = call.argument, call.result
-    if not isinstance(result, list) or not argument or not all(
-            isinstance(step, list) and len(step) == 3 and step[0] in _WRITES + _READS for step in argument):
+    if (
+        not isinstance(result, list)
+        or not argument
+        or not all(isinstance(step, list) and len(step) == 3 and step[0] in _WRITES + _READS for step in argument)
+    ):
         return
     if len(argument) != len(result) or not all(map(_is_same_step, argument, result)):
-        raise HistoryError(f"line {call.line}: txn was invoked with {argument!r:.60} but completed with other "
-                           f"micro-operations, {result!r:.60}; only the values of reads may differ")
+        raise HistoryError(
+            f"line {call.line}: txn was invoked with {argument!r:.60} but completed with other "
+            f"micro-operations, {result!r:.60}; only the values of reads may differ"
+        )
 
 
 def _is_same_step(argument: list[Any], result: Any) -> bool:
-    return isinstance(result, list) and len(result) == 3 and result[0] == argument[0] and (
-        argument[1] is None or result[1] == argument[1]) and (
-            argument[0] in _READS or argument[2] is None or argument[2] == result[2])
+    return (
+        isinstance(result, list)
+        and len(result) == 3
+        and result[0] == argument[0]
+        and (argument[1] is None or result[1] == argument[1])
+        and (argument[0] in _READS or argument[2] is None or argument[2] == result[2])
+    )

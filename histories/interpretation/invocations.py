@@ -17,8 +17,24 @@ from fencepost.histories.foreign.outcomes import QUERIES
 
 NO_REAL_TIME = "the history has no invocations, so real-time order was not checked"
 #: Functions whose completion repeats the argument. `_BARE` has the functions without an argument.
-_REPEATING = frozenset({"txn", "write", "put", "cas", "add", "enqueue", "push", "transfer", "broadcast", "insert",
-                        "send", "poll", "assign", "subscribe"})
+_REPEATING = frozenset(
+    {
+        "txn",
+        "write",
+        "put",
+        "cas",
+        "add",
+        "enqueue",
+        "push",
+        "transfer",
+        "broadcast",
+        "insert",
+        "send",
+        "poll",
+        "assign",
+        "subscribe",
+    }
+)
 _BARE = QUERIES | {"generate", "drain"}
 
 
@@ -33,12 +49,15 @@ def with_invocations(ops: Iterable[HistoryOp], reading: ReadContext) -> Iterator
     clients = [op for op in seen if op.process != NEMESIS]
     if not clients:
         return iter(seen)
-    reading.note("the history has only completions: each operation is assumed to begin when the previous one of its "
-                 "process completed")
+    reading.note(
+        "the history has only completions: each operation is assumed to begin when the previous one of its "
+        "process completed"
+    )
     if all(op.time is not None for op in clients):
         clients.sort(key=lambda op: op.time or 0)
-    clients = [op._replace(time=None, process=f"operation {op.index}" if op.process is None else op.process)
-               for op in clients]
+    clients = [
+        op._replace(time=None, process=f"operation {op.index}" if op.process is None else op.process) for op in clients
+    ]
     if len({op.process for op in clients}) > 1:
         reading.gaps.append(NO_REAL_TIME)
     return chain(_invoked(clients), (op for op in seen if op.process == NEMESIS))
@@ -53,7 +72,8 @@ def _shows_argument(op: HistoryOp) -> bool:
 
 def _invoked(completions: list[HistoryOp]) -> list[HistoryOp]:
     is_keyed = any(normalize_name(op.f) not in _BARE for op in completions) and all(
-        isinstance(op.value, list) and len(op.value) == 2 for op in completions)
+        isinstance(op.value, list) and len(op.value) == 2 for op in completions
+    )
     following: dict[Any, HistoryOp] = {}
     backwards = []
     for op in reversed(completions):
@@ -66,8 +86,11 @@ def _invoked(completions: list[HistoryOp]) -> list[HistoryOp]:
 
 def _argument(op: HistoryOp, is_keyed: bool) -> Any:
     value = op.value
-    if isinstance(value, list) and value and all(
-            isinstance(step, list) and len(step) == 3 and isinstance(step[0], str) for step in value):
+    if (
+        isinstance(value, list)
+        and value
+        and all(isinstance(step, list) and len(step) == 3 and isinstance(step[0], str) for step in value)
+    ):
         return [[*step[:2], None] if step[0] in ("r", "read") else step for step in value]
     if normalize_name(op.f) in _BARE:
         return [value[0], None] if is_keyed else None

@@ -41,12 +41,15 @@ def _split(call: Call) -> Call:
     if not _is_pair(call.argument):
         raise HistoryError(
             f"line {call.line}: with --per-key the value of {call.f} should be [key value] where there is no "
-            f"key field, but is {str(call.argument)[:60]}")
+            f"key field, but is {str(call.argument)[:60]}"
+        )
     key, argument = call.argument
     result = call.result
     if _is_pair(result) and result[0] == key:
         result = result[1]
     elif _is_pair(result) and call.type == OK and result != argument:
-        raise HistoryError(f"line {call.line}: {call.f} was invoked on the key {key!r:.40} but completed on "
-                           f"{result[0]!r:.40}; a completion must have the key of its invocation")
+        raise HistoryError(
+            f"line {call.line}: {call.f} was invoked on the key {key!r:.40} but completed on "
+            f"{result[0]!r:.40}; a completion must have the key of its invocation"
+        )
     return call._replace(key=tuple(key) if isinstance(key, list) else key, argument=argument, result=result)

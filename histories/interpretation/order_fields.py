@@ -18,11 +18,35 @@ from fencepost.histories.foreign.operations import NEMESIS, HistoryOp, IntervalO
 from fencepost.histories.foreign.time_names import DURATION, EVENT, OTHER, SECOND_NS, time_name
 from fencepost.histories.foreign.time_values import NUMBER, parse_time, unix_unit
 
-MISSING_TIMES = ("some lines have no time, and the order of the lines may not be real time, so real-time order was not "
-                 "checked; give each line a time")
+MISSING_TIMES = (
+    "some lines have no time, and the order of the lines may not be real time, so real-time order was not "
+    "checked; give each line a time"
+)
 #: Words in the name of a field that holds the process, most likely first.
-_PROCESSES = ("process", "proc", "p", "client", "c", "cid", "thread", "tid", "goroutine", "gid", "worker", "actor",
-              "who", "session", "sid", "caller", "user", "agent", "task", "conn", "connection", "pid")
+_PROCESSES = (
+    "process",
+    "proc",
+    "p",
+    "client",
+    "c",
+    "cid",
+    "thread",
+    "tid",
+    "goroutine",
+    "gid",
+    "worker",
+    "actor",
+    "who",
+    "session",
+    "sid",
+    "caller",
+    "user",
+    "agent",
+    "task",
+    "conn",
+    "connection",
+    "pid",
+)
 
 #: The lines that have a field, each with the field's value as a time.
 _Times = list[tuple[HistoryOp, int | Decimal]]
@@ -80,8 +104,10 @@ def _check_indexes(lines: Sequence[HistoryOp]) -> None:
         indexes: _Times = [(line, line.index) for line in lines]
         back = _first_step_back(indexes)
         if back is not None and _grows(indexes) and _counts_events(lines, indexes):
-            raise HistoryError(f"line {back.line}: the indexes give another order than the lines; if they count the "
-                               "events as they happened, add --field index=time")
+            raise HistoryError(
+                f"line {back.line}: the indexes give another order than the lines; if they count the "
+                "events as they happened, add --field index=time"
+            )
 
 
 def _check_unreadable(lines: Sequence[HistoryOp], name: Any, reading: ReadContext) -> None:
@@ -89,16 +115,23 @@ def _check_unreadable(lines: Sequence[HistoryOp], name: Any, reading: ReadContex
     line = next(line for line in lines if name in line.extra)
     value = line.extra[name]
     paths = {name: name} | {f"{name}.{inner}": inner for inner in (value if isinstance(value, dict) else ())}
-    path = next((path for path, last in paths.items()
-                 if (meaning := time_name(last)) and meaning.role == EVENT and not meaning.is_vague), None)
+    path = next(
+        (
+            path
+            for path, last in paths.items()
+            if (meaning := time_name(last)) and meaning.role == EVENT and not meaning.is_vague
+        ),
+        None,
+    )
     if path is None and _is_joined(lines) and _sorts_like_a_time(lines, name):
         path = name
     if path is None or all(other.extra.get(name) in (None, value) for other in lines):
         return
     what = f"the field {path} looks like a time, but {value!r:.40} cannot be read as one"
     if _is_joined(lines):
-        raise HistoryError(f"line {line.line}: {what}; write a number or an ISO 8601 date in the field time "
-                           f"{_ignoring(name)}")
+        raise HistoryError(
+            f"line {line.line}: {what}; write a number or an ISO 8601 date in the field time {_ignoring(name)}"
+        )
     reading.time_like_fields.append(name)
     reading.note(f"{what}: the order of the lines is used")
 
@@ -124,8 +157,10 @@ def _check_units(lines: Sequence[HistoryOp], reading: ReadContext) -> None:
             first_lines.setdefault(unit, line.line)
     if len(first_lines) > 1:
         (one, earlier), (other, later), *_ = first_lines.items()
-        raise HistoryError(f"line {later}: a time is in {other} since 1970, but one of line {earlier} is in {one}; "
-                           "write all times in one unit")
+        raise HistoryError(
+            f"line {later}: a time is in {other} since 1970, but one of line {earlier} is in {one}; "
+            "write all times in one unit"
+        )
 
 
 def _check_missing_times(lines: Sequence[HistoryOp], reading: ReadContext) -> None:
@@ -134,43 +169,59 @@ def _check_missing_times(lines: Sequence[HistoryOp], reading: ReadContext) -> No
     if timeless:
         times: _Times = [(line, line.time) for line in lines if line.time is not None]
         if _first_step_back(times) is not None or (
-                _is_joined(lines) and timeless - {line.process for line, _ in times}):
+            _is_joined(lines) and timeless - {line.process for line, _ in times}
+        ):
             reading.gaps.append(MISSING_TIMES)
 
 
 def _check_split_time(lines: Sequence[HistoryOp], name: Any, reading: ReadContext) -> None:
     """Raise HistoryError if the times and this field are the seconds and their fraction, as in C's `timespec`."""
     meaning, used = time_name(name), time_name(reading.time_field)
-    if meaning is None or meaning.role != EVENT or not all(
-            type(line.extra.get(name)) is int and line.time is not None for line in lines):
+    if (
+        meaning is None
+        or meaning.role != EVENT
+        or not all(type(line.extra.get(name)) is int and line.time is not None for line in lines)
+    ):
         return
     is_fraction = meaning.unit_ns not in (None, SECOND_NS)
     if not is_fraction and meaning.unit_ns is None and (used is None or used.unit_ns in (None, SECOND_NS)):
         return
     pairs: list[tuple[Any, Any]] = [
-        (line.time, line.extra[name]) if is_fraction else (line.extra[name], line.time) for line in lines]
+        (line.time, line.extra[name]) if is_fraction else (line.extra[name], line.time) for line in lines
+    ]
     ordered = sorted(set(pairs))
-    if (all(0 <= fraction < SECOND_NS for _, fraction in ordered)
-            and any(after[1] < before[1] for before, after in pairwise(ordered))
-            and any(after[0] == before[0] for before, after in pairwise(ordered))
-            and _grows([(line, seconds * SECOND_NS + fraction)
-                        for line, (seconds, fraction) in zip(lines, pairs, strict=True)])):
+    if (
+        all(0 <= fraction < SECOND_NS for _, fraction in ordered)
+        and any(after[1] < before[1] for before, after in pairwise(ordered))
+        and any(after[0] == before[0] for before, after in pairwise(ordered))
+        and _grows(
+            [(line, seconds * SECOND_NS + fraction) for line, (seconds, fraction) in zip(lines, pairs, strict=True)]
+        )
+    ):
         raise HistoryError(
             f"line {lines[0].line}: the field {name} and the time look like seconds and their fraction, and neither "
-            'orders the events alone; write both in the field time, as one number or as {"seconds": 3, "nanos": 500}')
+            'orders the events alone; write both in the field time, as one number or as {"seconds": 3, "nanos": 500}'
+        )
 
 
 def _check_other_return(lines: Sequence[HistoryOp], name: Any, _: ReadContext) -> None:
     """Raise HistoryError if only the intervals without a return have this field, and it is a time."""
     meaning = time_name(name)
     having = [(call, end) for call, end in pairwise(lines) if call.type == INVOKE and name in call.extra]
-    if meaning is not None and meaning.role != DURATION and having and all(
+    if (
+        meaning is not None
+        and meaning.role != DURATION
+        and having
+        and all(
             end.type == INFO and end.time == call.time and end.error is None and parse_time(call.extra[name])
-            for call, end in having):
+            for call, end in having
+        )
+    ):
         raise HistoryError(
             f"line {having[0][0].line}: the operation has no return, but its field {name} looks like a time; say what "
             f"it is with --field {name}=NAME, where NAME is return if it is when the response arrived, and ignore "
-            "only if none did")
+            "only if none did"
+        )
 
 
 def _ignoring(name: Any) -> str:
@@ -186,8 +237,10 @@ def _check_chosen_field(lines: Sequence[HistoryOp], name: str) -> None:
     is_duration = meaning is not None and meaning.is_vague and calls == {0}
     if is_duration or (calls and returns <= calls and not _changes([(line, line.time or 0) for line in lines])):
         what = "is 0 in every invocation" if is_duration else "is the same in each invocation and its completion"
-        raise HistoryError(f"line {lines[0].line}: the field {name} {what}, so it may not be a time; if it is, add "
-                           f"--field {name}=time, otherwise say what it is with --field {name}=NAME")
+        raise HistoryError(
+            f"line {lines[0].line}: the field {name} {what}, so it may not be a time; if it is, add "
+            f"--field {name}=time, otherwise say what it is with --field {name}=NAME"
+        )
 
 
 def _changes(times: _Times) -> bool:
@@ -256,8 +309,11 @@ def _grows(times: _Times) -> bool:
 def _counts_events(lines: Sequence[HistoryOp], times: _Times) -> bool:
     """Return whether every line has a number, most have their own, and it is not the line's place in its process."""
     firsts = {line.process: time for line, time in reversed(times)}
-    return len(times) == len(lines) and 4 * len({time for _, time in times}) >= 3 * len(times) and (
-        len(firsts) == 1 or len({*firsts.values()}) > 1)
+    return (
+        len(times) == len(lines)
+        and 4 * len({time for _, time in times}) >= 3 * len(times)
+        and (len(firsts) == 1 or len({*firsts.values()}) > 1)
+    )
 
 
 def _first_step_back(times: _Times) -> HistoryOp | None:
@@ -274,10 +330,14 @@ def _instead_of_times(lines: Sequence[HistoryOp], name: Any, times: _Times, read
     is_in_both = _changes(times) or (len(times) == len(lines) and (meaning is None or meaning.role == EVENT))
     if is_in_both or (_is_joined(lines) and _grows(times)):
         raise HistoryError(
-            f"line {back.line}: the field {name} looks like a time, and gives another order than the lines; " + (
-                f"if it is when each event happened, add --field {name}=time" if is_in_both else
-                "give each invocation and each completion its time in the field time") +
-            f" {_ignoring(name)}")
+            f"line {back.line}: the field {name} looks like a time, and gives another order than the lines; "
+            + (
+                f"if it is when each event happened, add --field {name}=time"
+                if is_in_both
+                else "give each invocation and each completion its time in the field time"
+            )
+            + f" {_ignoring(name)}"
+        )
     reading.note(f"the field {name} looks like a time, but not that of each event: the order of the lines is used")
 
 
@@ -286,12 +346,15 @@ def _beside_times(lines: Sequence[HistoryOp], name: Any, times: _Times, reading:
     if timeless is not None:
         raise HistoryError(
             f"line {timeless.line}: this event has no time, but its field {name} looks like one; if that is from the "
-            f"same clock and in the same unit as the other times, add --field {name}=time")
+            f"same clock and in the same unit as the other times, add --field {name}=time"
+        )
     disagrees = _first_step_back(sorted(times, key=lambda item: item[0].time or 0)) is not None
     is_unsorted = any((one.time or 0) > (other.time or 0) for one, other in pairwise(lines))
     if (disagrees or is_unsorted) and len(times) == len(lines) and _is_finer(times):
-        raise HistoryError(f"line {lines[0].line}: the field {name} looks like a more exact time, and orders events "
-                           f"that have the same time; if it is when each event happened, add --field {name}=time")
+        raise HistoryError(
+            f"line {lines[0].line}: the field {name} looks like a more exact time, and orders events "
+            f"that have the same time; if it is when each event happened, add --field {name}=time"
+        )
     if disagrees:
         reading.note(f"the field {name} looks like a time too, but is not used; it gives another order")
 

@@ -10,7 +10,10 @@ from fencepost.histories.pairing import Call
 
 
 def interpret_calls(
-    calls: Sequence[Call], reading: ReadContext, per_key: bool | None = None, fields: Collection[str] = (),
+    calls: Sequence[Call],
+    reading: ReadContext,
+    per_key: bool | None = None,
+    fields: Collection[str] = (),
     repeating: Collection[str] = REPEATING,
 ) -> list[Call]:
     """Extract the keys, account for every field, and compare each completion with its invocation.

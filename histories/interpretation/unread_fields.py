@@ -31,35 +31,138 @@ from fencepost.histories.pairing import OK, Call
 from fencepost.histories.suggestions import ignoring
 
 #: Words that mark a field as metadata about the operation.
-_HARMLESS = frozenset({
-    "addr", "address", "at", "attempt", "attempts", "broker", "cache", "cached", "caller", "client", "clock",
-    "comment", "conn", "connection", "coordinator", "date", "dc", "debug", "description", "duration", "elapsed",
-    "endpoint", "epoch", "final", "forwarded", "goroutine", "hedged", "host", "hostname", "index", "ip", "isolation",
-    "label", "latency", "leader", "level", "line", "log", "logger", "meta", "metadata", "micros", "millis", "ms",
-    "nanos", "node", "note", "notes", "ns", "peer", "phase", "pid", "port", "proc", "process", "redirected", "region",
-    "replica", "req", "request", "retried", "retries", "retry", "rev", "revision", "round", "rtt", "run", "secs",
-    "seed", "seq", "sequence", "server", "site", "span", "stack", "stacktrace", "t", "tag", "tags", "term", "test",
-    "thread", "tid", "time", "timestamp", "took", "trace", "ts", "txid", "url", "us", "uuid", "via", "worker", "zone",
-    "zxid"})
+_HARMLESS = frozenset(
+    {
+        "addr",
+        "address",
+        "at",
+        "attempt",
+        "attempts",
+        "broker",
+        "cache",
+        "cached",
+        "caller",
+        "client",
+        "clock",
+        "comment",
+        "conn",
+        "connection",
+        "coordinator",
+        "date",
+        "dc",
+        "debug",
+        "description",
+        "duration",
+        "elapsed",
+        "endpoint",
+        "epoch",
+        "final",
+        "forwarded",
+        "goroutine",
+        "hedged",
+        "host",
+        "hostname",
+        "index",
+        "ip",
+        "isolation",
+        "label",
+        "latency",
+        "leader",
+        "level",
+        "line",
+        "log",
+        "logger",
+        "meta",
+        "metadata",
+        "micros",
+        "millis",
+        "ms",
+        "nanos",
+        "node",
+        "note",
+        "notes",
+        "ns",
+        "peer",
+        "phase",
+        "pid",
+        "port",
+        "proc",
+        "process",
+        "redirected",
+        "region",
+        "replica",
+        "req",
+        "request",
+        "retried",
+        "retries",
+        "retry",
+        "rev",
+        "revision",
+        "round",
+        "rtt",
+        "run",
+        "secs",
+        "seed",
+        "seq",
+        "sequence",
+        "server",
+        "site",
+        "span",
+        "stack",
+        "stacktrace",
+        "t",
+        "tag",
+        "tags",
+        "term",
+        "test",
+        "thread",
+        "tid",
+        "time",
+        "timestamp",
+        "took",
+        "trace",
+        "ts",
+        "txid",
+        "url",
+        "us",
+        "uuid",
+        "via",
+        "worker",
+        "zone",
+        "zxid",
+    }
+)
 #: Words that mark a field as significant -> the field's probable meaning.
-_SIGNIFICANT = {word: target for target, words in {
-    "key": "key k register reg object obj path topic partition queue table bucket shard account cell var",
-    "expected": "expected expect old",
-    "found": "found exists",
-    "applied": "ok success succeeded applied swapped committed acquired status outcome",
-    "error": "err error errno",
-    "value": "value val v arg args argument arguments result res ret retval returned output out payload",
-}.items() for word in words.split()}
+_SIGNIFICANT = {
+    word: target
+    for target, words in {
+        "key": "key k register reg object obj path topic partition queue table bucket shard account cell var",
+        "expected": "expected expect old",
+        "found": "found exists",
+        "applied": "ok success succeeded applied swapped committed acquired status outcome",
+        "error": "err error errno",
+        "value": "value val v arg args argument arguments result res ret retval returned output out payload",
+    }.items()
+    for word in words.split()
+}
 #: Functions without argument and result. A missing value is normal for them.
 _WITHOUT_VALUE = frozenset({"acquire", "release", "lock", "unlock", "close", "crash"})
 #: If a field has a different value in each of more than this many operations, it is an id and not a key.
 _MANY = 20
 _MOST_NAMED = 4
 #: What a meaning implies for the values of a field.
-_CONDITIONS = {"key": "each value is a separate object", "applied": "it says whether the operation took effect",
-               "unknown": "it marks indeterminate operations", "value": "it holds the argument or the result"}
-_NOUNS = {"applied": "outcome", "unknown": "sign of a timeout", "found": "sign that the key exists",
-          "expected": "expected value"}
+_CONDITIONS = {
+    "key": "each value is a separate object",
+    "applied": "it says whether the operation took effect",
+    "unknown": "it marks indeterminate operations",
+    "value": "it holds the argument or the result",
+}
+_NOUNS = {
+    "applied": "outcome",
+    "unknown": "sign of a timeout",
+    "found": "sign that the key exists",
+    "expected": "expected value",
+}
 _NOT_A_FAILURE = "no such result means a failure"
 _HTTP_SUCCESS = (200, 201, 204)
 
@@ -85,12 +188,15 @@ def account_for_fields(calls: Sequence[Call], used: Collection[str], reading: Re
             raise HistoryError(
                 f"line {call.line}: this {call.f} is ok but has the error {call.error!r:.40}; say what it means with "
                 "--field error=NAME, where NAME is ignore if such operations succeeded, and unknown only if they are "
-                "indeterminate")
+                "indeterminate"
+            )
     having = [call for call in calls if call.extra_invoke or call.extra_ok]
     counts = Counter(chain.from_iterable(extra for call in having for extra in (call.extra_invoke, call.extra_ok)))
     uses: dict[Any, list[_Use]] = {
-        name: [] for name in counts if name not in used and name not in reading.time_like_fields
-        and not _is_harmless(name)}
+        name: []
+        for name in counts
+        if name not in used and name not in reading.time_like_fields and not _is_harmless(name)
+    }
     for call in having if uses else ():
         for in_completion, extra in enumerate((call.extra_invoke, call.extra_ok if call.type == OK else {})):
             for name in extra:
@@ -123,8 +229,11 @@ def _is_harmless(name: Any) -> bool:
 def _has_key(call: Call) -> bool:
     """Return whether the call names its keys: in a field, as the argument of a get, or in micro-operations."""
     argument = call.argument
-    return call.key is not None or (call.f == "get" and argument is not None) or (
-        isinstance(argument, list) and bool(argument) and isinstance(argument[0], list))
+    return (
+        call.key is not None
+        or (call.f == "get" and argument is not None)
+        or (isinstance(argument, list) and bool(argument) and isinstance(argument[0], list))
+    )
 
 
 def _probable_meaning(name: Any, uses: list[_Use], has_keys: bool) -> _Suspect | None:
@@ -136,7 +245,8 @@ def _probable_meaning(name: Any, uses: list[_Use], has_keys: bool) -> _Suspect |
     if has_keys and in_invocations and not is_beside_keys:
         return _Suspect("key", in_invocations[0].call, named != "key")
     if (named == "key" and len({repr(use.value) for use in uses}) == 1) or (
-            _words(name) == ["id"] and distinct == len(in_invocations) > 0):
+        _words(name) == ["id"] and distinct == len(in_invocations) > 0
+    ):
         return None
     if named == "applied":
         uses = [use for use in uses if use.value not in _HTTP_SUCCESS]
@@ -146,11 +256,15 @@ def _probable_meaning(name: Any, uses: list[_Use], has_keys: bool) -> _Suspect |
     if outcome is not None:
         if outcome.value is True:
             return _Suspect("unknown", outcome.call, not suggests_failure(str(name)))
-        return _Suspect(named if named in ("found", "error") else "applied", outcome.call,
-                        named not in ("found", "error", "applied"))
+        return _Suspect(
+            named if named in ("found", "error") else "applied",
+            outcome.call,
+            named not in ("found", "error", "applied"),
+        )
     if live and named:
-        return _Suspect(named, live[0].call, named == "key" and (
-            _changes(name, uses) or distinct == len(in_invocations) > _MANY))
+        return _Suspect(
+            named, live[0].call, named == "key" and (_changes(name, uses) or distinct == len(in_invocations) > _MANY)
+        )
     for f in dict.fromkeys(use.call.f for use in live if use.call.f not in _WITHOUT_VALUE):
         takes_value = normalize_name(f) in COMMANDS or f in ("add", "append")
         own = [use.call for use in (live if takes_value else answers) if use.call.f == f]
@@ -184,15 +298,19 @@ def _is_informative(name: Any, use: _Use) -> bool:
 def _unread_field_error(suspects: dict[Any, _Suspect]) -> HistoryError:
     if ANSWER in suspects:
         call = suspects[ANSWER].call
-        return HistoryError(f"line {call.line}: {call.f} returned {call.extra_ok.get(ANSWER)!r:.40}, which is not "
-                            f"read; correct the history, or {ignoring(f'--field {call.f}.result', _NOT_A_FAILURE)}")
+        return HistoryError(
+            f"line {call.line}: {call.f} returned {call.extra_ok.get(ANSWER)!r:.40}, which is not "
+            f"read; correct the history, or {ignoring(f'--field {call.f}.result', _NOT_A_FAILURE)}"
+        )
     shown = [(str(name)[:40], suspect) for name, suspect in suspects.items()][:_MOST_NAMED]
     line = min(suspect.call.line for _, suspect in shown)
     names = ", ".join(name for name, _ in shown)
     subject = f"the field {names} is" if len(shown) == 1 else f"the fields {names} are"
     advice = "; ".join(_advice(name, suspect) for name, suspect in shown)
-    return HistoryError(f"line {line}: {subject} not read and may change the verdict; {advice}; use ignore instead of "
-                        f"{shown[0][1].meaning} only if the field does not matter")
+    return HistoryError(
+        f"line {line}: {subject} not read and may change the verdict; {advice}; use ignore instead of "
+        f"{shown[0][1].meaning} only if the field does not matter"
+    )
 
 
 def _advice(name: str, suspect: _Suspect) -> str:

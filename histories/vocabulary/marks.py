@@ -4,7 +4,8 @@
 MARKS: dict[str, str] = {
     "heal": (
         "All faults end, except those that remain. `quiet_us` is the recovery period; `outside` lists any permanently "
-        "removed nodes."),
+        "removed nodes."
+    ),
     "ended-early": "The fault with the index `ended` has reached its `until`.",
     "recovered": "All servers run and agree, so the remaining operations start early. May be missing.",
     "quiet-end": "The end of the run. `nodes` has each node's final state.",

@@ -4,17 +4,21 @@
 OPERATIONS: dict[str, str] = {
     "produce": (
         "Key: partition. {records, acks: 0/1/-1, idempotent}, and `retries` if retried without idempotence. "
-        "`ok` adds {base_offset} (leader_epoch); for several batches also {offsets, leader_epochs}, one per record."),
+        "`ok` adds {base_offset} (leader_epoch); for several batches also {offsets, leader_epochs}, one per record."
+    ),
     "poll": (
         "{group, isolation_level}, and `instance` for real clients. "
-        "`ok` {records: partition→[[offset,id]], consumer, partitions}."),
+        "`ok` {records: partition→[[offset,id]], consumer, partitions}."
+    ),
     "commit-offsets": (
         "Key: group. {offsets: partition→offset, member, generation}. `ok` adds {record_offset, partition} "
         "(coordinator_epoch); failed topics move to {refused: topic→error}. In ZooKeeper: no generation, `ok` adds "
-        "{zxids}."),
+        "{zxids}."
+    ),
     "fetch-offsets": (
         "Key: group. {partitions, require_stable}. `ok` {offsets}, -1 for none (coordinator_epoch). In ZooKeeper also "
-        "the server's {zxids}; with dual commit {stores: {kafka, zookeeper}}."),
+        "the server's {zxids}; with dual commit {stores: {kafka, zookeeper}}."
+    ),
     "subscribe": "Key: group. {topics}. `ok` {assignment, member} (generation).",
     "unsubscribe": "Key: group.",
     "delete-offsets": "Key: group. {partitions}.",
@@ -27,7 +31,8 @@ OPERATIONS: dict[str, str] = {
     "alter-config": "Key: topic. {name, value}. `ok` {repeated} if an earlier attempt may still take effect.",
     "alter-client": (
         "Key: user:name or client:name (no name: the default). {name: quota or SCRAM mechanism, value: quota, salt or "
-        "null}."),
+        "null}."
+    ),
     "describe-config": "Key: topic. `ok` {entries, node, offset}.",
     "describe-client": "Like describe-config.",
     "describe-acls": "Like describe-config.",
@@ -41,13 +46,15 @@ OPERATIONS: dict[str, str] = {
     "reassign": "Key: partition. {replicas}.",
     "final-read": (
         "Key: partition. Reads all of it after the heal. `ok` {records: [[offset,id]], log_start_offset, topic_id}; "
-        "with {isolation_level} also {end_offset, stable_offset}."),
+        "with {isolation_level} also {end_offset, stable_offset}."
+    ),
     "final-offsets": "Like fetch-offsets, after the heal.",
     "init-transactions": "Key: transactional id. {producer: a unique name, timeout_us}. {fatal} as in txn.",
     "txn": (
         "Key: transactional id. {producer, group, isolation_level, transform}. Every completion adds {sends: "
         "[[partition,id,offset]], unsent, polls: [records], offsets, inputs: id→[partition,offset], "
-        "end: commit/abort, end_us, fatal} (producer_id, producer_epoch, transaction_version). `ok` means committed."),
+        "end: commit/abort, end_us, fatal} (producer_id, producer_epoch, transaction_version). `ok` means committed."
+    ),
 }
 
 #: What hand-written operations are meant to test, in the header's `asked_operations`.
@@ -57,7 +64,8 @@ PURPOSES = PRODUCE, SEND, COMMIT, PIPELINE, POLL = "produce", "send", "commit", 
 #: operation of its own. Every value also has {instance, connection, client_id, broker}.
 APPLICATION_OPERATIONS: dict[str, str] = {
     "app-produce": (
-        "Key: partition. {batch, count, acks, producer, transactional_id, timeout_ms}. `ok` adds {base_offset}."),
+        "Key: partition. {batch, count, acks, producer, transactional_id, timeout_ms}. `ok` adds {base_offset}."
+    ),
     "app-fetch": "Key: partition. {offset, read_committed, batches: [[name, base offset, end offset]], aborted}.",
     "app-wait": "Key: partition. {offset}: a connection's first fetch found nothing.",
     "app-join": "Key: group. {topics, session_timeout_ms, rebalance_timeout_ms}.",

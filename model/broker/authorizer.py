@@ -46,8 +46,12 @@ class Authorizer:
         allowed = self._decisions[question]
         if allowed is None:
             return self._open_without_acl
-        value = {"principal": principal, "operation": operation, "allowed": allowed,
-                 "metadata_offset": image.acls_offset(resource_type, resource_name)}
+        value = {
+            "principal": principal,
+            "operation": operation,
+            "allowed": allowed,
+            "metadata_offset": image.acls_offset(resource_type, resource_name),
+        }
         self._node.observe("authorised", f"{resource_type}:{resource_name}", value)
         return allowed
 

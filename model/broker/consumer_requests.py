@@ -88,14 +88,21 @@ class ConsumerRequests:
     def _send(self, partition: Partition, request: FetchRequest, response: FetchResponse, reply: Reply) -> None:
         if request.read_committed and response.batches:
             self._observe_stable_read(
-                partition, response.last_stable_offset, from_offset=request.fetch_offset,
-                end_offset=response.batches[-1].end_offset, aborted=list(map(list, response.aborted)))
+                partition,
+                response.last_stable_offset,
+                from_offset=request.fetch_offset,
+                end_offset=response.batches[-1].end_offset,
+                aborted=list(map(list, response.aborted)),
+            )
         reply.send(response)
 
     def _observe_stable_read(self, partition: Partition, last_stable_offset: int, **fetch: object) -> None:
         value = {
-            "topic_id": partition.topic_id, "high_watermark": partition.high_watermark,
-            "last_stable_offset": last_stable_offset, **fetch}
+            "topic_id": partition.topic_id,
+            "high_watermark": partition.high_watermark,
+            "last_stable_offset": last_stable_offset,
+            **fetch,
+        }
         self._node.observe("stable-read", key=partition.name, value=value, leader_epoch=partition.leader_epoch)
 
     def handle_list_offsets(self, request: ListOffsetsRequest, reply: Reply) -> None:

@@ -49,8 +49,15 @@ class ControllerChannel:
     retry_timeout_us: for how long a request is retried; None for no limit.
     """
 
-    __slots__ = ("_backoff_us", "_controller_id", "_locator", "_name", "_node", "_request_timeout_us",
-                 "_retry_timeout_us")
+    __slots__ = (
+        "_backoff_us",
+        "_controller_id",
+        "_locator",
+        "_name",
+        "_node",
+        "_request_timeout_us",
+        "_retry_timeout_us",
+    )
 
     def __init__(
         self, node: Node, config: KafkaConfig, locator: ControllerLocator, name: str, retry_timeout_us: int | None
@@ -78,8 +85,14 @@ class ControllerChannel:
             self._node.schedule(self._backoff_us, self._send, pending)
         else:
             self._node.request(
-                self._controller_id, self._name, pending.request, self._request_timeout_us, self._on_answer,
-                pending, self._controller_id)
+                self._controller_id,
+                self._name,
+                pending.request,
+                self._request_timeout_us,
+                self._on_answer,
+                pending,
+                self._controller_id,
+            )
 
     def _on_answer(self, response: Any, pending: _PendingRequest, controller_id: int) -> None:
         if response is not None and response.error != errors.NOT_CONTROLLER:

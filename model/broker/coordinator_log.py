@@ -33,8 +33,15 @@ class CoordinatorLog:
         self._manager = manager
 
     def append_records(
-        self, topic: str, partition: int, records: list[tuple[object, object]], required_leader_epoch: int | None,
-        timeout_us: int, callback: Any, *context: Any, transaction: TransactionalWrite | None = None,
+        self,
+        topic: str,
+        partition: int,
+        records: list[tuple[object, object]],
+        required_leader_epoch: int | None,
+        timeout_us: int,
+        callback: Any,
+        *context: Any,
+        transaction: TransactionalWrite | None = None,
     ) -> int:
         """Append (key, value) pairs as one batch, then call `callback(error or None, base offset, *context)`.
 
@@ -53,8 +60,17 @@ class CoordinatorLog:
         return self._append(hosted, batch, error, timeout_us, callback, context)
 
     def append_marker(
-        self, topic: str, partition: int, producer_id: int, producer_epoch: int, marker: Marker,
-        transaction_version: int, required_leader_epoch: int | None, timeout_us: int, callback: Any, *context: Any,
+        self,
+        topic: str,
+        partition: int,
+        producer_id: int,
+        producer_epoch: int,
+        marker: Marker,
+        transaction_version: int,
+        required_leader_epoch: int | None,
+        timeout_us: int,
+        callback: Any,
+        *context: Any,
     ) -> int:
         """Append a marker. The result and the callback are those of `append_records`."""
         hosted = self._led(topic, partition, required_leader_epoch)
@@ -67,7 +83,11 @@ class CoordinatorLog:
 
     @staticmethod
     def _append(
-        hosted: Partition, batch: RecordBatch, error: str | None, timeout_us: int, callback: Any,
+        hosted: Partition,
+        batch: RecordBatch,
+        error: str | None,
+        timeout_us: int,
+        callback: Any,
         context: tuple[Any, ...],
     ) -> int:
         """error: the result of the producer's checks, which come after that of the ISR."""
@@ -81,8 +101,15 @@ class CoordinatorLog:
         return batch.base_offset
 
     def verify(
-        self, topic: str, partition: int, transactional_id: str, producer_id: int, producer_epoch: int,
-        transaction_version: int, callback: Any, *context: Any,
+        self,
+        topic: str,
+        partition: int,
+        transactional_id: str,
+        producer_id: int,
+        producer_epoch: int,
+        transaction_version: int,
+        callback: Any,
+        *context: Any,
     ) -> None:
         """Check that the partition is in the producer's transaction, as `TransactionVerifier.verify` does."""
         hosted = self._led(topic, partition, None)
@@ -90,10 +117,16 @@ class CoordinatorLog:
             callback(errors.NOT_LEADER_OR_FOLLOWER, None, *context)
         else:
             self._manager.verifier.verify(
-                hosted, transactional_id, producer_id, producer_epoch, -1, transaction_version, callback, *context)
+                hosted, transactional_id, producer_id, producer_epoch, -1, transaction_version, callback, *context
+            )
 
     def read_log(
-        self, topic: str, partition: int, from_offset: int, max_bytes: int, isolation: str = "log_end",
+        self,
+        topic: str,
+        partition: int,
+        from_offset: int,
+        max_bytes: int,
+        isolation: str = "log_end",
         required_leader_epoch: int | None = None,
     ) -> tuple[str | None, tuple[Record, ...], int]:
         """Return (error, records, end offset) of a partition that this broker leads.

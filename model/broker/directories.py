@@ -77,9 +77,16 @@ class Directories:
         for index in [index for index, is_lost in disk.failed_directories.items() if is_lost]:
             disk.failed_directories[index] = False
             table = self._table()
-            self._node.lose_files([
-                name for name in disk.files if name not in _IN_EVERY_DIRECTORY and (
-                    self._count == 1 or table.get(name.removeprefix(_EPOCH_CHECKPOINT), metadata_directory) == index)])
+            self._node.lose_files(
+                [
+                    name
+                    for name in disk.files
+                    if name not in _IN_EVERY_DIRECTORY
+                    and (
+                        self._count == 1 or table.get(name.removeprefix(_EPOCH_CHECKPOINT), metadata_directory) == index
+                    )
+                ]
+            )
 
     def repair(self, index: int) -> None:
         """Mark the directory as working. A log that was lost with it will be placed like a new one."""

@@ -64,8 +64,15 @@ class ReplicaFetcher:
             request = FollowerFetchRequest(self._node.node_id, self._manager.broker_epoch, wait_us, tuple(ready))
             on_idle_end = self._on_idle_end if len(ready) == len(self._partitions) else None
             self._node.network.request(
-                self._node, self._leader_id, "fetch", request, self._config.replica_socket_timeout_us,
-                self._on_response, (), on_idle_end)
+                self._node,
+                self._leader_id,
+                "fetch",
+                request,
+                self._config.replica_socket_timeout_us,
+                self._on_response,
+                (),
+                on_idle_end,
+            )
         elif any(not partition.fetching_stopped for partition in self._partitions.values()):
             self._node.schedule(self._config.replica_fetch_backoff_us, self._fetch)
         else:
@@ -88,9 +95,18 @@ class ReplicaFetcher:
         """Return the partition's part of a fetch request."""
         log = partition.log
         return FetchRequest(
-            partition.topic, partition.index, partition.topic_id, self._node.node_id, self._manager.broker_epoch,
-            partition.leader_epoch, log.end_offset, self.last_fetched_epoch(partition), log.deleted_offset, 0,
-            self._max_bytes)
+            partition.topic,
+            partition.index,
+            partition.topic_id,
+            self._node.node_id,
+            self._manager.broker_epoch,
+            partition.leader_epoch,
+            log.end_offset,
+            self.last_fetched_epoch(partition),
+            log.deleted_offset,
+            0,
+            self._max_bytes,
+        )
 
     def last_fetched_epoch(self, partition: Partition) -> int:
         """Return the epoch with which the leader detects a divergence (KIP-595, since 2.7)."""
@@ -109,8 +125,11 @@ class ReplicaFetcher:
     def is_current(self, partition: Partition, request: FetchRequest) -> bool:
         """Return whether the request still matches the follower's topic id, leader epoch and log end offset."""
         return (
-            partition.role == FOLLOWER and partition.leader_epoch == request.current_leader_epoch
-            and partition.topic_id == request.topic_id and partition.log.end_offset == request.fetch_offset)
+            partition.role == FOLLOWER
+            and partition.leader_epoch == request.current_leader_epoch
+            and partition.topic_id == request.topic_id
+            and partition.log.end_offset == request.fetch_offset
+        )
 
     def _take(self, partition: Partition, request: FetchRequest, answer: FetchResponse) -> None:
         if answer.error == errors.FENCED_LEADER_EPOCH:

@@ -81,7 +81,12 @@ class KafkaApis:
     """
 
     def __init__(
-        self, node: Node, config: KafkaConfig, composer: Composer, image: MetadataImage, isr_channel: RequestChannel,
+        self,
+        node: Node,
+        config: KafkaConfig,
+        composer: Composer,
+        image: MetadataImage,
+        isr_channel: RequestChannel,
         producer_id_channel: RequestChannel,
     ) -> None:
         self._node = node
@@ -92,11 +97,13 @@ class KafkaApis:
         self.authorizer = composer(Authorizer)(node, config, image)
         self.replica_manager = composer(ReplicaManager)(node, config, composer, image, isr_channel)
         self.coordinator = composer(GroupCoordinator)(
-            node, config, self.replica_manager.coordinator_log, image, composer)
+            node, config, self.replica_manager.coordinator_log, image, composer
+        )
         self.replica_manager.partition_listeners.append(self.coordinator)
         self.producer_ids = ProducerIdManager(node, producer_id_channel)
         self.transactions = composer(TransactionCoordinator)(
-            node, config, self.replica_manager.coordinator_log, image, self.producer_ids)
+            node, config, self.replica_manager.coordinator_log, image, self.producer_ids
+        )
         self.replica_manager.partition_listeners.append(self.transactions)
         self.replica_manager.marker_requests.writers[OFFSETS_TOPIC] = self.coordinator.write_marker
         self._transaction_apis = TransactionApis(self.authorizer, image, self.transactions, self.coordinator)
@@ -220,7 +227,8 @@ class KafkaApis:
         image = self.image
         return {
             name: (topic_id, tuple(map(_partition_metadata, image.topic_partitions(topic_id))))
-            for name, topic_id in sorted(image.topics.items())}
+            for name, topic_id in sorted(image.topics.items())
+        }
 
     def _handle_describe(self, request: data.DescribeRequest, reply: Reply) -> None:
         image = self.image
@@ -288,8 +296,8 @@ class KafkaApis:
             return
         topics = dict.fromkeys(partition[0] for partition, _, _ in request.offsets)
         refused = {
-            topic: error for topic in topics
-            if (error := self._commit_error(request.principal, topic)) is not None}
+            topic: error for topic in topics if (error := self._commit_error(request.principal, topic)) is not None
+        }
         if not refused:
             self.coordinator.handle_offset_commit(request, reply)
         elif len(refused) == len(topics):
@@ -344,9 +352,16 @@ class KafkaApis:
     def _handle_list_groups(self, request: consumer_group.ListGroupsRequest, reply: Reply) -> None:
         """List only the groups that the principal may describe."""
         response = self.coordinator.list_groups()
-        reply.send(replace(response, groups=tuple(
-            one for one in response.groups
-            if self.authorizer.authorise(request.principal, "DESCRIBE", "group", one.group))))
+        reply.send(
+            replace(
+                response,
+                groups=tuple(
+                    one
+                    for one in response.groups
+                    if self.authorizer.authorise(request.principal, "DESCRIBE", "group", one.group)
+                ),
+            )
+        )
 
     def _handle_describe_group(self, request: consumer_group.DescribeGroupRequest, reply: Reply) -> None:
         if self.authorizer.authorise(request.principal, "DESCRIBE", "group", request.group):
@@ -362,23 +377,31 @@ class KafkaApis:
         """Auto-create __consumer_offsets, as the first FindCoordinator does."""
         config = self._config
         self._create_internal_topic(
-            OFFSETS_TOPIC, config.offsets_topic_num_partitions, config.offsets_topic_replication_factor, {})
+            OFFSETS_TOPIC, config.offsets_topic_num_partitions, config.offsets_topic_replication_factor, {}
+        )
 
     def _create_transactions_topic(self) -> None:
         """Auto-create __transaction_state, as the first FindCoordinator for a transactional id does."""
         config = self._config
         self._create_internal_topic(
-            TRANSACTIONS_TOPIC, config.transaction_state_log_num_partitions,
-            config.transaction_state_log_replication_factor, {
+            TRANSACTIONS_TOPIC,
+            config.transaction_state_log_num_partitions,
+            config.transaction_state_log_replication_factor,
+            {
                 "min.insync.replicas": str(config.transaction_state_log_min_isr),
-                "unclean.leader.election.enable": "false"})
+                "unclean.leader.election.enable": "false",
+            },
+        )
 
     def _create_internal_topic(self, name: str, partitions: int, replicas: int, configs: dict[str, str]) -> None:
         if name not in self._creating:
             self._creating.append(name)
             arguments = {
-                "name": name, "partitions": partitions, "replication_factor": replicas,
-                "configs": {"cleanup.policy": "compact", **configs}}
+                "name": name,
+                "partitions": partitions,
+                "replication_factor": replicas,
+                "configs": {"cleanup.policy": "compact", **configs},
+            }
             self.administer(AdminRequest("create-topic", arguments), self._on_internal_topic, name)
 
     def _on_internal_topic(self, response: AdminResponse | None, name: str) -> None:
@@ -390,8 +413,13 @@ class KafkaApis:
         operation, resource_type, argument = _ADMIN_RIGHTS[request.operation]
         resource_name = CLUSTER_NAME if argument is None else request.arguments[argument]
         if not self.authorizer.authorise(request.principal, operation, resource_type, resource_name):
-            reply.send(AdminResponse(
-                errors.TOPIC_AUTHORIZATION_FAILED if resource_type == "topic" else errors.CLUSTER_AUTHORIZATION_FAILED))
+            reply.send(
+                AdminResponse(
+                    errors.TOPIC_AUTHORIZATION_FAILED
+                    if resource_type == "topic"
+                    else errors.CLUSTER_AUTHORIZATION_FAILED
+                )
+            )
             return
         self.administer(request, self._on_admin, reply)
 

@@ -50,16 +50,28 @@ class LegacyFetcher(ReplicaFetcher):
         for name, partition in self._to_truncate.items():
             if not partition.fetching_stopped and self._delayed.get(name, 0) <= self._node.now_us:
                 request = OffsetsForLeaderEpochRequest(
-                    partition.topic, partition.index, self._node.node_id, partition.leader_epoch,
-                    partition.log.latest_epoch)
+                    partition.topic,
+                    partition.index,
+                    self._node.node_id,
+                    partition.leader_epoch,
+                    partition.log.latest_epoch,
+                )
                 self._node.request(
-                    self._leader_id, "fetch", request, self._config.replica_socket_timeout_us, self._on_epoch_end,
-                    partition, request)
+                    self._leader_id,
+                    "fetch",
+                    request,
+                    self._config.replica_socket_timeout_us,
+                    self._on_epoch_end,
+                    partition,
+                    request,
+                )
                 return
         super()._fetch()
 
     def _on_epoch_end(
-        self, response: OffsetsForLeaderEpochResponse | None, partition: Partition,
+        self,
+        response: OffsetsForLeaderEpochResponse | None,
+        partition: Partition,
         request: OffsetsForLeaderEpochRequest,
     ) -> None:
         if response is None:

@@ -60,7 +60,11 @@ class BrokerLifecycle:
     """Registration and heartbeats of one broker incarnation."""
 
     def __init__(
-        self, node: Node, config: KafkaConfig, raft: RaftReplica, owner: LifecycleOwner,
+        self,
+        node: Node,
+        config: KafkaConfig,
+        raft: RaftReplica,
+        owner: LifecycleOwner,
         metadata_offset: Callable[[], int],
     ) -> None:
         self._node = node
@@ -149,8 +153,13 @@ class BrokerLifecycle:
             return
         self._in_flight = True
         request = BrokerHeartbeatRequest(
-            self._node.node_id, self.broker_epoch, self._metadata_offset(), self.state == STARTING,
-            self.state == PENDING_CONTROLLED_SHUTDOWN, self.offline_replicas)
+            self._node.node_id,
+            self.broker_epoch,
+            self._metadata_offset(),
+            self.state == STARTING,
+            self.state == PENDING_CONTROLLED_SHUTDOWN,
+            self.offline_replicas,
+        )
         self._channel.send(request, self._on_heartbeat)
 
     def _on_heartbeat(self, response: BrokerHeartbeatResponse | None) -> None:

@@ -32,7 +32,11 @@ class LogCleaner:
     """Looks at the replicas of one broker every log.cleaner.backoff.ms. partitions: the replica manager's, by name."""
 
     def __init__(
-        self, node: Node, config: KafkaConfig, composer: Composer, image: MetadataImage,
+        self,
+        node: Node,
+        config: KafkaConfig,
+        composer: Composer,
+        image: MetadataImage,
         partitions: Mapping[str, Partition],
     ) -> None:
         self._node = node
@@ -73,8 +77,10 @@ class LogCleaner:
         kept = self._composer(Compaction)(log, old, self._node.wall_us, retention_us).result()
         log.replace_start(old[-1].end_offset, kept)
         value = {
-            "topic_id": partition.topic_id, "end_offset": old[-1].end_offset,
-            "removed": sorted(_offsets(old) - _offsets(kept))}
+            "topic_id": partition.topic_id,
+            "end_offset": old[-1].end_offset,
+            "removed": sorted(_offsets(old) - _offsets(kept)),
+        }
         self._node.observe("log-compacted", key=partition.name, value=value)
 
     def _cleanable(self, partition: Partition, dirty: Sequence[RecordBatch]) -> int:

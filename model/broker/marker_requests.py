@@ -29,7 +29,8 @@ class _Results:
     def __init__(self, request: WriteTxnMarkersRequest, reply: Reply) -> None:
         self.reply = reply
         self.results: tuple[dict[TopicPartition, str | None], ...] = tuple(
-            dict.fromkeys(marker.partitions) for marker in request.markers)
+            dict.fromkeys(marker.partitions) for marker in request.markers
+        )
         self.left = sum(map(len, self.results))
 
 
@@ -65,8 +66,15 @@ class MarkerRequests:
             self.writers[topic](index, *fields, sent.transaction_version, self._on_result, *context)
         else:
             self._manager.coordinator_log.append_marker(
-                topic, index, *fields, sent.transaction_version, None, self._config.request_timeout_us,
-                self._on_appended, *context)
+                topic,
+                index,
+                *fields,
+                sent.transaction_version,
+                None,
+                self._config.request_timeout_us,
+                self._on_appended,
+                *context,
+            )
 
     def _on_appended(
         self, error: str | None, offset: int, results: _Results, number: int, topic_partition: TopicPartition
@@ -76,7 +84,8 @@ class MarkerRequests:
     @staticmethod
     def _on_result(error: str | None, results: _Results, number: int, topic_partition: TopicPartition) -> None:
         results.results[number][topic_partition] = (
-            errors.NOT_LEADER_OR_FOLLOWER if error in _COORDINATOR_ERRORS else error)
+            errors.NOT_LEADER_OR_FOLLOWER if error in _COORDINATOR_ERRORS else error
+        )
         results.left -= 1
         if not results.left:
             results.reply.send(WriteTxnMarkersResponse(results.results))

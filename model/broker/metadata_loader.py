@@ -28,7 +28,12 @@ class MetadataLoader:
     """A `RaftListener` that keeps the broker's image."""
 
     def __init__(
-        self, node: Node, config: KafkaConfig, raft: RaftReplica, image: MetadataImage, publisher: MetadataPublisher,
+        self,
+        node: Node,
+        config: KafkaConfig,
+        raft: RaftReplica,
+        image: MetadataImage,
+        publisher: MetadataPublisher,
     ) -> None:
         self._node = node
         self._metadata_work_us = config.partition_metadata_work_us
@@ -138,8 +143,12 @@ class MetadataLoader:
     def _load_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...]) -> None:
         self.image.load(entries, snapshot_id.end_offset, snapshot_id.epoch)
         self._snapshots.note_loaded()
-        value = {"end_offset": snapshot_id.end_offset, "epoch": snapshot_id.epoch, "digest": self.image.digest,
-                 "state": self._raft.state}
+        value = {
+            "end_offset": snapshot_id.end_offset,
+            "epoch": snapshot_id.epoch,
+            "digest": self.image.digest,
+            "state": self._raft.state,
+        }
         self._node.observe("raft-snapshot-loaded", value=value, leader_epoch=self._raft.epoch)
 
     def _publish(self) -> None:

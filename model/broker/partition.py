@@ -69,9 +69,13 @@ class Partition(PartitionLog):
             for replica in self.tracked_followers()
         }
         value = {
-            "topic_id": self.topic_id, "isr": list(self.isr), "replicas": list(self.replicas),
-            "epoch_start_offset": self.epoch_start_offset, "high_watermark": self.high_watermark,
-            "end_offset": self.log.end_offset, "min_isr": self.effective_min_isr(),
+            "topic_id": self.topic_id,
+            "isr": list(self.isr),
+            "replicas": list(self.replicas),
+            "epoch_start_offset": self.epoch_start_offset,
+            "high_watermark": self.high_watermark,
+            "end_offset": self.log.end_offset,
+            "min_isr": self.effective_min_isr(),
         }
         self._observe("leader-start", value, leader_epoch=self.leader_epoch, partition_epoch=self.partition_epoch)
         self.observe_derived_state(with_producers=True)
@@ -95,7 +99,9 @@ class Partition(PartitionLog):
             self.truncate_to(truncation_offset)
         self.fail_waiting(errors.NOT_LEADER_OR_FOLLOWER)
         value = {
-            "topic_id": self.topic_id, "leader": self.leader_id, "end_offset": self.log.end_offset,
+            "topic_id": self.topic_id,
+            "leader": self.leader_id,
+            "end_offset": self.log.end_offset,
             "high_watermark": self.high_watermark,
         }
         self._observe("follower-start", value, leader_epoch=self.leader_epoch, partition_epoch=self.partition_epoch)
@@ -152,9 +158,16 @@ class Partition(PartitionLog):
             return FetchResponse(error, high_watermark, log.start_offset, leader_epoch=self.leader_epoch)
         has_epoch = request.current_leader_epoch == self.leader_epoch
         if not has_epoch and request.current_leader_epoch != -1:
-            self._observe("request-accepted", {
-                "topic_id": self.topic_id, "request": "Fetch", "from": request.replica_id,
-                "local_leader_epoch": self.leader_epoch}, leader_epoch=request.current_leader_epoch)
+            self._observe(
+                "request-accepted",
+                {
+                    "topic_id": self.topic_id,
+                    "request": "Fetch",
+                    "from": request.replica_id,
+                    "local_leader_epoch": self.leader_epoch,
+                },
+                leader_epoch=request.current_leader_epoch,
+            )
         diverging = self.divergence(request)
         if (
             request.fetch_offset < log.start_offset
@@ -178,7 +191,8 @@ class Partition(PartitionLog):
         else:
             end_offset, stable_offset = self.readable_end(request.read_committed), self.last_stable_offset
         response = FetchResponse(
-            None, high_watermark, log.deleted_offset, (), None, -1, self.leader_epoch, stable_offset)
+            None, high_watermark, log.deleted_offset, (), None, -1, self.leader_epoch, stable_offset
+        )
         if request.fetch_offset < end_offset:
             intact_end = log.intact_end(request.fetch_offset, end_offset)
             if intact_end <= request.fetch_offset:
@@ -222,9 +236,16 @@ class Partition(PartitionLog):
         # The evidence must not use `is_stale_incarnation`, because a bug may override that check.
         registered = self._manager.image.brokers.get(replica)
         if registered is not None and registered.broker_epoch > request.replica_epoch > -1 and not registered.fenced:
-            self._observe("request-accepted", {
-                "topic_id": self.topic_id, "request": "Fetch", "from": replica,
-                "local_broker_epoch": registered.broker_epoch}, broker_epoch=request.replica_epoch)
+            self._observe(
+                "request-accepted",
+                {
+                    "topic_id": self.topic_id,
+                    "request": "Fetch",
+                    "from": replica,
+                    "local_broker_epoch": registered.broker_epoch,
+                },
+                broker_epoch=request.replica_epoch,
+            )
         now_us = self._node.wall_us
         if request.fetch_offset >= end_offset:
             if now_us > follower.last_caught_up_us:  # hot path, and max() is slow

@@ -26,8 +26,14 @@ class FollowerState:
     """The leader's view of a follower. `end_offset` is -1 until it fetches in this epoch. Times are wall clock."""
 
     __slots__ = (
-        "broker_epoch", "deleted_offset", "end_offset", "last_caught_up_us", "last_fetch_leader_end_offset",
-        "last_fetch_us", "last_sent", "request",
+        "broker_epoch",
+        "deleted_offset",
+        "end_offset",
+        "last_caught_up_us",
+        "last_fetch_leader_end_offset",
+        "last_fetch_us",
+        "last_sent",
+        "request",
     )
 
     def __init__(self, caught_up_us: int) -> None:
@@ -158,9 +164,11 @@ class PartitionCore:
             value["producers"] = log.producers.rows()
         if log.transactions.open or log.transactions.ended:
             value["transactions"] = {
-                "high_watermark": self.high_watermark, "last_stable_offset": self.last_stable_offset,
+                "high_watermark": self.high_watermark,
+                "last_stable_offset": self.last_stable_offset,
                 "open": sorted(map(list, log.transactions.open.items())),
-                "aborted": [list(aborted[:3]) for aborted in log.transactions.aborted]}
+                "aborted": [list(aborted[:3]) for aborted in log.transactions.aborted],
+            }
         self._node.observe("derived-state", self.name, value)
 
     def _observe(self, f: str, value: dict[str, Any], **epochs: int) -> None:

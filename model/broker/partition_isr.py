@@ -11,7 +11,10 @@ from fencepost.model.protocol.controller import AlterPartitionRequest, AlterPart
 
 #: AlterPartition errors after which the change stays pending until metadata resolves it.
 _WAIT_FOR_METADATA = (
-    errors.FENCED_LEADER_EPOCH, errors.INVALID_UPDATE_VERSION, errors.INVALID_REQUEST, errors.NEW_LEADER_ELECTED,
+    errors.FENCED_LEADER_EPOCH,
+    errors.INVALID_UPDATE_VERSION,
+    errors.INVALID_REQUEST,
+    errors.NEW_LEADER_ELECTED,
 )
 
 
@@ -61,8 +64,10 @@ class PartitionIsr(PartitionCore):
         if self.role != LEADER or self.pending is not None:
             return
         late = [
-            member for member in self.isr
-            if member != self._node.node_id and member in self.followers and self._is_late(self.followers[member])]
+            member
+            for member in self.isr
+            if member != self._node.node_id and member in self.followers and self._is_late(self.followers[member])
+        ]
         if late:
             self._propose(tuple(member for member in self.isr if member not in late), self.isr)
 
@@ -75,7 +80,9 @@ class PartitionIsr(PartitionCore):
         self.pending = PendingIsr(isr, maximal, self.partition_epoch)
         epochs = tuple((member, self._member_epoch(member)) for member in isr)
         value = {
-            "topic_id": self.topic_id, "isr": list(isr), "maximal_isr": list(maximal),
+            "topic_id": self.topic_id,
+            "isr": list(isr),
+            "maximal_isr": list(maximal),
             "broker_epochs": [epoch for _, epoch in epochs],
         }
         self._observe("isr-proposed", value, leader_epoch=self.leader_epoch, partition_epoch=self.partition_epoch)
@@ -90,13 +97,21 @@ class PartitionIsr(PartitionCore):
 
     def _send_alter_partition(self, pending: PendingIsr, epochs: tuple[tuple[int, int], ...]) -> None:
         request = AlterPartitionRequest(
-            self._node.node_id, self._manager.broker_epoch, self.topic_id, self.index, self.leader_epoch,
-            pending.partition_epoch, epochs)
-        self._manager.controller_channel.send(
-            request, self._on_alter_partition, pending, self.leader_epoch, epochs)
+            self._node.node_id,
+            self._manager.broker_epoch,
+            self.topic_id,
+            self.index,
+            self.leader_epoch,
+            pending.partition_epoch,
+            epochs,
+        )
+        self._manager.controller_channel.send(request, self._on_alter_partition, pending, self.leader_epoch, epochs)
 
     def _on_alter_partition(
-        self, response: AlterPartitionResponse | None, pending: PendingIsr, leader_epoch: int,
+        self,
+        response: AlterPartitionResponse | None,
+        pending: PendingIsr,
+        leader_epoch: int,
         epochs: tuple[tuple[int, int], ...],
     ) -> None:
         """Handle the response, or None for a lost request. It is ignored if the change is no longer pending."""
@@ -143,8 +158,7 @@ class PartitionIsr(PartitionCore):
 
     def observe_isr(self, why: str) -> None:
         """Record the leader's view of the ISR in the history."""
-        value = {
-            "topic_id": self.topic_id, "isr": list(self.isr), "maximal_isr": list(self.maximal_isr), "why": why}
+        value = {"topic_id": self.topic_id, "isr": list(self.isr), "maximal_isr": list(self.maximal_isr), "why": why}
         self._observe("isr-changed", value, leader_epoch=self.leader_epoch, partition_epoch=self.partition_epoch)
 
     # --- the high watermark ---------------------------------------------------------------------------------------
@@ -183,8 +197,12 @@ class PartitionIsr(PartitionCore):
         if self.has_enough_replicas():
             self.high_watermark = candidate
             value = {
-                "topic_id": self.topic_id, "high_watermark": candidate, "role": LEADER, "isr": list(self.isr),
-                "maximal_isr": list(self.maximal_isr), "min_isr": self.effective_min_isr(),
+                "topic_id": self.topic_id,
+                "high_watermark": candidate,
+                "role": LEADER,
+                "isr": list(self.isr),
+                "maximal_isr": list(self.maximal_isr),
+                "min_isr": self.effective_min_isr(),
             }
             self._observe("high-watermark", value, leader_epoch=self.leader_epoch)
             self._node.at_point("broker.high-watermark")

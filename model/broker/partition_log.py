@@ -19,8 +19,13 @@ class PartitionLog(PartitionProducers):
             self._observe("request-accepted", value, producer_epoch=batch.producer_epoch)
 
     def next_batch(
-        self, values: tuple[object, ...], keys: tuple[object, ...] | None, producer_id: int = -1,
-        producer_epoch: int = -1, base_sequence: int = -1, is_transactional: bool = False,
+        self,
+        values: tuple[object, ...],
+        keys: tuple[object, ...] | None,
+        producer_id: int = -1,
+        producer_epoch: int = -1,
+        base_sequence: int = -1,
+        is_transactional: bool = False,
         payload: Payload | None = None,
     ) -> RecordBatch:
         """Return the batch as this leader would append it now: at the log end, in its epoch, with its clock's time."""
@@ -35,8 +40,19 @@ class PartitionLog(PartitionProducers):
             count, size_bytes, timestamp_us = payload.record_count, len(payload.data), payload.max_timestamp_us
         marker = values[0] if values and isinstance(values[0], Marker) else None
         return RecordBatch(
-            base_offset, base_offset + count, epoch, tuple(records), size_bytes, timestamp_us, producer_id,
-            producer_epoch, base_sequence, is_transactional, marker, payload)
+            base_offset,
+            base_offset + count,
+            epoch,
+            tuple(records),
+            size_bytes,
+            timestamp_us,
+            producer_id,
+            producer_epoch,
+            base_sequence,
+            is_transactional,
+            marker,
+            payload,
+        )
 
     def append_as_leader(self, batch: RecordBatch) -> None:
         """Append the result of `next_batch`. With a single replica, the high watermark advances at once."""
@@ -76,7 +92,9 @@ class PartitionLog(PartitionProducers):
         if end_offset >= old_end_offset:
             return
         value = {
-            "topic_id": self.topic_id, "end_offset": self.log.end_offset, "old_end_offset": old_end_offset,
+            "topic_id": self.topic_id,
+            "end_offset": self.log.end_offset,
+            "old_end_offset": old_end_offset,
             "high_watermark": self.high_watermark,
         }
         self._observe("log-truncate", value, leader_epoch=self.leader_epoch)
@@ -90,8 +108,11 @@ class PartitionLog(PartitionProducers):
     ) -> None:
         """Call `answer(error or None, *context)` when the high watermark reaches `required_offset`, or on failure."""
         timer = self._node.schedule(timeout_us, self._expire_waiting)
-        self.waiting.append(DelayedProduce(
-            required_offset, self.leader_epoch, answer, context, self._node.now_us + timeout_us, batch, timer))
+        self.waiting.append(
+            DelayedProduce(
+                required_offset, self.leader_epoch, answer, context, self._node.now_us + timeout_us, batch, timer
+            )
+        )
         if self.high_watermark >= required_offset:
             self.complete_waiting()
 
@@ -106,8 +127,11 @@ class PartitionLog(PartitionProducers):
             cancel(entry.timer)
             if enough and entry.batch is not None:
                 value = {
-                    "topic_id": self.topic_id, "base_offset": entry.batch.base_offset, "acks": -1,
-                    "end_offset": entry.required_offset, **record_names(entry.batch),
+                    "topic_id": self.topic_id,
+                    "base_offset": entry.batch.base_offset,
+                    "acks": -1,
+                    "end_offset": entry.required_offset,
+                    **record_names(entry.batch),
                 }
                 self._observe("produce-answered", value, leader_epoch=self.leader_epoch)
             entry.answer(None if enough else errors.NOT_ENOUGH_REPLICAS_AFTER_APPEND, *entry.context)
@@ -166,5 +190,6 @@ def _pieces(batch: RecordBatch) -> list[tuple[int, int, dict[str, Any]]]:
         return [(batch.base_offset, batch.end_offset, names)]
     pieces = [
         (offset, offset + 1, {"records": [name]})
-        for offset, name in zip(batch.record_offsets, names["records"], strict=True)]
+        for offset, name in zip(batch.record_offsets, names["records"], strict=True)
+    ]
     return [*pieces, (batch.end_offset, batch.end_offset, {"records": []})]

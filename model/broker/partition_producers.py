@@ -34,7 +34,8 @@ class PartitionProducers(PartitionIsr):
         guard = self.guards.get(producer_id)
         if guard is None:
             guard = self.guards[producer_id] = VerificationGuard(
-                producer_epoch, sequence, transaction_version, self._node.wall_us)
+                producer_epoch, sequence, transaction_version, self._node.wall_us
+            )
         elif producer_epoch > guard.epoch or (producer_epoch == guard.epoch and sequence < guard.lowest_sequence):
             guard.epoch, guard.lowest_sequence = producer_epoch, sequence
         return guard
@@ -44,7 +45,8 @@ class PartitionProducers(PartitionIsr):
         return (
             not self._config.transaction_partition_verification_enable
             or self.has_open_transaction(batch.producer_id, batch.producer_epoch)
-            or (guard is not None and self.guards.get(batch.producer_id) is guard))
+            or (guard is not None and self.guards.get(batch.producer_id) is guard)
+        )
 
     def release_guard(self, batch: RecordBatch) -> None:
         """Remove the producer's guard after a transactional batch or a marker was appended."""
@@ -98,7 +100,8 @@ class PartitionProducers(PartitionIsr):
         if entry is None:
             return None
         if self.is_fenced(batch.producer_id, batch.producer_epoch) or (
-            batch.producer_epoch == entry.epoch and self.marker_needs_higher_epoch(batch, transaction_version)
+            batch.producer_epoch == entry.epoch
+            and self.marker_needs_higher_epoch(batch, transaction_version)
             and not self.is_repeated_marker(batch)
         ):
             return errors.INVALID_PRODUCER_EPOCH
@@ -128,8 +131,10 @@ class PartitionProducers(PartitionIsr):
         limit_us = self._node.wall_us - self._config.producer_id_expiration_us
         entries = self.log.producers.entries
         expired = [
-            producer_id for producer_id, entry in entries.items()
-            if self.last_active_us(entry) <= limit_us and self.may_expire(producer_id)]
+            producer_id
+            for producer_id, entry in entries.items()
+            if self.last_active_us(entry) <= limit_us and self.may_expire(producer_id)
+        ]
         for producer_id in expired:
             del entries[producer_id]
         if expired:

@@ -18,7 +18,10 @@ if TYPE_CHECKING:
 
 #: Errors of a verification that the producer gets as NOT_ENOUGH_REPLICAS, which every client retries.
 _COORDINATOR_UNAVAILABLE = (
-    errors.NOT_COORDINATOR, errors.COORDINATOR_NOT_AVAILABLE, errors.COORDINATOR_LOAD_IN_PROGRESS)
+    errors.NOT_COORDINATOR,
+    errors.COORDINATOR_NOT_AVAILABLE,
+    errors.COORDINATOR_LOAD_IN_PROGRESS,
+)
 
 
 class ProduceRequests:
@@ -36,8 +39,16 @@ class ProduceRequests:
             self._append(partition, request, reply, None)
         else:
             self._manager.verifier.verify(
-                partition, request.transactional_id, request.producer_id, request.producer_epoch, request.base_sequence,
-                request.transaction_version, self._on_verified, request, reply)
+                partition,
+                request.transactional_id,
+                request.producer_id,
+                request.producer_epoch,
+                request.base_sequence,
+                request.transaction_version,
+                self._on_verified,
+                request,
+                reply,
+            )
 
     def _on_verified(
         self, error: str | None, guard: VerificationGuard | None, request: ProduceRequest, reply: Reply
@@ -59,8 +70,14 @@ class ProduceRequests:
             self._answer(error, reply, request, -1, -1)
             return
         batch = partition.next_batch(
-            request.values, request.keys, request.producer_id, request.producer_epoch, request.base_sequence,
-            request.transactional_id is not None, request.payload)
+            request.values,
+            request.keys,
+            request.producer_id,
+            request.producer_epoch,
+            request.base_sequence,
+            request.transactional_id is not None,
+            request.payload,
+        )
         original = partition.log.producers.duplicate_of(batch)
         if original is None:
             error = partition.batch_error(batch, guard) if batch.producer_id >= 0 else None
@@ -72,8 +89,15 @@ class ProduceRequests:
         stored = original or batch
         if request.acks == -1:
             partition.wait_for_commit(
-                None if original else batch, stored.end_offset, request.timeout_us, self._answer, reply, request,
-                stored.base_offset, batch.leader_epoch)
+                None if original else batch,
+                stored.end_offset,
+                request.timeout_us,
+                self._answer,
+                reply,
+                request,
+                stored.base_offset,
+                batch.leader_epoch,
+            )
         else:
             self._answer(None, reply, request, stored.base_offset, batch.leader_epoch)
 

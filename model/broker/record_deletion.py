@@ -40,9 +40,16 @@ def _answer_when_replicated(
     node: Node, manager: ReplicaManager, partition: Partition, offset: int, deadline_us: int, reply: Reply
 ) -> None:
     brokers = manager.image.brokers
-    low_watermark = min([partition.log.deleted_offset, *(
-        follower.deleted_offset for replica, follower in partition.followers.items()
-        if replica in brokers and not brokers[replica].fenced)])
+    low_watermark = min(
+        [
+            partition.log.deleted_offset,
+            *(
+                follower.deleted_offset
+                for replica, follower in partition.followers.items()
+                if replica in brokers and not brokers[replica].fenced
+            ),
+        ]
+    )
     if partition.role != LEADER:
         reply.send(DeleteRecordsResponse(errors.NOT_LEADER_OR_FOLLOWER))
     elif low_watermark >= offset:

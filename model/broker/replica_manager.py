@@ -45,7 +45,11 @@ class ReplicaManager:
     """The replicas of one broker."""
 
     def __init__(
-        self, node: Node, config: KafkaConfig, composer: Composer, image: MetadataImage,
+        self,
+        node: Node,
+        config: KafkaConfig,
+        composer: Composer,
+        image: MetadataImage,
         controller_channel: RequestChannel,
     ) -> None:
         self._node = node
@@ -109,11 +113,16 @@ class ReplicaManager:
         """The replicas' states as plain data."""
         return {
             name: {
-                "topic_id": partition.topic_id, "role": partition.role, "leader": partition.leader_id,
-                "leader_epoch": partition.leader_epoch, "partition_epoch": partition.partition_epoch,
-                "replicas": list(partition.replicas), "isr": list(partition.isr),
+                "topic_id": partition.topic_id,
+                "role": partition.role,
+                "leader": partition.leader_id,
+                "leader_epoch": partition.leader_epoch,
+                "partition_epoch": partition.partition_epoch,
+                "replicas": list(partition.replicas),
+                "isr": list(partition.isr),
                 "maximal_isr": list(partition.maximal_isr),
-                "high_watermark": partition.high_watermark, "log_end_offset": partition.log.end_offset,
+                "high_watermark": partition.high_watermark,
+                "log_end_offset": partition.log.end_offset,
                 "log_start_offset": partition.log.start_offset,
             }
             for name, partition in sorted(self.partitions.items())
@@ -186,7 +195,9 @@ class ReplicaManager:
             self.partitions[name] = partition
             self._hosted[(topic_id, index)] = name
             value = {
-                "topic_id": topic_id, "log_start_offset": log.start_offset, "end_offset": log.end_offset,
+                "topic_id": topic_id,
+                "log_start_offset": log.start_offset,
+                "end_offset": log.end_offset,
                 "high_watermark": partition.high_watermark,
             }
             self._node.observe("log-opened", key=name, value=value)
@@ -263,7 +274,8 @@ class ReplicaManager:
         """Notify the listeners of the high watermark of a leader or follower."""
         for listener in self.partition_listeners:
             listener.on_high_watermark(
-                partition.topic, partition.index, partition.leader_epoch, partition.high_watermark)
+                partition.topic, partition.index, partition.leader_epoch, partition.high_watermark
+            )
 
     # --- periodic work --------------------------------------------------------------------------------------------
 

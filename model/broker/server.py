@@ -28,13 +28,22 @@ class BrokerServer(KafkaApis):
     """One broker. It calls `on_end(how)` when it has stopped and its process should exit."""
 
     def __init__(
-        self, node: Node, config: KafkaConfig, composer: Composer, raft: RaftReplica, on_end: Callable[[str], None],
+        self,
+        node: Node,
+        config: KafkaConfig,
+        composer: Composer,
+        raft: RaftReplica,
+        on_end: Callable[[str], None],
     ) -> None:
         retry_us = config.controller_channel_retry_timeout_us
         super().__init__(
-            node, config, composer, MetadataImage(track_changes=True),
+            node,
+            config,
+            composer,
+            MetadataImage(track_changes=True),
             ControllerChannel(node, config, raft, "alter-partition", None),
-            ControllerChannel(node, config, raft, "producer-ids", retry_us))
+            ControllerChannel(node, config, raft, "producer-ids", retry_us),
+        )
         self._raft = raft
         self._on_end = on_end
         #: The topic ids of the last published image. One delta can delete a topic and create it again.

@@ -25,7 +25,8 @@ def coordinator_rows(shard: GroupPartition, is_just_loaded: bool) -> dict[str, A
         if is_just_loaded:
             rows.update(
                 (f"assignment/{escaped(name)}/{escaped(member_id)}", "+".join(map(partition_name, member.assignment)))
-                for member_id, member in group.members.items())
+                for member_id, member in group.members.items()
+            )
     return rows
 
 
@@ -38,7 +39,15 @@ def instance_rows(shard: GroupPartition) -> tuple[dict[str, Any], dict[str, Any]
     """Return the groups' indexes of static members, and the same rows from a scan of their members."""
     groups: list[tuple[str, AnyGroup]] = [*shard.groups.items(), *shard.consumer_groups.items()]
     return (
-        {f"instance/{name}/{instance}": member_id
-         for name, group in groups for instance, member_id in group.static_members.items()},
-        {f"instance/{name}/{member.instance_id}": member_id
-         for name, group in groups for member_id, member in group.members.items() if member.instance_id is not None})
+        {
+            f"instance/{name}/{instance}": member_id
+            for name, group in groups
+            for instance, member_id in group.static_members.items()
+        },
+        {
+            f"instance/{name}/{member.instance_id}": member_id
+            for name, group in groups
+            for member_id, member in group.members.items()
+            if member.instance_id is not None
+        },
+    )

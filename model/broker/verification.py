@@ -46,8 +46,15 @@ class TransactionVerifier:
         self._queues: dict[tuple[str, int], list[tuple[Any, ...]]] = {}
 
     def verify(
-        self, partition: Partition, transactional_id: str, producer_id: int, producer_epoch: int, sequence: int,
-        transaction_version: int, callback: Callable[..., None], *context: Any,
+        self,
+        partition: Partition,
+        transactional_id: str,
+        producer_id: int,
+        producer_epoch: int,
+        sequence: int,
+        transaction_version: int,
+        callback: Callable[..., None],
+        *context: Any,
     ) -> None:
         """Call `callback(error or None, guard or None, *context)`, at once if there is no need to ask.
 
@@ -56,17 +63,32 @@ class TransactionVerifier:
         """
         queue = self._queues.get((partition.name, producer_id))
         if queue is not None:
-            queue.append((
-                partition, transactional_id, producer_id, producer_epoch, sequence, transaction_version, callback,
-                *context))
+            queue.append(
+                (
+                    partition,
+                    transactional_id,
+                    producer_id,
+                    producer_epoch,
+                    sequence,
+                    transaction_version,
+                    callback,
+                    *context,
+                )
+            )
         elif not self.is_required(transaction_version) or partition.has_open_transaction(producer_id, producer_epoch):
             callback(None, None, *context)
         elif partition.is_fenced(producer_id, producer_epoch):
             callback(errors.INVALID_PRODUCER_EPOCH, None, *context)
         else:
             request = AddPartitionsToTxnRequest(
-                transactional_id, producer_id, producer_epoch, ((partition.topic, partition.index),),
-                transaction_version < 2, True, transaction_version)
+                transactional_id,
+                producer_id,
+                producer_epoch,
+                ((partition.topic, partition.index),),
+                transaction_version < 2,
+                True,
+                transaction_version,
+            )
             guard = partition.guard_for(producer_id, producer_epoch, sequence, transaction_version)
             retry_until_us = self._node.now_us + self._config.add_partitions_to_txn_retry_backoff_max_us
             self._queues[partition.name, producer_id] = []
@@ -82,8 +104,13 @@ class TransactionVerifier:
             self._finish(question, errors.COORDINATOR_NOT_AVAILABLE)
         else:
             self._node.request(
-                coordinator_id, "add-partitions", question.request, self._config.request_timeout_us, self._on_response,
-                question)
+                coordinator_id,
+                "add-partitions",
+                question.request,
+                self._config.request_timeout_us,
+                self._on_response,
+                question,
+            )
 
     def _coordinator_of(self, transactional_id: str) -> int:
         """Return the id's coordinator according to this broker's metadata, or -1."""

@@ -11,9 +11,23 @@ from fencepost.model.kernel.composition import Composer
 
 #: The modules beside this one that export `BUGS`.
 AREAS = (
-    "raft", "controller", "kraft_broker", "zk_controller", "replication", "groups", "zookeeper", "zk_broker",
-    "zk_client", "metadata_log", "eligible_leaders", "voter_changes", "migration", "migration_flaws",
-    "transactional_log", "transactions", "consumer_groups",
+    "raft",
+    "controller",
+    "kraft_broker",
+    "zk_controller",
+    "replication",
+    "groups",
+    "zookeeper",
+    "zk_broker",
+    "zk_client",
+    "metadata_log",
+    "eligible_leaders",
+    "voter_changes",
+    "migration",
+    "migration_flaws",
+    "transactional_log",
+    "transactions",
+    "consumer_groups",
 )
 
 

@@ -99,29 +99,37 @@ class CountsHandledHeartbeatsOnly(ClusterControl):
 
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
-        "LATE-FORWARDED-REQUEST", "kraft",
+        "LATE-FORWARDED-REQUEST",
+        "kraft",
         "A delayed copy of a forwarded deletion deletes a re-created topic. The broker had timed out and retried the "
         "request.",
         "NodeToControllerRequestThread and ControllerApis.deleteTopics of 4.0.0, from reading the source",
-        ("TopicLastsUntilDeleted", "NoAckedRecordLost", "MetadataWritesLinearizable"), (ExecutesAbandonedRequests,),
+        ("TopicLastsUntilDeleted", "NoAckedRecordLost", "MetadataWritesLinearizable"),
+        (ExecutesAbandonedRequests,),
     ),
     KnownBug(
-        "LATE-ALTER-PARTITION", "any",
+        "LATE-ALTER-PARTITION",
+        "any",
         "A delayed AlterPartition adds an out-of-sync follower to the ISR. The leader's retry was refused, so it has "
         "committed records without that follower. If the follower is elected, acknowledged records are lost.",
         "ReplicationControlManager.alterPartition, seen on real brokers of 3.9.1 to 4.4.0; no JIRA found",
-        ("ReplicationQuorumSuperset", "LeaderCandidateCompleteness", "NoAckedRecordLost"), (TakesOvertakenProposals,),
+        ("ReplicationQuorumSuperset", "LeaderCandidateCompleteness", "NoAckedRecordLost"),
+        (TakesOvertakenProposals,),
         ("StrongIsr", "WeakIsr", "LeaderCompleteness"),
     ),
     KnownBug(
-        "LATE-HEARTBEAT", "kraft",
+        "LATE-HEARTBEAT",
+        "kraft",
         "A delayed heartbeat unfences a broker that has shut down. The broker is then elected in partitions that have "
         "no leader.",
         "the model of BrokerHeartbeatManager.calculateNextBrokerState",
-        ("NoFencedBrokerInIsr",), (TakesOldHeartbeats,), kafka_config=(("eligible.leader.replicas.enable", "true"),),
+        ("NoFencedBrokerInIsr",),
+        (TakesOldHeartbeats,),
+        kafka_config=(("eligible.leader.replicas.enable", "true"),),
     ),
     KnownBug(
-        "KAFKA-18106", "kraft",
+        "KAFKA-18106",
+        "kraft",
         "A broker that re-registers before it is fenced stays in the ISR. It may have lost the end of its log in a "
         "power loss, and can still be elected.",
         "PR apache/kafka#18045; ReplicationControlManager.handleBrokerUncleanShutdown of 3.9",
@@ -129,52 +137,67 @@ BUGS: tuple[KnownBug, ...] = (
         (KeepsNewIncarnationInIsr,),
     ),
     KnownBug(
-        "KIP-903", "kraft",
+        "KIP-903",
+        "kraft",
         "The controller ignores the broker epochs in a proposed ISR. A delayed AlterPartition then adds a replica that "
         "has restarted and lost the end of its log.",
         "KIP-903 (KAFKA-14139, KAFKA-14617); commits 79b5f7f1ce2, 8c88cdb7186, d5e216d6183",
-        ("UncleanReplicaExcluded", "LeaderCompleteness", "NoAckedRecordLost"), (IgnoresBrokerEpochsInIsr,),
+        ("UncleanReplicaExcluded", "LeaderCompleteness", "NoAckedRecordLost"),
+        (IgnoresBrokerEpochsInIsr,),
     ),
     KnownBug(
-        "KIP-841", "kraft",
+        "KIP-841",
+        "kraft",
         "The controller accepts fenced or stopping brokers into an ISR. A leader with stale metadata proposes them, "
         "and they can be elected after they have lost records.",
         "KIP-841 (KAFKA-13916); commits 151ca12a56c, f83d95d9a28",
-        ("NoFencedBrokerInIsr", "LeaderCandidateCompleteness"), (AcceptsFencedMembers,),
+        ("NoFencedBrokerInIsr", "LeaderCandidateCompleteness"),
+        (AcceptsFencedMembers,),
     ),
     KnownBug(
-        "KAFKA-14154", "kraft",
+        "KAFKA-14154",
+        "kraft",
         "A deposed controller fences a leader that has newer epochs. It answers FENCED_LEADER_EPOCH or "
         "INVALID_UPDATE_VERSION instead of NOT_CONTROLLER. The leader waits for metadata that never comes, and its ISR "
         "is stuck.",
         "KAFKA-14154; commit 5990471b8ca",
-        ("IsrEventuallyConverges", "IsrBoundedTime"), (FencesNewerLeader,),
+        ("IsrEventuallyConverges", "IsrBoundedTime"),
+        (FencesNewerLeader,),
     ),
     KnownBug(
-        "KAFKA-16952", "kraft",
+        "KAFKA-16952",
+        "kraft",
         "A retried broker registration gets a new broker epoch. That fences the requests that the same process has in "
         "flight.",
         "KAFKA-16952; commit 2fd00ce5367",
-        ("BrokerEpochOnlyOnRestart",), (RaisesEpochOfSameIncarnation,),
+        ("BrokerEpochOnlyOnRestart",),
+        (RaisesEpochOfSameIncarnation,),
     ),
     KnownBug(
-        "KAFKA-14292", "kraft",
+        "KAFKA-14292",
+        "kraft",
         "Controlled shutdown never finishes while the metadata log is busy. Each heartbeat of the stopping broker "
         "raises the offset that all other brokers must apply first.",
         "commit 0cb1d614136",
-        ("ShutdownAwaitsOneChange",), (AwaitsEveryChange,),
+        ("ShutdownAwaitsOneChange",),
+        (AwaitsEveryChange,),
     ),
     KnownBug(
-        "KAFKA-13959", "kraft",
+        "KAFKA-13959",
+        "kraft",
         "A broker is never unfenced while the metadata log keeps growing. It must apply the newest record first, which "
         "never happens if the controller writes a NoOpRecord as often as brokers fetch.",
         "commit 50e5b32a6d5",
-        ("EventuallyUnfenced",), (WaitsForTheNewestRecord,), kafka_config=(("metadata.max.idle.interval.ms", "50"),),
+        ("EventuallyUnfenced",),
+        (WaitsForTheNewestRecord,),
+        kafka_config=(("metadata.max.idle.interval.ms", "50"),),
     ),
     KnownBug(
-        "KAFKA-15019", "kraft",
+        "KAFKA-15019",
+        "kraft",
         "An overloaded controller fences healthy brokers. Their heartbeats time out in its queue.",
         "commit 9b3db6d50a9",
-        ("NoSpuriousFencing",), (CountsHandledHeartbeatsOnly,),
+        ("NoSpuriousFencing",),
+        (CountsHandledHeartbeatsOnly,),
     ),
 )

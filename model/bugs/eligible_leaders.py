@@ -33,42 +33,54 @@ class ClearsEligibleLeaders(ReplicationControl):
 
     def minimum_isr_changes(self, topic: str, minimum: int) -> list[Any]:
         topic_id = self._image.topics.get(topic, "")
-        return [PartitionChangeRecord(topic_id, index, eligible_leader_replicas=(), last_known_elr=())
-                for index, partition in enumerate(self._image.topic_partitions(topic_id))
-                if partition.eligible_leader_replicas or partition.last_known_elr]
+        return [
+            PartitionChangeRecord(topic_id, index, eligible_leader_replicas=(), last_known_elr=())
+            for index, partition in enumerate(self._image.topic_partitions(topic_id))
+            if partition.eligible_leader_replicas or partition.last_known_elr
+        ]
 
 
 _ELR = (("eligible.leader.replicas.enable", "true"),)
 
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
-        "UNCLEAN-DEFAULT", "any",
+        "UNCLEAN-DEFAULT",
+        "any",
         "A replica outside the ISR is elected, and its missing records are lost. This happens when no ISR member is "
         "available. (unclean.leader.election.enable=true, the default of 0.8.2)",
         "KafkaConfig of 0.8.2, line 284",
-        ("NoAckedRecordLost", "LeaderCompleteness"), (), kafka_config=(("unclean.leader.election.enable", "true"),),
+        ("NoAckedRecordLost", "LeaderCompleteness"),
+        (),
+        kafka_config=(("unclean.leader.election.enable", "true"),),
     ),
     KnownBug(
-        "KIP-966", "kraft",
+        "KIP-966",
+        "kraft",
         "The last replica stays eligible after an unclean shutdown. It has lost its unsynced records but is elected, "
         "and the other replicas truncate committed records.",
         "KIP-966 (KAFKA-15332); PartitionChangeBuilder.maybePopulateTargetElr",
-        ("LeaderCompleteness", "LeaderCandidateCompleteness", "NoAckedRecordLost"), (AssumesCleanShutdown,),
+        ("LeaderCompleteness", "LeaderCandidateCompleteness", "NoAckedRecordLost"),
+        (AssumesCleanShutdown,),
         kafka_config=_ELR,
     ),
     KnownBug(
-        "KAFKA-19522", "kraft",
+        "KAFKA-19522",
+        "kraft",
         "The last known leader is elected although it is fenced. This happens when both the ISR and the eligible "
         "leader replicas are empty.",
         "PR apache/kafka#20200; PartitionChangeBuilder.canElectLastKnownLeader of 3.9",
-        ("NoFencedBrokerInIsr",), (ElectsFencedLastLeader,), kafka_config=_ELR,
+        ("NoFencedBrokerInIsr",),
+        (ElectsFencedLastLeader,),
+        kafka_config=_ELR,
     ),
     KnownBug(
-        "ELR-CLEARED", "kraft",
+        "ELR-CLEARED",
+        "kraft",
         "Changing min.insync.replicas clears the eligible leader replicas. A partition that has no leader at that "
         "moment never gets one again.",
         "ClearElrRecord (KAFKA-16540); TopicDelta.replay and ReplicationControlManager.replay of 4.1",
         ("IsrEventuallyConverges", "IsrBoundedTime", "LeaderBoundedTime", "EventuallyWriteAcked"),
-        (ClearsEligibleLeaders,), kafka_config=_ELR,
+        (ClearsEligibleLeaders,),
+        kafka_config=_ELR,
     ),
 )

@@ -75,51 +75,66 @@ _SOURCE = "GroupCoordinator.validateOffsetCommit; KIP-345 commits 0f995ba6be1, 9
 
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
-        "OFFSET-COMMIT-FENCING", "any",
+        "OFFSET-COMMIT-FENCING",
+        "any",
         "The coordinator does not fence offset commits at all. It accepts old generations and replaced static members, "
         "so a zombie consumer overwrites its successor's position.",
         _SOURCE,
-        (_STALE, "AtMostOnceOwner"), (NoCommitFencing,),
+        (_STALE, "AtMostOnceOwner"),
+        (NoCommitFencing,),
     ),
     KnownBug(
-        "OFFSET-COMMIT-FENCING-GENERATION", "any",
+        "OFFSET-COMMIT-FENCING-GENERATION",
+        "any",
         "The coordinator accepts an offset commit from a member's old generation.",
         _SOURCE,
-        (_STALE, "AtMostOnceOwner"), (NoGenerationCheck,),
+        (_STALE, "AtMostOnceOwner"),
+        (NoGenerationCheck,),
     ),
     KnownBug(
-        "OFFSET-COMMIT-FENCING-MEMBER", "any",
+        "OFFSET-COMMIT-FENCING-MEMBER",
+        "any",
         "The coordinator accepts an offset commit from a removed member.",
         _SOURCE,
-        (_STALE, "AtMostOnceOwner"), (NoMemberAndGenerationCheck,),
+        (_STALE, "AtMostOnceOwner"),
+        (NoMemberAndGenerationCheck,),
     ),
     KnownBug(
-        "OFFSET-COMMIT-FENCING-INSTANCE", "any",
+        "OFFSET-COMMIT-FENCING-INSTANCE",
+        "any",
         "The coordinator accepts an offset commit from a replaced static member. Another member now holds its "
         "group.instance.id.",
         _SOURCE,
-        (_STALE, "AtMostOnceOwner"), (NoInstanceAndMemberCheck,),
+        (_STALE, "AtMostOnceOwner"),
+        (NoInstanceAndMemberCheck,),
     ),
     KnownBug(
-        "KAFKA-10614", "any",
+        "KAFKA-10614",
+        "any",
         "A group coordinator handles elections and resignations out of order. A late resignation wipes its cache, or "
         "it serves a stale cache in a new epoch.",
         "commit c72ce005e70",
-        ("CommittedOffsetReadable", "GroupEventuallyJoined"), (NoCoordinatorEpoch,), ("CommitEventuallyReadable",),
+        ("CommittedOffsetReadable", "GroupEventuallyJoined"),
+        (NoCoordinatorEpoch,),
+        ("CommitEventuallyReadable",),
     ),
     KnownBug(
-        "KAFKA-16030", "any",
+        "KAFKA-16030",
+        "any",
         "A group coordinator serves a partition that it loaded only partly. It returns old offsets as the committed "
         "ones.",
         "commit 46132860765",
-        ("CommittedOffsetReadable",), (ServeAfterPartialLoad,),
+        ("CommittedOffsetReadable",),
+        (ServeAfterPartialLoad,),
     ),
     KnownBug(
-        "KAFKA-20634", "any",
+        "KAFKA-20634",
+        "any",
         "A deposed group coordinator acknowledges an offset commit that was truncated. It only checks that the high "
         "watermark, now the new leader's, has passed the offset of the record.",
         "PR apache/kafka#22444",
-        ("CommittedOffsetReadable", "NoAckedRecordLost"), (CompleteByOffsetOnly,),
+        ("CommittedOffsetReadable", "NoAckedRecordLost"),
+        (CompleteByOffsetOnly,),
         kafka_config=(("offsets.commit.timeout.ms", "5000"),),
     ),
 )

@@ -36,24 +36,30 @@ class DeletesStraysByName(ReplicaManager):
 
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
-        "LATE-REGISTRATION", "kraft",
+        "LATE-REGISTRATION",
+        "kraft",
         "A dead process's delayed registration replaces that of the running broker. The running broker's heartbeats "
         "are refused until it is restarted.",
         "BrokerLifecycleManager and ClusterControlManager.registerBroker of 3.9.1 to 4.1.0, and real brokers",
-        ("EventuallyUnfenced",), (NeverRegistersAgain,),
+        ("EventuallyUnfenced",),
+        (NeverRegistersAgain,),
     ),
     KnownBug(
-        "KAFKA-13127", "kraft",
+        "KAFKA-13127",
+        "kraft",
         "A starting broker deletes its own replicas as stray. It is then elected with an empty log wherever it is the "
         "last ISR member.",
         "commit a75997f2794",
-        ("NoAckedRecordLost", "LeaderCompleteness"), (InvertsStrayCheck,),
+        ("NoAckedRecordLost", "LeaderCompleteness"),
+        (InvertsStrayCheck,),
     ),
     KnownBug(
-        "KAFKA-14616", "kraft",
+        "KAFKA-14616",
+        "kraft",
         "Deleting a stray replica also stops the re-created topic's replica. This happens when a broker starts, if the "
         "topic was re-created while it was down. The partition stays under-replicated until the next restart.",
         "commit f7feb43af35",
-        ("IsrEventuallyConverges",), (DeletesStraysByName,),
+        ("IsrEventuallyConverges",),
+        (DeletesStraysByName,),
     ),
 )

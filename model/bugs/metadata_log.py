@@ -82,66 +82,85 @@ class DeletesPastSnapshots(RaftReplica):
 
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
-        "KAFKA-15345", "kraft",
+        "KAFKA-15345",
+        "kraft",
         "A controller becomes active before it has replayed the committed log. It then makes decisions from stale "
         "state.",
         "commit 3f4816dd3ea",
-        ("ControllerStateIsPrefix",), (ClaimsBeforeItHasReplayed,),
+        ("ControllerStateIsPrefix",),
+        (ClaimsBeforeItHasReplayed,),
     ),
     KnownBug(
-        "KAFKA-17333", "kraft",
+        "KAFKA-17333",
+        "kraft",
         "A restarted controller becomes active again in its old epoch. Its Raft replica has already resigned from that "
         "epoch.",
         "commit 7b6d4fbc572",
-        ("SingleControllerPerEpoch",), (ClaimsOldEpoch,),
+        ("SingleControllerPerEpoch",),
+        (ClaimsOldEpoch,),
     ),
     KnownBug(
-        "KAFKA-14457", "kraft",
+        "KAFKA-14457",
+        "kraft",
         "The controller answers a no-op request from uncommitted state. If the next leader lacks that record, the "
         "client has seen a state that never existed.",
         "ControllerWriteEvent of QuorumController; commit 44b3177a087",
-        ("AcknowledgedMetadataWrite",), (ReadsUncommittedState,),
+        ("AcknowledgedMetadataWrite",),
+        (ReadsUncommittedState,),
     ),
     KnownBug(
-        "KAFKA-13114", "kraft",
+        "KAFKA-13114",
+        "kraft",
         "A deposed controller keeps changes that were never committed.",
         "commit 4efd9bf0cfd",
-        ("StateMachineDeterminism",), (NeverRollsBack,),
+        ("StateMachineDeterminism",),
+        (NeverRollsBack,),
     ),
     KnownBug(
-        "KAFKA-13104", "kraft",
+        "KAFKA-13104",
+        "kraft",
         "A controller steps down after an exception but stays Raft leader. The cluster then has no active controller. "
         "Finding this needs the fault controller-exception.",
         "commit 56ef910358e",
-        ("ControllerAvailability",), (NeverResigns,), ("ControllerBoundedTime",),
+        ("ControllerAvailability",),
+        (NeverResigns,),
+        ("ControllerBoundedTime",),
         faults=("controller-exception",),
     ),
     KnownBug(
-        "KAFKA-14618", "kraft",
+        "KAFKA-14618",
+        "kraft",
         "The end offset of a snapshot is off by one. It names the last included record, so a node that loads the "
         "snapshot applies that record twice.",
         "commit 058d8d530b0",
-        ("SnapshotEquivalence",), (NamesSnapshotsByTheirLastOffset,),
+        ("SnapshotEquivalence",),
+        (NamesSnapshotsByTheirLastOffset,),
     ),
     KnownBug(
-        "KAFKA-14238", "kraft",
+        "KAFKA-14238",
+        "kraft",
         "The metadata log is deleted beyond the latest snapshot. Part of the metadata is then in neither the log nor a "
         "snapshot.",
         "commit b166ac43cb6",
-        ("SnapshotAtLogStart",), (DeletesPastSnapshots,),
+        ("SnapshotAtLogStart",),
+        (DeletesPastSnapshots,),
     ),
     KnownBug(
-        "KAFKA-13968", "kraft",
+        "KAFKA-13968",
+        "kraft",
         "A starting broker writes a metadata snapshot after every batch. It stops only when it first publishes its "
         "metadata.",
         "PR apache/kafka#12265; commit 98726c2bac8",
-        ("NoSnapshotWhileStarting",), (SnapshotsWhileItStarts,),
+        ("NoSnapshotWhileStarting",),
+        (SnapshotsWhileItStarts,),
     ),
     KnownBug(
-        "KAFKA-20839", "kraft",
+        "KAFKA-20839",
+        "kraft",
         "A new cluster can end up without metadata.version. Its first controller is deposed before the bootstrap "
         "records are committed. When it is active again, it assumes that the log has them.",
         "PR apache/kafka#22954, review",
-        ("BootstrapRecordsPresent",), (KeepsBootstrapFlag,),
+        ("BootstrapRecordsPresent",),
+        (KeepsBootstrapFlag,),
     ),
 )

@@ -59,54 +59,68 @@ class NeverAsksForPreVotes(RaftReplica):
 
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
-        "KAFKA-10661", "kraft",
+        "KAFKA-10661",
+        "kraft",
         "A restarted Raft leader votes for another candidate in its own epoch. It restarts as Unattached without a "
         "vote, so the epoch gets two leaders.",
         "commit f49c6c203f6; QuorumState.initialize",
-        ("ElectionSafety", "SingleLeader", "PromiseKept"), (ForgetsItsLeadership,),
+        ("ElectionSafety", "SingleLeader", "PromiseKept"),
+        (ForgetsItsLeadership,),
         ("VoteOncePerEpoch", "NoIllegalState"),
     ),
     KnownBug(
-        "KAFKA-10527", "kraft",
+        "KAFKA-10527",
+        "kraft",
         "A restarted Raft leader resumes its epoch after losing unsynced records. One offset and epoch can then "
         "identify two different records.",
         "commit 05f9803d72b",
-        ("LogMatching", "ConsistentCommittedData"), (ResumesItsLeadership,),
+        ("LogMatching", "ConsistentCommittedData"),
+        (ResumesItsLeadership,),
     ),
     KnownBug(
-        "KAFKA-10533", "kraft",
+        "KAFKA-10533",
+        "kraft",
         "A voter acknowledges records that it has not synced. Its next fetch counts as the acknowledgement, so a power "
         "loss drops records that the leader has committed.",
         "commit a72f0c1eac6; RaftFsync.tla",
-        ("LeaderCompleteness", "LogMatching", "MajorityReachedHighWatermark"), (FetchesPastItsSyncedEnd,),
+        ("LeaderCompleteness", "LogMatching", "MajorityReachedHighWatermark"),
+        (FetchesPastItsSyncedEnd,),
         ("ConsistentCommittedData",),
     ),
     KnownBug(
-        "VOTE-NOT-FSYNCED", "kraft",
+        "VOTE-NOT-FSYNCED",
+        "kraft",
         "A vote is sent before it is synced. A voter that loses power can vote again, for another candidate in the "
         "same epoch.",
         "QuorumState.durableTransitionTo; FileQuorumStateStore.writeElectionStateToFile; KIP-595",
-        ("VoteOncePerEpoch", "ElectionSafety", "MonotonicEpoch", "DurableBeforePromised"), (VotesWithoutSync,),
+        ("VoteOncePerEpoch", "ElectionSafety", "MonotonicEpoch", "DurableBeforePromised"),
+        (VotesWithoutSync,),
     ),
     KnownBug(
-        "KAFKA-12619", "kraft",
+        "KAFKA-12619",
+        "kraft",
         "A Raft leader commits before a majority has its first record. Records of earlier epochs then count as "
         "committed, but can still be overwritten (Raft paper, figure 8).",
         "commit d2c06c9c3c3",
-        ("ConsistentCommittedData", "LeaderCompleteness", "MonotonicHighWatermark"), (CommitsAtEpochStart,),
+        ("ConsistentCommittedData", "LeaderCompleteness", "MonotonicHighWatermark"),
+        (CommitsAtEpochStart,),
     ),
     KnownBug(
-        "KAFKA-15489", "kraft",
+        "KAFKA-15489",
+        "kraft",
         "A Raft leader that receives nothing never resigns. It can still send, so brokers keep using a controller that "
         "cannot commit.",
         "commit 37416e1aeba; LeaderState.CHECK_QUORUM_TIMEOUT_FACTOR",
-        ("StaleLeaderBoundedTime",), (NeverChecksQuorum,),
+        ("StaleLeaderBoundedTime",),
+        (NeverChecksQuorum,),
     ),
     KnownBug(
-        "KIP-996", "kraft",
+        "KIP-996",
+        "kraft",
         "An isolated voter deposes a healthy leader when it reconnects. Without PreVote it keeps raising its epoch "
         "while it is cut off.",
         "KIP-996; KAFKA-16164",
-        ("LeaderStability",), (NeverAsksForPreVotes,),
+        ("LeaderStability",),
+        (NeverAsksForPreVotes,),
     ),
 )

@@ -38,5 +38,6 @@ class KnownBug:
     def needs(self) -> tuple[str, ...]:
         """What a hunt adds to the default campaign: each setting as `name=value`, the kinds of fault, the workload."""
         settings = [
-            f"{name}={value}" for name, value in self.consumer_config + self.consumer_properties + self.kafka_config]
+            f"{name}={value}" for name, value in self.consumer_config + self.consumer_properties + self.kafka_config
+        ]
         return (*settings, *self.faults, *([self.workload] if self.workload else []))

@@ -129,95 +129,127 @@ _LEGACY_FETCHER = (("fencepost.replica.truncation.on.fetch", "false"),)
 
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
-        "KAFKA-7395", "any",
+        "KAFKA-7395",
+        "any",
         "Fetches are not fenced by leader epoch. A zombie leader advances its high watermark with followers of another "
         "epoch, and followers truncate against a stale leader.",
         "KIP-320; commit ed3bd79633a",
-        ("StrongIsr", "NoAckedRecordLost", "ConsistentRead"), (NoFetchEpochFencing,), ("EpochFencing",),
+        ("StrongIsr", "NoAckedRecordLost", "ConsistentRead"),
+        (NoFetchEpochFencing,),
+        ("EpochFencing",),
     ),
     KnownBug(
-        "KAFKA-1211", "any",
+        "KAFKA-1211",
+        "any",
         "A new follower truncates its log to its own high watermark. That value can be stale, so committed records are "
         "lost if this follower is elected soon after.",
         "KIP-101; commit 0baea2ac135",
-        ("NoAckedRecordLost", "StrongIsr", "WeakIsr", "LogMatching", "LeaderCompleteness",
-         "LeaderCandidateCompleteness"),
+        (
+            "NoAckedRecordLost",
+            "StrongIsr",
+            "WeakIsr",
+            "LogMatching",
+            "LeaderCompleteness",
+            "LeaderCandidateCompleteness",
+        ),
         (TruncateToHighWatermark, NoLastFetchedEpoch),
     ),
     KnownBug(
-        "KAFKA-13141", "any",
+        "KAFKA-13141",
+        "any",
         "A leader counts the fetch offset of a diverged follower. The high watermark then passes records that the "
         "follower does not have.",
         "commit fe0fe686e92",
-        ("StrongIsr", "NoAckedRecordLost"), (CountDivergingFetch,),
+        ("StrongIsr", "NoAckedRecordLost"),
+        (CountDivergingFetch,),
     ),
     KnownBug(
-        "ISR-EQUAL-EPOCH", "any",
+        "ISR-EQUAL-EPOCH",
+        "any",
         "Metadata with an unchanged partition epoch clears a pending ISR change. The leader then ignores the "
         "controller's response to that change.",
         "Partition.makeLeader in branch 3.9, from reading the source",
-        ("ReplicationQuorumSuperset", "LeaderCandidateCompleteness", "NoAckedRecordLost"), (EqualEpochClearsPending,),
+        ("ReplicationQuorumSuperset", "LeaderCandidateCompleteness", "NoAckedRecordLost"),
+        (EqualEpochClearsPending,),
     ),
     KnownBug(
-        "KAFKA-7128", "any",
+        "KAFKA-7128",
+        "any",
         "A follower joins the ISR at a new leader's stale high watermark. It has not reached the start of the leader's "
         "epoch, so it can lack committed records.",
         "commit 70c51633f2f",
-        ("OnlyInSyncReplicasJoin", "LeaderCandidateCompleteness", "NoAckedRecordLost"), (JoinAtHighWatermark,),
+        ("OnlyInSyncReplicasJoin", "LeaderCandidateCompleteness", "NoAckedRecordLost"),
+        (JoinAtHighWatermark,),
     ),
     KnownBug(
-        "KAFKA-13091", "any",
+        "KAFKA-13091",
+        "any",
         "The high watermark does not advance after an ISR shrink. Records that waited for the removed replica stay "
         "uncommitted until the next fetch or write.",
         "commit 26ee78f3923",
-        ("CommitBoundedTime",), (WaitsForRemovedMember, NeverRechecksHighWatermark),
+        ("CommitBoundedTime",),
+        (WaitsForRemovedMember, NeverRechecksHighWatermark),
     ),
     KnownBug(
-        "KAFKA-15021", "any",
+        "KAFKA-15021",
+        "any",
         "The high watermark waits for a follower that has shut down. The follower has left the ISR and no longer "
         "fetches, but commits stall for replica.lag.time.max.ms.",
         "commit 8ad0ed3e618",
-        ("CommitBoundedTime",), (WaitsForStoppingFollower, NeverRechecksHighWatermark),
+        ("CommitBoundedTime",),
+        (WaitsForStoppingFollower, NeverRechecksHighWatermark),
     ),
     KnownBug(
-        "SLEPT-THROUGH-CREATION", "kraft",
+        "SLEPT-THROUGH-CREATION",
+        "kraft",
         "A deposed controller's unknown-topic error blocks an ISR change. It was paused while the topic was created. "
         "The leader waits for metadata that never comes, and does not retry.",
         "Partition.handleAlterPartitionError of 4.0, from reading the source",
-        ("IsrBoundedTime", "IsrEventuallyConverges"), (GivesUpOnUnknownTopic,),
+        ("IsrBoundedTime", "IsrEventuallyConverges"),
+        (GivesUpOnUnknownTopic,),
     ),
     KnownBug(
-        "GONE-BEFORE-JOINING", "any",
+        "GONE-BEFORE-JOINING",
+        "any",
         "A follower that disappears before joining the ISR blocks commits. The high watermark waits for it beyond "
         "replica.lag.time.max.ms, until the next write.",
         "Partition.updateFollowerFetchState and maybeIncrementLeaderHW of 4.0, from reading the source",
-        ("CommitBoundedTime",), (NeverRechecksHighWatermark,),
+        ("CommitBoundedTime",),
+        (NeverRechecksHighWatermark,),
     ),
     KnownBug(
-        "KAFKA-6361", "any",
+        "KAFKA-6361",
+        "any",
         "Logs diverge after two quick leader changes. A follower asks for the end of an epoch that the new leader "
         "never had, truncates too little, and keeps a record that differs from the leader's.",
         "KIP-279; commit 9679c44d2b5",
-        ("LogMatching", "WeakIsr"), (AsksOnce,), kafka_config=_LEGACY_FETCHER,
+        ("LogMatching", "WeakIsr"),
+        (AsksOnce,),
+        kafka_config=_LEGACY_FETCHER,
     ),
     KnownBug(
-        "KAFKA-7164", "any",
+        "KAFKA-7164",
+        "any",
         "A follower that missed an epoch skips truncation under the same leader. It keeps records that another leader "
         "has replaced in between.",
         "commit 69283b4038a",
-        ("LogMatching", "WeakIsr", "StrongIsr", "LeaderCandidateCompleteness"), (TruncatesForNewLeaderOnly,),
+        ("LogMatching", "WeakIsr", "StrongIsr", "LeaderCandidateCompleteness"),
+        (TruncatesForNewLeaderOnly,),
         # With large metadata fetches, a broker that was cut off receives several leader changes at once.
         kafka_config=(*_LEGACY_FETCHER, ("fencepost.raft.max.fetch.records", "1000")),
     ),
     KnownBug(
-        "KAFKA-15221", "kraft",
+        "KAFKA-15221",
+        "kraft",
         "A leader combines an old fetch offset with a newer broker epoch. It proposes the follower for the ISR "
         "although that has lost the end of its log in between, and the controller cannot detect this.",
         "commit d46781d4db3",
-        ("UncleanReplicaExcluded", "LeaderCandidateCompleteness"), (UsesOlderFetchOffset,),
+        ("UncleanReplicaExcluded", "LeaderCandidateCompleteness"),
+        (UsesOlderFetchOffset,),
     ),
     KnownBug(
-        "KIP-497", "any",
+        "KIP-497",
+        "any",
         "The high watermark ignores a pending ISR expansion. It waits only for the committed ISR, so the new member "
         "can lack committed records.",
         "KIP-497; commit 57de67db22e",
@@ -225,11 +257,13 @@ BUGS: tuple[KnownBug, ...] = (
         (CommittedIsrOnly,),
     ),
     KnownBug(
-        "ZK-REASSIGNMENT-END", "zk",
+        "ZK-REASSIGNMENT-END",
+        "zk",
         "At the end of a reassignment, the leader ignores departing ISR members. It commits without them, and a "
         "controller that takes over at that moment can elect one.",
         "KafkaController.onPartitionReassignment (B3 to B6) and Partition.maybeIncrementLeaderHW of 3.9, from reading "
         "the source",
-        ("LeaderCandidateCompleteness", "StrongIsr", "WeakIsr"), (ForgetsLeavingReplicas,),
+        ("LeaderCandidateCompleteness", "StrongIsr", "WeakIsr"),
+        (ForgetsLeavingReplicas,),
     ),
 )

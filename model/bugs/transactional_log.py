@@ -63,55 +63,77 @@ class CompactsEpochStart(Compaction):
 
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
-        "KAFKA-5376", "any",
+        "KAFKA-5376",
+        "any",
         "A delayed fetch lists no aborted transactions. A read_committed consumer that waited at the last stable "
         "offset returns aborted records.",
         "commit 2bb48a4fa45",
-        ("NoAbortedRead",), (DelayedFetchWithoutAborted,), ("LsoIsRight",), workload="transactions",
+        ("NoAbortedRead",),
+        (DelayedFetchWithoutAborted,),
+        ("LsoIsRight",),
+        workload="transactions",
     ),
     KnownBug(
-        "KAFKA-9144", "any",
+        "KAFKA-9144",
+        "any",
         "A producer expires right after its marker. The partition forgets the producer's epoch and the coordinator's, "
         "and accepts a late marker or batch of an older one.",
         "commit dbc9cd638f3",
-        ("ProducerFencing", "NoHangingTransaction"), (MarkerWithoutTimestamp,),
-        kafka_config=(("producer.id.expiration.check.interval.ms", "50"),), workload="transactions",
+        ("ProducerFencing", "NoHangingTransaction"),
+        (MarkerWithoutTimestamp,),
+        kafka_config=(("producer.id.expiration.check.interval.ms", "50"),),
+        workload="transactions",
     ),
     KnownBug(
-        "KAFKA-14920", "any",
+        "KAFKA-14920",
+        "any",
         "A batch overtakes one whose verification failed. The producer is new to the partition, so the leader accepts "
         "any sequence number, and then refuses the first batch until that expires.",
         "commits 38781f9aea2, ef09a2e3fc1",
-        ("ProducerOrder",), (GuardWithoutSequence,), ("NoSpuriousFatalError",),
-        kafka_config=(("transaction.version", "1"), ("request.timeout.ms", "500")), workload="transactions",
+        ("ProducerOrder",),
+        (GuardWithoutSequence,),
+        ("NoSpuriousFatalError",),
+        kafka_config=(("transaction.version", "1"), ("request.timeout.ms", "500")),
+        workload="transactions",
     ),
     KnownBug(
-        "KAFKA-18575", "kraft",
+        "KAFKA-18575",
+        "kraft",
         "A marker cancels the next transaction's verification. Its first batch gets INVALID_TXN_STATE, and the "
         "transaction must be aborted although nothing has failed.",
         "pull requests 18604 and 18720 of apache/kafka",
-        ("NoSpuriousFatalError",), (AnyMarkerClearsGuard,), workload="transactions",
+        ("NoSpuriousFatalError",),
+        (AnyMarkerClearsGuard,),
+        workload="transactions",
     ),
     KnownBug(
-        "KAFKA-19446", "kraft",
+        "KAFKA-19446",
+        "kraft",
         "A late marker ends the next transaction. In protocol version 2, the records of that one have the marker's "
         "epoch, and the leader accepts an equal epoch.",
         "KIP-1228; ProducerAppendInfo of 4.1.0",
-        ("MarkerEndsItsOwnTxn", "TxnAtomicity", "NoAbortedRead"), (MarkerWithEqualEpoch,), workload="transactions",
+        ("MarkerEndsItsOwnTxn", "TxnAtomicity", "NoAbortedRead"),
+        (MarkerWithEqualEpoch,),
+        workload="transactions",
     ),
     KnownBug(
-        "KAFKA-19999", "kraft",
+        "KAFKA-19999",
+        "kraft",
         "A repeated marker is refused. The coordinator gives up, and the transactional id stays in a Prepare state "
         "until another coordinator loads it.",
         "pull request 21176 of apache/kafka",
-        ("TxnEventuallyEnds",), (RepeatedMarkerRefused,), workload="transactions",
+        ("TxnEventuallyEnds",),
+        (RepeatedMarkerRefused,),
+        workload="transactions",
     ),
     KnownBug(
-        "COMPACTED-EPOCH-START", "any",
+        "COMPACTED-EPOCH-START",
+        "any",
         "Compaction hides the start of a leader epoch. A follower that catches up afterwards has a wrong epoch cache. "
         "As leader it lets a returning replica keep records that were never committed.",
         "tests/conformance/test_compacted_epoch_start.py, on real brokers of 4.4.0",
-        ("LogMatching", "LogStateMatchesLog"), (CompactsEpochStart,),
+        ("LogMatching", "LogStateMatchesLog"),
+        (CompactsEpochStart,),
         kafka_config=(("log.roll.ms", "20"), ("log.cleaner.backoff.ms", "100")),
     ),
 )

@@ -77,75 +77,109 @@ _KINDS = ("add-controller", "remove-controller")
 
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
-        "KAFKA-16530", "kraft",
+        "KAFKA-16530",
+        "kraft",
         "A leader removed from the voters still counts its own log. It commits records, starting with its own removal, "
         "that too few of the remaining voters have. Finding this needs the faults add-controller and "
         "remove-controller.",
         "commit f880ad6ccfe; LeaderState.maybeUpdateHighWatermark",
-        ("MajorityReachedHighWatermark",), (CountsItselfAsObserver,), kafka_config=_DYNAMIC, faults=_KINDS,
-    ),
-    KnownBug(
-        "KAFKA-16531", "kraft",
-        "A leader removed from the voters counts itself in check-quorum. It keeps leading although no majority follows "
-        "it. Finding this needs the faults add-controller and remove-controller.",
-        "commit d646a09dd0b; LeaderState.updateCheckQuorumForFollowingVoter",
-        ("StaleLeaderBoundedTime",), (CountsItselfInCheckQuorum,), kafka_config=_DYNAMIC, faults=_KINDS,
-    ),
-    KnownBug(
-        "ONLY-VOTER-AWAY", "kraft",
-        "A removed leader mistakes the only remaining voter for itself. If that voter is unavailable, it keeps leading "
-        "and never commits anything. Finding this needs the faults add-controller and remove-controller.",
-        "LeaderState.timeUntilCheckQuorumExpires in 4.1.0; no JIRA found",
-        ("StaleLeaderBoundedTime",), (TakesTheOnlyVoterForItself,), ("ControllerBoundedTime",), kafka_config=_DYNAMIC,
+        ("MajorityReachedHighWatermark",),
+        (CountsItselfAsObserver,),
+        kafka_config=_DYNAMIC,
         faults=_KINDS,
     ),
     KnownBug(
-        "REMOVED-LEADER-NEEDED", "kraft",
+        "KAFKA-16531",
+        "kraft",
+        "A leader removed from the voters counts itself in check-quorum. It keeps leading although no majority follows "
+        "it. Finding this needs the faults add-controller and remove-controller.",
+        "commit d646a09dd0b; LeaderState.updateCheckQuorumForFollowingVoter",
+        ("StaleLeaderBoundedTime",),
+        (CountsItselfInCheckQuorum,),
+        kafka_config=_DYNAMIC,
+        faults=_KINDS,
+    ),
+    KnownBug(
+        "ONLY-VOTER-AWAY",
+        "kraft",
+        "A removed leader mistakes the only remaining voter for itself. If that voter is unavailable, it keeps leading "
+        "and never commits anything. Finding this needs the faults add-controller and remove-controller.",
+        "LeaderState.timeUntilCheckQuorumExpires in 4.1.0; no JIRA found",
+        ("StaleLeaderBoundedTime",),
+        (TakesTheOnlyVoterForItself,),
+        ("ControllerBoundedTime",),
+        kafka_config=_DYNAMIC,
+        faults=_KINDS,
+    ),
+    KnownBug(
+        "REMOVED-LEADER-NEEDED",
+        "kraft",
         "A two-voter quorum deadlocks if its leader restarts during its own removal. The leader no longer stands for "
         "election, and does not vote for the other controller, whose log lacks the removal. Finding this needs the "
         "faults add-controller and remove-controller.",
         "QuorumState.transitionToCandidate in 4.1.0; Raft, 4.2.2; no JIRA found",
-        ("EventuallyLeaderElected", "ControllerBoundedTime"), (NeverStandsAfterRemoval,),
-        kafka_config=_DYNAMIC, faults=_KINDS,
+        ("EventuallyLeaderElected", "ControllerBoundedTime"),
+        (NeverStandsAfterRemoval,),
+        kafka_config=_DYNAMIC,
+        faults=_KINDS,
     ),
     KnownBug(
-        "REMOVED-LEADER-STAYS", "kraft",
+        "REMOVED-LEADER-STAYS",
+        "kraft",
         "A removed leader stays active if the removal request times out. The removal commits later, and a non-voter "
         "keeps controlling the cluster. Finding this needs the faults add-controller and remove-controller.",
         "RemoveVoterHandler.highWatermarkUpdated in 4.1.0; no JIRA found",
-        ("EventuallyLeaderElected",), (ResignsOnlyBeforeTimeout,), kafka_config=_DYNAMIC, faults=_KINDS,
+        ("EventuallyLeaderElected",),
+        (ResignsOnlyBeforeTimeout,),
+        kafka_config=_DYNAMIC,
+        faults=_KINDS,
     ),
     KnownBug(
-        "KAFKA-17608", "kraft",
+        "KAFKA-17608",
+        "kraft",
         "The active controller crashes when it is removed from the voters. It must roll back to the offset of the "
         "removal, and has kept no state for that offset. Finding this needs the faults add-controller and "
         "remove-controller.",
         "PR apache/kafka#17146; commit 68b97705062",
-        ("NoIllegalState",), (KeepsNoStateAfterControlBatches,), kafka_config=_DYNAMIC, faults=_KINDS,
+        ("NoIllegalState",),
+        (KeepsNoStateAfterControlBatches,),
+        kafka_config=_DYNAMIC,
+        faults=_KINDS,
     ),
     KnownBug(
-        "KAFKA-17332", "kraft",
+        "KAFKA-17332",
+        "kraft",
         "An observer controller does not sync what it fetches. The leader counts its log as soon as it becomes a "
         "voter, so a power loss drops committed records. Finding this needs the faults add-controller and "
         "remove-controller.",
         "commit ee71156295f; KafkaRaftClient.appendAsFollower",
-        ("MajorityReachedHighWatermark", "LeaderCompleteness"), (FollowsWithoutSync,), kafka_config=_DYNAMIC,
+        ("MajorityReachedHighWatermark", "LeaderCompleteness"),
+        (FollowsWithoutSync,),
+        kafka_config=_DYNAMIC,
         faults=_KINDS,
     ),
     KnownBug(
-        "VOTER-WITHOUT-DIRECTORY", "kraft",
+        "VOTER-WITHOUT-DIRECTORY",
+        "kraft",
         "A voter that returns with an empty disk still counts. Only its node id is checked, so it can elect a leader "
         "that lacks records which it had acknowledged.",
         "KIP-853, motivation; VoterSet.VoterNode.isVoter",
-        ("LeaderCompleteness", "VoteOncePerEpoch", "ElectionSafety"), (KnowsVotersById,),
-        ("ConsistentCommittedData", "MonotonicHighWatermark", "NoIllegalState"), kafka_config=_DYNAMIC, faults=_KINDS,
+        ("LeaderCompleteness", "VoteOncePerEpoch", "ElectionSafety"),
+        (KnowsVotersById,),
+        ("ConsistentCommittedData", "MonotonicHighWatermark", "NoIllegalState"),
+        kafka_config=_DYNAMIC,
+        faults=_KINDS,
     ),
     KnownBug(
-        "VOTER-CHANGES-AT-ONCE", "kraft",
+        "VOTER-CHANGES-AT-ONCE",
+        "kraft",
         "A voter change starts before the previous one is committed. A leader without followers can then become a "
         "majority on its own. Finding this needs the faults add-controller and remove-controller.",
         "Raft, 4.1; RemoveVoterHandler.handleRemoveVoterRequest",
-        ("LeaderCompleteness", "ConsistentCommittedData"), (ChangesBeforeCommit,),
-        ("MonotonicHighWatermark", "NoIllegalState"), kafka_config=_DYNAMIC, faults=_KINDS,
+        ("LeaderCompleteness", "ConsistentCommittedData"),
+        (ChangesBeforeCommit,),
+        ("MonotonicHighWatermark", "NoIllegalState"),
+        kafka_config=_DYNAMIC,
+        faults=_KINDS,
     ),
 )

@@ -92,65 +92,83 @@ _ZOMBIE = "ReplicaManager.becomeLeaderOrFollower, maybeUpdateMetadataCache, stop
 
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
-        "ZOMBIE-CTRL", "zk",
+        "ZOMBIE-CTRL",
+        "zk",
         "A broker obeys every request from a deposed controller.",
         _ZOMBIE,
-        ("EpochFencing",), (ObeysZombieLeaderAndIsr, ObeysZombieUpdateMetadata, ObeysZombieStopReplica),
+        ("EpochFencing",),
+        (ObeysZombieLeaderAndIsr, ObeysZombieUpdateMetadata, ObeysZombieStopReplica),
     ),
     KnownBug(
-        "ZOMBIE-CTRL-LEADER-AND-ISR", "zk",
+        "ZOMBIE-CTRL-LEADER-AND-ISR",
+        "zk",
         "A broker obeys LeaderAndIsr from a deposed controller. The check of leader epochs hides most of the effect.",
         _ZOMBIE,
-        ("EpochFencing",), (ObeysZombieLeaderAndIsr,),
+        ("EpochFencing",),
+        (ObeysZombieLeaderAndIsr,),
     ),
     KnownBug(
-        "ZOMBIE-CTRL-UPDATE-METADATA", "zk",
+        "ZOMBIE-CTRL-UPDATE-METADATA",
+        "zk",
         "A broker accepts UpdateMetadata from a deposed controller.",
         _ZOMBIE,
-        ("EpochFencing", "EventuallyMetadataConverges"), (ObeysZombieUpdateMetadata,),
+        ("EpochFencing", "EventuallyMetadataConverges"),
+        (ObeysZombieUpdateMetadata,),
     ),
     KnownBug(
-        "ZOMBIE-CTRL-STOP-REPLICA", "zk",
+        "ZOMBIE-CTRL-STOP-REPLICA",
+        "zk",
         "A broker obeys StopReplica from a deposed controller. It deletes replicas, even those of a topic that was "
         "re-created with the same name.",
         _ZOMBIE,
-        ("EpochFencing", "NoAckedRecordLost"), (ObeysZombieStopReplica,),
+        ("EpochFencing", "NoAckedRecordLost"),
+        (ObeysZombieStopReplica,),
     ),
     KnownBug(
-        "KIP-380-A-BROKER", "zk",
+        "KIP-380-A-BROKER",
+        "zk",
         "A broker does not check the broker epoch of controller requests. It obeys a request for its previous "
         "incarnation, and leads a replica that has lost the end of its log.",
         "KAFKA-7235; commit 2155c6d54b0; KafkaApis.isBrokerEpochStale",
-        ("EpochFencing",), (IgnoresBrokerEpoch,),
+        ("EpochFencing",),
+        (IgnoresBrokerEpoch,),
     ),
     KnownBug(
-        "LATE-CONTROL-REQUEST", "zk",
+        "LATE-CONTROL-REQUEST",
+        "zk",
         "A broker obeys a delayed copy of a retried controller request. It goes back to old metadata, starts a replica "
         "of a deleted topic, or deletes its replica of a re-created topic.",
         "RequestSendThread, KafkaApis.handleUpdateMetadataRequest and handleStopReplicaRequest of 3.9, from reading "
         "the source",
-        ("EventuallyMetadataConverges", "LeaderEpochMonotone", "NoAckedRecordLost"), (ObeysAbandonedRequests,),
+        ("EventuallyMetadataConverges", "LeaderEpochMonotone", "NoAckedRecordLost"),
+        (ObeysAbandonedRequests,),
     ),
     KnownBug(
-        "ZK-STARTED-BROKER", "zk",
+        "ZK-STARTED-BROKER",
+        "zk",
         "A freshly started broker obeys a deposed controller. It leads again without the records that it lost in a "
         "power loss. A follower that also missed the new controller truncates its log to match.",
         "ReplicaManager.controllerEpoch of 3.9, from reading the source",
-        ("CommittedOffsetReadable", "NoAckedRecordLost", "LeaderCompleteness"), (KnowsNoControllerAtFirst,),
+        ("CommittedOffsetReadable", "NoAckedRecordLost", "LeaderCompleteness"),
+        (KnowsNoControllerAtFirst,),
     ),
     KnownBug(
-        "ZK-MISSED-DELETION", "zk",
+        "ZK-MISSED-DELETION",
+        "zk",
         "A broker without a ZooKeeper session misses the deletion of a topic of which it has no replica. It lists that "
         "topic until it restarts.",
         "KafkaController.onBrokerStartup and ZkMetadataCache.updateMetadata of 3.9",
-        ("MetadataMatchesRecords",), (KeepsDeletedTopics,),
+        ("MetadataMatchesRecords",),
+        (KeepsDeletedTopics,),
     ),
     KnownBug(
-        "KAFKA-1188", "zk",
+        "KAFKA-1188",
+        "zk",
         "A broker accepts LeaderAndIsr with an old leader epoch. After a failover the new controller resends the state "
         "that it read earlier, and a broker with a newer leader epoch goes back.",
         "commit 3d830c9ef1a",
-        ("LeaderEpochMonotone", "AtMostOneLeaderPerLeaderEpoch", "StrongIsr"), (TakesAnyLeaderEpoch, GoesBackInEpochs),
+        ("LeaderEpochMonotone", "AtMostOneLeaderPerLeaderEpoch", "StrongIsr"),
+        (TakesAnyLeaderEpoch, GoesBackInEpochs),
         also=("ReplicationQuorumSuperset",),
     ),
 )

@@ -4,19 +4,23 @@ from fencepost.model.bugs.registry import KnownBug
 
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
-        "ZK-OFFSETS", "zk",
+        "ZK-OFFSETS",
+        "zk",
         "Offset commits to ZooKeeper are not fenced. They are unconditional and have no generation, so a zombie "
         "consumer overwrites its successor's newer offset. (offsets.storage=zookeeper, the default up to 0.8.2)",
         "0.8.2 ZookeeperConsumerConnector.commitOffsetToZooKeeper, ZkUtils.updatePersistentPath",
-        ("CommittedOffsetMonotonePerOwner", "CommittedOffsetNeverOverwrittenByStaleGeneration"), (),
+        ("CommittedOffsetMonotonePerOwner", "CommittedOffsetNeverOverwrittenByStaleGeneration"),
+        (),
         consumer_config=(("offsets.storage", "zookeeper"),),
     ),
     KnownBug(
-        "DUAL-COMMIT", "zk",
+        "DUAL-COMMIT",
+        "zk",
         "Commits to Kafka and ZooKeeper are not atomic. A crash between the two leaves ZooKeeper behind, so a consumer "
         "that reads its offset there processes records again. (dual.commit.enabled=true)",
         "0.8.2 ZookeeperConsumerConnector.commitOffsets",
-        ("OffsetStoresAgree",), (),
+        ("OffsetStoresAgree",),
+        (),
         ("CommittedOffsetMonotonePerOwner", "CommittedOffsetNeverOverwrittenByStaleGeneration"),
         consumer_config=(("dual.commit.enabled", "true"),),
     ),

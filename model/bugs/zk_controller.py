@@ -107,82 +107,104 @@ class TrustsLeftOverZnode(ControllerElection):
 
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
-        "KAFKA-1096", "zk",
+        "KAFKA-1096",
+        "zk",
         "A deposed controller adopts its successor's epoch from a watch. Brokers then cannot fence the requests that "
         "it still sends.",
         "commit 62f208704fe",
-        ("SingleControllerPerEpoch", "StrongIsr"), (AdoptsWatchedEpoch,),
+        ("SingleControllerPerEpoch", "StrongIsr"),
+        (AdoptsWatchedEpoch,),
     ),
     KnownBug(
-        "KAFKA-6082", "zk",
+        "KAFKA-6082",
+        "zk",
         "A deposed controller keeps writing to ZooKeeper. Its writes of partitions and topics are not conditional on "
         "the controller epoch.",
         "commit 297fb396a00; KafkaZkClient.wrapRequestWithControllerEpochCheck",
-        ("ZkWriteFencing", "EventuallyMetadataConverges"), (WritesWithoutEpochCheck,),
+        ("ZkWriteFencing", "EventuallyMetadataConverges"),
+        (WritesWithoutEpochCheck,),
     ),
     KnownBug(
-        "KIP-380-A", "zk",
+        "KIP-380-A",
+        "zk",
         "Controller requests carry no broker epoch. A restarted broker obeys a request for its previous incarnation: "
         "it leads, or stops, a replica that has lost the end of its log.",
         "KAFKA-7235; commit 2155c6d54b0; KafkaApis.isBrokerEpochStale",
-        ("EpochFencing", "IsrEventuallyConverges"), (SendsNoBrokerEpoch,),
+        ("EpochFencing", "IsrEventuallyConverges"),
+        (SendsNoBrokerEpoch,),
     ),
     KnownBug(
-        "KIP-380-B", "zk",
+        "KIP-380-B",
+        "zk",
         "The controller misses a quick restart of a broker. The broker stays in the ISR although it has lost the end "
         "of its log, and receives no state from the controller.",
         "KAFKA-7235; KafkaController.processBrokerChange",
-        ("NoAckedRecordLost", "IsrEventuallyConverges", "EventuallyMetadataConverges"), (ComparesBrokerIdsOnly,),
+        ("NoAckedRecordLost", "IsrEventuallyConverges", "EventuallyMetadataConverges"),
+        (ComparesBrokerIdsOnly,),
     ),
     KnownBug(
-        "KAFKA-7165", "zk",
+        "KAFKA-7165",
+        "zk",
         "A re-registering broker adopts the znode of its old session. Its registration disappears when that session "
         "expires.",
         "commits eb3335ef592, 1daf6ac5106, f3f8fa5c8c1; CheckedEphemeral",
-        ("LiveBrokerEventuallyRegistered", "RegisteredImpliesOwnedByLiveSession"), (AdoptsForeignRegistration,),
+        ("LiveBrokerEventuallyRegistered", "RegisteredImpliesOwnedByLiveSession"),
+        (AdoptsForeignRegistration,),
     ),
     KnownBug(
-        "KAFKA-2729", "zk",
+        "KAFKA-2729",
+        "zk",
         "The controller changes an ISR without raising the leader epoch. The leader ignores the update, and all its "
         "own ISR changes fail because its cached znode version is stale.",
         "Partition.scala of 1.0, lines 598-607",
-        ("IsrEventuallyConverges", "EventuallyWriteAcked"), (ChangesIsrSilently,),
+        ("IsrEventuallyConverges", "EventuallyWriteAcked"),
+        (ChangesIsrSilently,),
     ),
     KnownBug(
-        "KAFKA-928", "zk",
+        "KAFKA-928",
+        "zk",
         "A re-elected controller does not register its watches again. It misses new topics and brokers until its "
         "process restarts.",
         "commit 658427638f1",
-        ("EventuallyMetadataConverges", "IsrEventuallyConverges"), (WatchesOnlyOnce,),
+        ("EventuallyMetadataConverges", "IsrEventuallyConverges"),
+        (WatchesOnlyOnce,),
     ),
     KnownBug(
-        "ZK-LOST-ALTER-PARTITION", "zk",
+        "ZK-LOST-ALTER-PARTITION",
+        "zk",
         "A lost ZooKeeper response leaves an ISR change pending. The controller retries its write, which fails on the "
         "version that the first attempt wrote. The leader's change stays pending until the next leader epoch.",
         "KafkaZkClient.retryRequestsUntilConnected and updateLeaderAndIsr of 3.9, from reading the source",
-        ("IsrEventuallyConverges",), (MistakesOwnUpdate,),
+        ("IsrEventuallyConverges",),
+        (MistakesOwnUpdate,),
     ),
     KnownBug(
-        "ZK-LOST-NEW-PARTITION", "zk",
+        "ZK-LOST-NEW-PARTITION",
+        "zk",
         "A lost ZooKeeper response leaves a new partition without a leader. The controller retries the creation of the "
         "state znode and gets NODEEXISTS. Only the next controller failover repairs this.",
         "PartitionStateMachine.initializeLeaderAndIsrForPartitions of 3.9, from reading the source",
-        ("LeaderBoundedTime", "EventuallyMetadataConverges", "IsrEventuallyConverges"), (MistakesOwnCreation,),
+        ("LeaderBoundedTime", "EventuallyMetadataConverges", "IsrEventuallyConverges"),
+        (MistakesOwnCreation,),
     ),
     KnownBug(
-        "ZK-REASSIGNMENT-CHANGED", "zk",
+        "ZK-REASSIGNMENT-CHANGED",
+        "zk",
         "Changing a reassignment in progress can leave a partition leaderless. The controller stops a leader that only "
         "the old reassignment added. It elects the next one when the new replicas are in the ISR, which needs a "
         "leader. If the stopped replica was the only ISR member, it is deleted with its acknowledged records.",
         "KafkaController.updateCurrentReassignment and onPartitionReassignment of 3.9, from reading the source",
-        ("LeaderBoundedTime", "IsrEventuallyConverges"), (LeavesPartitionLeaderless,),
+        ("LeaderBoundedTime", "IsrEventuallyConverges"),
+        (LeavesPartitionLeaderless,),
     ),
     KnownBug(
-        "ZK-EMPTY-CONTROLLER", "zk",
+        "ZK-EMPTY-CONTROLLER",
+        "zk",
         "A controller that has resigned is active again, with an empty context. ZooKeeper's leader reported its "
         "session as expired, and failed before it committed the close, so /controller still names the broker. Until "
         "the old session ends, it refuses valid reassignments.",
         "KafkaController.maybeResign, elect and isActive of 3.9",
-        ("NoFalseRefusal",), (TrustsLeftOverZnode,),
+        ("NoFalseRefusal",),
+        (TrustsLeftOverZnode,),
     ),
 )

@@ -13,10 +13,12 @@ class AcknowledgesBeforePersisting(Learner):
 
 BUGS: tuple[KnownBug, ...] = (
     KnownBug(
-        "ZOOKEEPER-3911", "zk",
+        "ZOOKEEPER-3911",
+        "zk",
         "A ZooKeeper learner acknowledges NEWLEADER before it has synced its DIFF. The ensemble treats these "
         "transactions as committed, and loses them if leader and learner both die.",
         "ZooKeeper commits b978dfb94, 315abde35 (ZOOKEEPER-4785)",
-        ("ZkCommittedTxnDurable", "ZkLogMatching"), (AcknowledgesBeforePersisting,),
+        ("ZkCommittedTxnDurable", "ZkLogMatching"),
+        (AcknowledgesBeforePersisting,),
     ),
 )

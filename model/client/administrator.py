@@ -35,9 +35,20 @@ class Administrator:
     """Runs admin operations. Their names and fields are defined in `fencepost.histories.vocabulary`."""
 
     OPERATIONS = (
-        "create-topic", "delete-topic", "alter-config", "describe-config", "create-acl", "delete-acl",
-        "alter-client", "describe-topics", "elect-leader", "reassign", "unregister-broker", *_VOTER_CHANGES,
-        *_DESCRIBED, "create-partitions",
+        "create-topic",
+        "delete-topic",
+        "alter-config",
+        "describe-config",
+        "create-acl",
+        "delete-acl",
+        "alter-client",
+        "describe-topics",
+        "elect-leader",
+        "reassign",
+        "unregister-broker",
+        *_VOTER_CHANGES,
+        *_DESCRIBED,
+        "create-partitions",
     )
 
     def __init__(self, client: "ClientNode") -> None:
@@ -69,7 +80,8 @@ class Administrator:
         if operation.f in _VOTER_CHANGES:
             request = AdminRequest("describe-quorum", {}, client.administrator)
             client.request(
-                broker, "admin", request, client.config.request_timeout_us, self._on_described, operation, broker)
+                broker, "admin", request, client.config.request_timeout_us, self._on_described, operation, broker
+            )
         else:
             self._send(operation, broker)
 
@@ -131,8 +143,12 @@ def _arguments(data: dict[str, Any]) -> dict[str, Any]:
     key, name = str(data["key"]), data["f"]
     if name == "create-topic":
         return {
-            "name": key, "partitions": data["partitions"], "replication_factor": data["replication_factor"],
-            "configs": data["configs"], **({"assignments": data["assignments"]} if "assignments" in data else {})}
+            "name": key,
+            "partitions": data["partitions"],
+            "replication_factor": data["replication_factor"],
+            "configs": data["configs"],
+            **({"assignments": data["assignments"]} if "assignments" in data else {}),
+        }
     if name == "delete-topic":
         return {"name": key}
     if name == "create-partitions":
@@ -141,12 +157,20 @@ def _arguments(data: dict[str, Any]) -> dict[str, Any]:
         return {"resource_type": "topic", "resource_name": key, "key": data["name"], "value": data["value"]}
     resource_type, _, resource_name = key.partition(":")
     if name == "alter-client":
-        return {"resource_type": resource_type, "resource_name": resource_name, "key": data["name"],
-                "value": data["value"]}
+        return {
+            "resource_type": resource_type,
+            "resource_name": resource_name,
+            "key": data["name"],
+            "value": data["value"],
+        }
     if name in ("create-acl", "delete-acl"):
         return {
-            "principal": data["principal"], "operation": data["operation"], "permission": data["permission"],
-            "resource_type": resource_type, "resource_name": resource_name}
+            "principal": data["principal"],
+            "operation": data["operation"],
+            "permission": data["permission"],
+            "resource_type": resource_type,
+            "resource_name": resource_name,
+        }
     if name == "unregister-broker":
         return {"broker": int(key)}
     if name in _VOTER_CHANGES:

@@ -43,8 +43,9 @@ class ProducerBatches:
     def __init__(self, values: list[str], number: int, sequence: int) -> None:
         size = len(values) // number
         self.all = [
-            ProducerBatch(tuple(values[index * size:(index + 1) * size]), sequence + index * size)
-            for index in range(number)]
+            ProducerBatch(tuple(values[index * size : (index + 1) * size]), sequence + index * size)
+            for index in range(number)
+        ]
         self.due = 1
         self.refusal: str | None = None
 
@@ -65,7 +66,7 @@ class ProducerBatches:
 
     def next_to_send(self, most_in_flight: int) -> ProducerBatch | None:
         """Return the batch that may be sent now, or None."""
-        for batch in self.all[:self.due]:
+        for batch in self.all[: self.due]:
             if batch.state == PREPARING:
                 break
             if batch.state == WAITING:
@@ -89,4 +90,5 @@ class ProducerBatches:
         answers = [(batch.answer, index) for batch in self.all for index in range(len(batch.values))]
         return {
             "offsets": [answer.base_offset + index for answer, index in answers if answer is not None],
-            "leader_epochs": [answer.leader_epoch for answer, _ in answers if answer is not None]}
+            "leader_epochs": [answer.leader_epoch for answer, _ in answers if answer is not None],
+        }

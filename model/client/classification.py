@@ -23,8 +23,16 @@ GROUP_DELETION = "group deletion"
 FINAL_READS = ("final-read", "final-offsets")
 #: Operations that change nothing. Without a response they count as `fail`.
 READS = (
-    "poll", "fetch-offsets", "list-offsets", "describe-config", "describe-client", "describe-acls", "describe-topics",
-    "describe-group", *FINAL_READS)
+    "poll",
+    "fetch-offsets",
+    "list-offsets",
+    "describe-config",
+    "describe-client",
+    "describe-acls",
+    "describe-topics",
+    "describe-group",
+    *FINAL_READS,
+)
 
 #: The errors for a consumer that may not read a group or one of its topics.
 AUTHORISATION_FAILED = (errors.GROUP_AUTHORIZATION_FAILED, errors.TOPIC_AUTHORIZATION_FAILED)
@@ -32,39 +40,78 @@ AUTHORISATION_FAILED = (errors.GROUP_AUTHORIZATION_FAILED, errors.TOPIC_AUTHORIZ
 #: request -> the errors that prove that nothing was written.
 DEFINITE: dict[str, tuple[str, ...]] = {
     PRODUCE: (
-        errors.TOPIC_AUTHORIZATION_FAILED, errors.CLUSTER_AUTHORIZATION_FAILED, errors.INVALID_REQUEST,
-        errors.INVALID_TOPIC_EXCEPTION, errors.UNSUPPORTED_VERSION, errors.NOT_ENOUGH_REPLICAS,
-        errors.INVALID_PRODUCER_EPOCH, errors.OUT_OF_ORDER_SEQUENCE_NUMBER, errors.UNKNOWN_PRODUCER_ID,
+        errors.TOPIC_AUTHORIZATION_FAILED,
+        errors.CLUSTER_AUTHORIZATION_FAILED,
+        errors.INVALID_REQUEST,
+        errors.INVALID_TOPIC_EXCEPTION,
+        errors.UNSUPPORTED_VERSION,
+        errors.NOT_ENOUGH_REPLICAS,
+        errors.INVALID_PRODUCER_EPOCH,
+        errors.OUT_OF_ORDER_SEQUENCE_NUMBER,
+        errors.UNKNOWN_PRODUCER_ID,
     ),
     COMMIT: (
-        errors.GROUP_AUTHORIZATION_FAILED, errors.TOPIC_AUTHORIZATION_FAILED, errors.INVALID_REQUEST,
-        errors.UNSUPPORTED_VERSION, errors.INVALID_GROUP_ID, errors.GROUP_ID_NOT_FOUND, errors.ILLEGAL_GENERATION,
-        errors.UNKNOWN_MEMBER_ID, errors.FENCED_INSTANCE_ID, errors.REBALANCE_IN_PROGRESS,
-        errors.COORDINATOR_LOAD_IN_PROGRESS, errors.STALE_MEMBER_EPOCH,
+        errors.GROUP_AUTHORIZATION_FAILED,
+        errors.TOPIC_AUTHORIZATION_FAILED,
+        errors.INVALID_REQUEST,
+        errors.UNSUPPORTED_VERSION,
+        errors.INVALID_GROUP_ID,
+        errors.GROUP_ID_NOT_FOUND,
+        errors.ILLEGAL_GENERATION,
+        errors.UNKNOWN_MEMBER_ID,
+        errors.FENCED_INSTANCE_ID,
+        errors.REBALANCE_IN_PROGRESS,
+        errors.COORDINATOR_LOAD_IN_PROGRESS,
+        errors.STALE_MEMBER_EPOCH,
     ),
     JOIN: (
-        errors.GROUP_AUTHORIZATION_FAILED, errors.INVALID_REQUEST, errors.UNSUPPORTED_VERSION, errors.INVALID_GROUP_ID,
-        errors.INVALID_SESSION_TIMEOUT, errors.INCONSISTENT_GROUP_PROTOCOL, errors.FENCED_INSTANCE_ID,
-        errors.TOPIC_AUTHORIZATION_FAILED, errors.UNRELEASED_INSTANCE_ID, errors.UNSUPPORTED_ASSIGNOR,
-        errors.GROUP_MAX_SIZE_REACHED, errors.GROUP_ID_NOT_FOUND,
+        errors.GROUP_AUTHORIZATION_FAILED,
+        errors.INVALID_REQUEST,
+        errors.UNSUPPORTED_VERSION,
+        errors.INVALID_GROUP_ID,
+        errors.INVALID_SESSION_TIMEOUT,
+        errors.INCONSISTENT_GROUP_PROTOCOL,
+        errors.FENCED_INSTANCE_ID,
+        errors.TOPIC_AUTHORIZATION_FAILED,
+        errors.UNRELEASED_INSTANCE_ID,
+        errors.UNSUPPORTED_ASSIGNOR,
+        errors.GROUP_MAX_SIZE_REACHED,
+        errors.GROUP_ID_NOT_FOUND,
     ),
     GROUP_DELETION: (
-        errors.GROUP_AUTHORIZATION_FAILED, errors.TOPIC_AUTHORIZATION_FAILED, errors.GROUP_ID_NOT_FOUND,
-        errors.GROUP_SUBSCRIBED_TO_TOPIC, errors.NON_EMPTY_GROUP, errors.COORDINATOR_LOAD_IN_PROGRESS,
+        errors.GROUP_AUTHORIZATION_FAILED,
+        errors.TOPIC_AUTHORIZATION_FAILED,
+        errors.GROUP_ID_NOT_FOUND,
+        errors.GROUP_SUBSCRIBED_TO_TOPIC,
+        errors.NON_EMPTY_GROUP,
+        errors.COORDINATOR_LOAD_IN_PROGRESS,
     ),
     ADMINISTRATION: (
-        errors.TOPIC_AUTHORIZATION_FAILED, errors.GROUP_AUTHORIZATION_FAILED, errors.CLUSTER_AUTHORIZATION_FAILED,
-        errors.INVALID_REQUEST, errors.UNSUPPORTED_VERSION, errors.INVALID_PARTITIONS, errors.INVALID_CONFIG,
-        errors.INVALID_TOPIC_EXCEPTION, errors.SECURITY_DISABLED,
+        errors.TOPIC_AUTHORIZATION_FAILED,
+        errors.GROUP_AUTHORIZATION_FAILED,
+        errors.CLUSTER_AUTHORIZATION_FAILED,
+        errors.INVALID_REQUEST,
+        errors.UNSUPPORTED_VERSION,
+        errors.INVALID_PARTITIONS,
+        errors.INVALID_CONFIG,
+        errors.INVALID_TOPIC_EXCEPTION,
+        errors.SECURITY_DISABLED,
     ),
 }
 #: Admin errors that depend on the controller's state. A retry is useless, and an earlier copy of the request may have
 #: caused that state.
 BY_STATE = (
-    errors.TOPIC_ALREADY_EXISTS, errors.UNKNOWN_TOPIC_OR_PARTITION, errors.UNKNOWN_TOPIC_ID,
-    errors.INVALID_REPLICA_ASSIGNMENT, errors.NO_REASSIGNMENT_IN_PROGRESS, errors.ELECTION_NOT_NEEDED,
-    errors.PREFERRED_LEADER_NOT_AVAILABLE, errors.ELIGIBLE_LEADERS_NOT_AVAILABLE, errors.BROKER_ID_NOT_REGISTERED,
-    errors.DUPLICATE_VOTER, errors.VOTER_NOT_FOUND,
+    errors.TOPIC_ALREADY_EXISTS,
+    errors.UNKNOWN_TOPIC_OR_PARTITION,
+    errors.UNKNOWN_TOPIC_ID,
+    errors.INVALID_REPLICA_ASSIGNMENT,
+    errors.NO_REASSIGNMENT_IN_PROGRESS,
+    errors.ELECTION_NOT_NEEDED,
+    errors.PREFERRED_LEADER_NOT_AVAILABLE,
+    errors.ELIGIBLE_LEADERS_NOT_AVAILABLE,
+    errors.BROKER_ID_NOT_REGISTERED,
+    errors.DUPLICATE_VOTER,
+    errors.VOTER_NOT_FOUND,
 )
 
 

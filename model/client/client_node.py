@@ -56,15 +56,49 @@ class ClientNode(Node):
 
     # With those of `Node` there are too many attributes for Python's compact instance dictionaries.
     __slots__ = (
-        "_alarm", "_clients", "_group_administrator", "_next", "_open", "_operations", "_produced", "_recorder",
-        "_runners", "_second_consumer", "_transactions", "_when_polling", "administrator", "background", "bootstrap",
-        "busy_until_us", "composer", "config", "connections", "consumer", "consumers_made", "coordinators", "index",
-        "metadata", "principal", "process", "producer", "producer_config", "stream", "transactional_producers",
+        "_alarm",
+        "_clients",
+        "_group_administrator",
+        "_next",
+        "_open",
+        "_operations",
+        "_produced",
+        "_recorder",
+        "_runners",
+        "_second_consumer",
+        "_transactions",
+        "_when_polling",
+        "administrator",
+        "background",
+        "bootstrap",
+        "busy_until_us",
+        "composer",
+        "config",
+        "connections",
+        "consumer",
+        "consumers_made",
+        "coordinators",
+        "index",
+        "metadata",
+        "principal",
+        "process",
+        "producer",
+        "producer_config",
+        "stream",
+        "transactional_producers",
     )
 
     def __init__(
-        self, node_id: int, name: str, simulation: Simulation, network: Network, index: int, config: ClientConfig,
-        bootstrap: tuple[int, ...], recorder: Recorder, clients: int,
+        self,
+        node_id: int,
+        name: str,
+        simulation: Simulation,
+        network: Network,
+        index: int,
+        config: ClientConfig,
+        bootstrap: tuple[int, ...],
+        recorder: Recorder,
+        clients: int,
     ) -> None:
         super().__init__(node_id, name, simulation, network)
         self.index = index
@@ -101,17 +135,18 @@ class ClientNode(Node):
     def withdraw(self, operation: dict[str, Any]) -> None:
         """Remove an operation of `do` that has not started. `at_us` is ignored when operations are compared."""
         self._operations = [
-            *self._operations[:self._next],
-            *(other for other in self._operations[self._next:] if {**other, "at_us": 0} != {**operation, "at_us": 0})]
+            *self._operations[: self._next],
+            *(other for other in self._operations[self._next :] if {**other, "at_us": 0} != {**operation, "at_us": 0}),
+        ]
 
     @property
     def remaining(self) -> Sequence[dict[str, Any]]:
         """The operations that have not begun."""
-        return self._operations[self._next:]
+        return self._operations[self._next :]
 
     def reload(self, operations: Sequence[dict[str, Any]]) -> None:
         """Replace the operations that have not started; the new ones must be sorted by time."""
-        self._operations = [*self._operations[:self._next], *operations]
+        self._operations = [*self._operations[: self._next], *operations]
         cancel(self._alarm)
         if self._open is None and self.running:
             self._schedule_next()
@@ -158,12 +193,19 @@ class ClientNode(Node):
         self._transactions = TransactionalApplication(self)
         administrator, reader = Administrator(self), LogReader(self)
         self._runners: dict[str, Callable[[Operation], None]] = {
-            "produce": self.producer.produce, "poll": self._poll, "subscribe": self._subscribe,
-            "unsubscribe": self._unsubscribe, "commit-offsets": self._commit,
-            "fetch-offsets": self.consumer.fetch_offsets, "final-offsets": self.consumer.fetch_offsets,
-            "delete-offsets": groups.delete_offsets, "delete-group": groups.delete_group,
-            "list-offsets": reader.list_offsets, "final-read": reader.read_all,
-            "txn": self._transactions.run, "init-transactions": self._transactions.init_transactions,
+            "produce": self.producer.produce,
+            "poll": self._poll,
+            "subscribe": self._subscribe,
+            "unsubscribe": self._unsubscribe,
+            "commit-offsets": self._commit,
+            "fetch-offsets": self.consumer.fetch_offsets,
+            "final-offsets": self.consumer.fetch_offsets,
+            "delete-offsets": groups.delete_offsets,
+            "delete-group": groups.delete_group,
+            "list-offsets": reader.list_offsets,
+            "final-read": reader.read_all,
+            "txn": self._transactions.run,
+            "init-transactions": self._transactions.init_transactions,
             **dict.fromkeys(administrator.OPERATIONS, administrator.run),
         }
         self._schedule_next()
@@ -175,8 +217,11 @@ class ClientNode(Node):
         """Return a new producer with connections of its own. The default timeout is transaction.timeout.ms."""
         self.transactional_producers += 1
         return self.composer(TransactionalProducer)(
-            self, f"transactions {self.transactional_producers}", transactional_id,
-            timeout_us or self.producer_config.transaction_timeout_us)
+            self,
+            f"transactions {self.transactional_producers}",
+            transactional_id,
+            timeout_us or self.producer_config.transaction_timeout_us,
+        )
 
     def on_stop(self, how: str) -> None:
         """Abandon the open operations."""
@@ -189,8 +234,14 @@ class ClientNode(Node):
     def listening_members(self) -> list[ListeningMember]:
         """Return the subscribed consumers that record their partitions."""
         consumers = (self.consumer, self._second_consumer, self._transactions.worker) if self.running else ()
-        return [one.member for one in consumers if one is not None and isinstance(one.member, ListeningMember)
-                and one.member.topics and not one.member.is_closed]
+        return [
+            one.member
+            for one in consumers
+            if one is not None
+            and isinstance(one.member, ListeningMember)
+            and one.member.topics
+            and not one.member.is_closed
+        ]
 
     def _consumer_of(self, operation: Operation) -> Consumer:
         return self._second_consumer if operation.data.get("second_consumer") else self.consumer
@@ -242,7 +293,11 @@ class ClientNode(Node):
         operation.timer = self.schedule(timeout_us, self.abandon, operation, errors.TIMED_OUT)
 
     def complete(
-        self, operation: Operation, type_: str, value: dict[str, Any] | None = None, error: str | None = None,
+        self,
+        operation: Operation,
+        type_: str,
+        value: dict[str, Any] | None = None,
+        error: str | None = None,
         **epochs: int,
     ) -> None:
         """Record the completion and schedule the next operation. Does nothing if the operation is complete."""
@@ -256,7 +311,8 @@ class ClientNode(Node):
             return
         self._open = None
         self._recorder.client(
-            self.scheduler.now_us, type_, operation.f, self.process, operation.key, whole, error, epochs or None)
+            self.scheduler.now_us, type_, operation.f, self.process, operation.key, whole, error, epochs or None
+        )
         if type_ == INFO:
             self._retire(operation)
         self._schedule_next()
@@ -278,7 +334,12 @@ class ClientNode(Node):
     # --- attempts, and what their answers mean --------------------------------------------------------------------
 
     def attempt(
-        self, operation: Operation, destination: int, channel: str, request: Any, callback: Callable[..., None],
+        self,
+        operation: Operation,
+        destination: int,
+        channel: str,
+        request: Any,
+        callback: Callable[..., None],
         *context: Any,
     ) -> None:
         """Send a request that may change something; `callback(response or None, operation, *context)` follows once."""
@@ -318,8 +379,14 @@ class ClientNode(Node):
         return self.connections.least_loaded(self.bootstrap)
 
     def request(
-        self, destination: int, channel: str, request: Any, timeout_us: int, callback: Callable[..., None],
-        *context: Any, on_idle_end: OnIdleEnd | None = None,
+        self,
+        destination: int,
+        channel: str,
+        request: Any,
+        timeout_us: int,
+        callback: Callable[..., None],
+        *context: Any,
+        on_idle_end: OnIdleEnd | None = None,
     ) -> None:
         """Send a request, and track the state of the connection."""
         if channel == "join":  # a join lasts a whole rebalance, and has a connection of its own
@@ -327,12 +394,17 @@ class ClientNode(Node):
             return
         self.connections.note_request(destination)
         self.network.request(
-            self, destination, channel, request, timeout_us, self._on_answer, (destination, callback, context),
-            on_idle_end)
+            self,
+            destination,
+            channel,
+            request,
+            timeout_us,
+            self._on_answer,
+            (destination, callback, context),
+            on_idle_end,
+        )
 
-    def _on_answer(
-        self, response: Any, broker: int, callback: Callable[..., None], context: tuple[Any, ...]
-    ) -> None:
+    def _on_answer(self, response: Any, broker: int, callback: Callable[..., None], context: tuple[Any, ...]) -> None:
         self.connections.note_answer(broker, response is not None)
         callback(response, *context)
 

@@ -168,12 +168,20 @@ class Consumer:
         # Kafka lacks this check, so a deposed coordinator can make a new owner repeat records.
         must_not_repeat = operation.data.get("transform", False) or member.settings.auto_commit
         request = messages.OffsetFetchRequest(
-            member.group, missing, True, client.principal, confirm_leadership=must_not_repeat)
+            member.group, missing, True, client.principal, confirm_leadership=must_not_repeat
+        )
         if member.settings.protocol == CONSUMER and member.generation != NO_GENERATION:
             request.member_id, request.member_epoch = member.member_id, member.generation
         client.request(
-            coordinator, "group", request, client.config.request_timeout_us // 3, self._on_positions, coordinator,
-            operation, member)
+            coordinator,
+            "group",
+            request,
+            client.config.request_timeout_us // 3,
+            self._on_positions,
+            coordinator,
+            operation,
+            member,
+        )
 
     def _on_positions(
         self, response: messages.OffsetFetchResponse | None, coordinator: int, operation: Operation, member: Membership
@@ -212,11 +220,23 @@ class Consumer:
                 self._fetch_from(leader, epoch, fetches, tp)
             else:
                 client.request(
-                    leader, f"fetch {partition_name(tp)}", validation, client.config.request_timeout_us // 3,
-                    self._on_checked, leader, epoch, fetches, tp)
+                    leader,
+                    f"fetch {partition_name(tp)}",
+                    validation,
+                    client.config.request_timeout_us // 3,
+                    self._on_checked,
+                    leader,
+                    epoch,
+                    fetches,
+                    tp,
+                )
 
     def _on_checked(
-        self, response: OffsetsForLeaderEpochResponse | None, leader: int, epoch: int, fetches: PollFetches,
+        self,
+        response: OffsetsForLeaderEpochResponse | None,
+        leader: int,
+        epoch: int,
+        fetches: PollFetches,
         tp: TopicPartition,
     ) -> None:
         if response is None or response.error is not None:
@@ -235,11 +255,30 @@ class Consumer:
         client = self._client
         position = fetches.member.positions.get(tp, 0)
         request = FetchRequest(
-            tp[0], tp[1], None, -1, -1, epoch, position, -1, 0, client.config.fetch_max_wait_us, MAX_FETCH_BYTES,
-            client.principal, fetches.operation.is_read_committed)
+            tp[0],
+            tp[1],
+            None,
+            -1,
+            -1,
+            epoch,
+            position,
+            -1,
+            0,
+            client.config.fetch_max_wait_us,
+            MAX_FETCH_BYTES,
+            client.principal,
+            fetches.operation.is_read_committed,
+        )
         client.request(
-            leader, f"fetch {partition_name(tp)}", request, client.config.request_timeout_us // 3,
-            self._on_fetched, fetches, tp, position)
+            leader,
+            f"fetch {partition_name(tp)}",
+            request,
+            client.config.request_timeout_us // 3,
+            self._on_fetched,
+            fetches,
+            tp,
+            position,
+        )
 
     def _on_fetched(
         self, response: FetchResponse | None, fetches: PollFetches, tp: TopicPartition, position: int
@@ -259,7 +298,8 @@ class Consumer:
     def take_records(self, response: FetchResponse, fetches: PollFetches, tp: TopicPartition, position: int) -> None:
         """Add the records to the poll's result. The member's position moves only when the poll returns."""
         records, fetches.positions[tp], fetches.epochs[tp] = visible_records(
-            response, position, fetches.operation.is_read_committed, self._client.config.max_poll_records)
+            response, position, fetches.operation.is_read_committed, self._client.config.max_poll_records
+        )
         if records:
             fetches.records[partition_name(tp)] = [[record.offset, record.value] for record in records]
 
@@ -301,14 +341,25 @@ class Consumer:
             return
         if coordinator is None:
             client.try_later(
-                operation, client.coordinators.find, member.group, operation, self.send_commit, operation, member,
-                request)
+                operation,
+                client.coordinators.find,
+                member.group,
+                operation,
+                self.send_commit,
+                operation,
+                member,
+                request,
+            )
         else:
             client.attempt(operation, coordinator, "group", request, self._on_committed, coordinator, member, request)
 
     def _on_committed(
-        self, response: messages.OffsetCommitResponse | None, operation: Operation, coordinator: int,
-        member: Membership, request: messages.OffsetCommitRequest,
+        self,
+        response: messages.OffsetCommitResponse | None,
+        operation: Operation,
+        coordinator: int,
+        member: Membership,
+        request: messages.OffsetCommitRequest,
     ) -> None:
         client = self._client
         error = errors.DISCONNECTED if response is None else response.error
@@ -324,7 +375,10 @@ class Consumer:
             client.refuse(operation, COMMIT, str(error))
 
     def _on_partly_refused(
-        self, response: messages.OffsetCommitResponse, operation: Operation, member: Membership,
+        self,
+        response: messages.OffsetCommitResponse,
+        operation: Operation,
+        member: Membership,
         request: messages.OffsetCommitRequest,
     ) -> None:
         """Handle a commit that was refused for some topics. It fails if it was refused for all."""
@@ -337,14 +391,20 @@ class Consumer:
             self._client.complete(operation, FAIL, None, next(iter(response.refused.values())))
 
     def on_commit_accepted(
-        self, response: messages.OffsetCommitResponse, operation: Operation, member: Membership,
+        self,
+        response: messages.OffsetCommitResponse,
+        operation: Operation,
+        member: Membership,
         request: messages.OffsetCommitRequest,
     ) -> None:
         """Complete the commit as `ok`."""
         partition = {} if response.partition is None else {"partition": response.partition}
         self._client.complete(
-            operation, OK, {"record_offset": response.record_offset, **partition},
-            coordinator_epoch=response.coordinator_epoch)
+            operation,
+            OK,
+            {"record_offset": response.record_offset, **partition},
+            coordinator_epoch=response.coordinator_epoch,
+        )
 
     def fetch_offsets(self, operation: Operation) -> None:
         """Read the group's committed offsets, asking until the coordinator answers."""
@@ -369,16 +429,23 @@ class Consumer:
             return
         principal = client.administrator if operation.f == "final-offsets" else client.principal
         request = messages.OffsetFetchRequest(
-            data["group"], tuple(map(tuple, data["partitions"])),
-            data.get("require_stable", True), principal)
+            data["group"], tuple(map(tuple, data["partitions"])), data.get("require_stable", True), principal
+        )
         client.request(
-            coordinator, "group", request, client.config.request_timeout_us // 3, self._on_offsets, coordinator,
-            operation)
+            coordinator,
+            "group",
+            request,
+            client.config.request_timeout_us // 3,
+            self._on_offsets,
+            coordinator,
+            operation,
+        )
 
     def _ask_offsets_later(self, operation: Operation) -> None:
         client = self._client
         client.try_later(
-            operation, client.coordinators.find, operation.data["group"], operation, self._ask_offsets, operation)
+            operation, client.coordinators.find, operation.data["group"], operation, self._ask_offsets, operation
+        )
 
     def _on_offsets(
         self, response: messages.OffsetFetchResponse | None, coordinator: int, operation: Operation

@@ -35,13 +35,24 @@ class Coordinators:
         client = self._client
         by_administrator = operation is not None and operation.f in FINAL_READS
         client.request(
-            client.any_broker(), "coordinator",
+            client.any_broker(),
+            "coordinator",
             FindCoordinatorRequest(group, client.administrator if by_administrator else client.principal),
-            client.config.request_timeout_us // 3, self._on_found, group, operation, then, args)
+            client.config.request_timeout_us // 3,
+            self._on_found,
+            group,
+            operation,
+            then,
+            args,
+        )
 
     def _on_found(
-        self, response: FindCoordinatorResponse | None, group: str, operation: "Operation | None",
-        then: Callable[..., None], args: tuple[object, ...],
+        self,
+        response: FindCoordinatorResponse | None,
+        group: str,
+        operation: "Operation | None",
+        then: Callable[..., None],
+        args: tuple[object, ...],
     ) -> None:
         if response is None or response.error is not None:
             is_denied = response is not None and response.error == errors.GROUP_AUTHORIZATION_FAILED

@@ -62,7 +62,8 @@ class LogReader:
     def _ask_latest(self, leader: int, leader_epoch: int, operation: Operation) -> None:
         data, client = operation.data, self._client
         request = ListOffsetsRequest(
-            data["topic"], data["partition"], LATEST, leader_epoch, client.administrator, operation.is_read_committed)
+            data["topic"], data["partition"], LATEST, leader_epoch, client.administrator, operation.is_read_committed
+        )
         client.request(leader, "admin", request, client.config.request_timeout_us // 3, self._on_latest, operation)
 
     def _on_latest(self, response: ListOffsetsResponse | None, operation: Operation) -> None:
@@ -83,7 +84,8 @@ class LogReader:
 
     def _begin(self, operation: Operation) -> None:
         self._client.with_leader(
-            operation, operation.data["topic"], operation.data["partition"], self._ask_start, operation)
+            operation, operation.data["topic"], operation.data["partition"], self._ask_start, operation
+        )
 
     def _again(self, reading: _Reading) -> None:
         data = reading.operation.data
@@ -97,10 +99,11 @@ class LogReader:
     def _ask_offset(self, reading: _Reading, timestamp: int) -> None:
         data, client = reading.operation.data, self._client
         request = ListOffsetsRequest(
-            data["topic"], data["partition"], timestamp, reading.leader_epoch, client.administrator)
+            data["topic"], data["partition"], timestamp, reading.leader_epoch, client.administrator
+        )
         client.request(
-            reading.leader, "final", request, client.config.request_timeout_us // 3, self._on_offset, reading,
-            timestamp)
+            reading.leader, "final", request, client.config.request_timeout_us // 3, self._on_offset, reading, timestamp
+        )
 
     def _on_offset(self, response: ListOffsetsResponse | None, reading: _Reading, timestamp: int) -> None:
         """Handle ListOffsets. A new leader answers OFFSET_NOT_AVAILABLE until it knows the high watermark."""
@@ -119,10 +122,23 @@ class LogReader:
             self._complete(reading)
             return
         request = FetchRequest(
-            data["topic"], data["partition"], reading.topic_id, -1, -1, reading.leader_epoch, reading.position, -1, 0,
-            0, MAX_FETCH_BYTES, client.administrator, reading.operation.is_read_committed)
+            data["topic"],
+            data["partition"],
+            reading.topic_id,
+            -1,
+            -1,
+            reading.leader_epoch,
+            reading.position,
+            -1,
+            0,
+            0,
+            MAX_FETCH_BYTES,
+            client.administrator,
+            reading.operation.is_read_committed,
+        )
         client.request(
-            reading.leader, "final", request, client.config.request_timeout_us // 3, self._on_fetched, reading)
+            reading.leader, "final", request, client.config.request_timeout_us // 3, self._on_fetched, reading
+        )
 
     def _on_fetched(self, response: FetchResponse | None, reading: _Reading) -> None:
         client, read_committed = self._client, reading.operation.is_read_committed

@@ -21,8 +21,7 @@ class Operation:
     owner: set if it is a step of another operation. It is then not recorded, and `owner` gets its result.
     """
 
-    __slots__ = (
-        "absences", "data", "f", "in_doubt", "is_open", "key", "lookups", "owner", "refusal", "timer", "value")
+    __slots__ = ("absences", "data", "f", "in_doubt", "is_open", "key", "lookups", "owner", "refusal", "timer", "value")
 
     def __init__(self, data: dict[str, Any]) -> None:
         self.data = data

@@ -101,7 +101,8 @@ class Producer:
             self._ask_producer_id(operation, batch)
         else:
             self._client.with_leader(
-                operation, operation.data["topic"], operation.data["partition"], self._send, operation, batch)
+                operation, operation.data["topic"], operation.data["partition"], self._send, operation, batch
+            )
 
     # --- the producer id ------------------------------------------------------------------------------------------
 
@@ -109,8 +110,14 @@ class Producer:
         client = self._client
         if operation.is_open:
             client.request(
-                client.any_broker(), "producer-id", InitProducerIdRequest(client.principal),
-                client.producer_config.request_timeout_us // 3, self._on_producer_id, operation, batch)
+                client.any_broker(),
+                "producer-id",
+                InitProducerIdRequest(client.principal),
+                client.producer_config.request_timeout_us // 3,
+                self._on_producer_id,
+                operation,
+                batch,
+            )
 
     def _on_producer_id(
         self, response: InitProducerIdResponse | None, operation: Operation, batch: ProducerBatch
@@ -122,7 +129,8 @@ class Producer:
             return
         if response is None or response.error is not None:
             self._client.schedule(
-                self._client.producer_config.retry_backoff_us, self._ask_producer_id, operation, batch)
+                self._client.producer_config.retry_backoff_us, self._ask_producer_id, operation, batch
+            )
             return
         self._producer_id, self._producer_epoch = response.producer_id, response.producer_epoch
         self._try(operation, batch)
@@ -135,8 +143,13 @@ class Producer:
         batch.in_doubt += 1
         batch.state = IN_FLIGHT
         request = ProduceRequest(
-            data["topic"], data["partition"], batch.values, data["acks"],
-            client.producer_config.request_timeout_us, client.principal)
+            data["topic"],
+            data["partition"],
+            batch.values,
+            data["acks"],
+            client.producer_config.request_timeout_us,
+            client.principal,
+        )
         if data["idempotent"]:
             request.producer_id, request.producer_epoch = self._producer_id, self._producer_epoch
             request.base_sequence = batch.sequence
@@ -183,7 +196,8 @@ class Producer:
             first = batches.all[0].answer
             assert first is not None
             self._client.complete(
-                operation, OK, {"base_offset": first.base_offset, **places}, leader_epoch=response.leader_epoch)
+                operation, OK, {"base_offset": first.base_offset, **places}, leader_epoch=response.leader_epoch
+            )
 
     def _fail(self, error: str, operation: Operation, batch: ProducerBatch) -> None:
         """Handle a failed attempt: queue the batch for a retry, or fail the operation."""

@@ -136,9 +136,10 @@ class DiskFaults:
         """
         name, _, topic_id = log.partition("/")
         hosting = {
-            broker: partition for broker, server in self.running_brokers().items()
-            if (partition := server.replica_manager.partitions.get(name)) is not None
-            and partition.topic_id == topic_id}
+            broker: partition
+            for broker, server in self.running_brokers().items()
+            if (partition := server.replica_manager.partitions.get(name)) is not None and partition.topic_id == topic_id
+        }
         if not hosting and any(topic_id not in broker.image.topic_names for broker in self.running_brokers().values()):
             return None
         leader = max((each for each in hosting.values() if each.role == LEADER), key=_epoch, default=None)

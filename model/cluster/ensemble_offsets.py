@@ -55,8 +55,11 @@ def _observe_offset(node: Node, change: CreateTxn | SetDataTxn, transaction: Tra
     group, place = found
     name = partition_name(place)
     value = {
-        "store": "zookeeper", "session": transaction.session_id, "offsets": {name: int(change.data)},
-        "zxid": transaction.zxid}
+        "store": "zookeeper",
+        "session": transaction.session_id,
+        "offsets": {name: int(change.data)},
+        "zxid": transaction.zxid,
+    }
     node.observe("offset-commit-accepted", key=group, value=value)
 
 
@@ -65,6 +68,9 @@ def _observe_owner(node: Node, path: str, owner: str | None, transaction: Transa
     if found is not None:
         group, place = found
         value = {
-            "partition": partition_name(place), "owner": owner, "session": transaction.session_id,
-            "zxid": transaction.zxid}
+            "partition": partition_name(place),
+            "owner": owner,
+            "session": transaction.session_id,
+            "zxid": transaction.zxid,
+        }
         node.observe("partition-owned", key=group, value=value)

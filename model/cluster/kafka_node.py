@@ -28,8 +28,15 @@ class KafkaNode(Node):
     """
 
     def __init__(
-        self, node_id: int, simulation: Simulation, network: Network, config: KafkaConfig, composer: Composer,
-        controllers: Sequence[int], is_controller: bool, is_broker: bool,
+        self,
+        node_id: int,
+        simulation: Simulation,
+        network: Network,
+        config: KafkaConfig,
+        composer: Composer,
+        controllers: Sequence[int],
+        is_controller: bool,
+        is_broker: bool,
     ) -> None:
         roles = [role for role, has in (("broker", is_broker), ("controller", is_controller)) if has]
         super().__init__(node_id, f"{'+'.join(roles)} {node_id}", simulation, network)
@@ -45,13 +52,11 @@ class KafkaNode(Node):
 
     def on_start(self) -> None:
         """Build the components from disk and start them."""
-        raft = self.raft = self.composer(RaftReplica)(
-            self, self.config, tuple(self.controllers), self._membership())
+        raft = self.raft = self.composer(RaftReplica)(self, self.config, tuple(self.controllers), self._membership())
         if self.is_controller:
             self.controller = self.composer(QuorumController)(self, self.config, raft, self.composer)
         if self.is_broker:
-            self.broker = self.composer(BrokerServer)(
-                self, self.config, self.composer, raft, self._on_broker_ended)
+            self.broker = self.composer(BrokerServer)(self, self.config, self.composer, raft, self._on_broker_ended)
         self.add_components(raft)
         raft.start()
         if self.controller is not None:
@@ -133,7 +138,9 @@ class KafkaNode(Node):
     def describe(self) -> dict[str, Any]:
         """The node's state as plain data."""
         state: dict[str, Any] = {
-            "name": self.name, "running": self.running, "paused": self.paused,
+            "name": self.name,
+            "running": self.running,
+            "paused": self.paused,
             "roles": [role for role, has in (("controller", self.is_controller), ("broker", self.is_broker)) if has],
         }
         for name in ("raft", "controller", "broker"):

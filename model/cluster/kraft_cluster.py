@@ -19,14 +19,27 @@ class KRaftCluster(SimulatedCluster):
     """Controllers that form a quorum, and brokers; or nodes that are both."""
 
     ABSENT_OBSERVATIONS = (
-        *(name for name in OBSERVATIONS if name.startswith(("zk-", "migration-"))), "raft-voters",
-        "controller-ready", "control-request", "broker-list", "controlled-shutdown", "broker-registered",
-        "partition-owned", "leader-seen", "stale-request",
+        *(name for name in OBSERVATIONS if name.startswith(("zk-", "migration-"))),
+        "raft-voters",
+        "controller-ready",
+        "control-request",
+        "broker-list",
+        "controlled-shutdown",
+        "broker-registered",
+        "partition-owned",
+        "leader-seen",
+        "stale-request",
     )
 
     def __init__(
-        self, seed: int, shape: Shape, config: KafkaConfig, client_config: ClientConfig, physics: Physics,
-        composer: Composer, recorder: Recorder,
+        self,
+        seed: int,
+        shape: Shape,
+        config: KafkaConfig,
+        client_config: ClientConfig,
+        physics: Physics,
+        composer: Composer,
+        recorder: Recorder,
     ) -> None:
         super().__init__(seed, shape, config, client_config, physics, recorder)
         self.controllers = shape.controller_ids()
@@ -37,8 +50,14 @@ class KRaftCluster(SimulatedCluster):
         self._configured: Sequence[int] = list(self.controllers) if config.quorum_dynamic else self.controllers
         self.nodes: dict[int, KafkaNode] = {
             node_id: KafkaNode(
-                node_id, self.simulation, self.network, config, composer, self._configured,
-                node_id in self.controllers, node_id in self.brokers,
+                node_id,
+                self.simulation,
+                self.network,
+                config,
+                composer,
+                self._configured,
+                node_id in self.controllers,
+                node_id in self.brokers,
             )
             for node_id in sorted({*self.controllers, *self.brokers})
         }
@@ -55,7 +74,8 @@ class KRaftCluster(SimulatedCluster):
 
     def make_broker(self, node_id: int) -> KafkaNode:
         self.nodes[node_id] = KafkaNode(
-            node_id, self.simulation, self.network, self.config, self._composer, self._configured, False, True)
+            node_id, self.simulation, self.network, self.config, self._composer, self._configured, False, True
+        )
         return self.nodes[node_id]
 
     def header(self) -> dict[str, Any]:
@@ -78,7 +98,8 @@ class KRaftCluster(SimulatedCluster):
         self._configured.append(node_id)
         self.controllers = tuple(self._configured)
         self.servers[node_id] = self.nodes[node_id] = KafkaNode(
-            node_id, self.simulation, self.network, self.config, self._composer, self._configured, True, False)
+            node_id, self.simulation, self.network, self.config, self._composer, self._configured, True, False
+        )
         self.node(node_id).start()
         return node_id
 
@@ -90,7 +111,8 @@ class KRaftCluster(SimulatedCluster):
 
     def is_found(self, node_id: int) -> bool:
         return self.nodes[node_id].address == next(
-            (voter.address for voter in self._voter_set() if voter.node_id == node_id), None)
+            (voter.address for voter in self._voter_set() if voter.node_id == node_id), None
+        )
 
     def _voter_set(self) -> VoterSet:
         """Return the voter set of the newest leader, else of the node with the highest epoch; empty if static."""
@@ -129,8 +151,11 @@ class KRaftCluster(SimulatedCluster):
             if why is not None:
                 return why
             voters = self.voters()
-            left = [voter for voter, directory in voters.items()
-                    if voter != node_id and directory == self.directory_of(voter)]
+            left = [
+                voter
+                for voter, directory in voters.items()
+                if voter != node_id and directory == self.directory_of(voter)
+            ]
             if voters and log is None and 2 * len(left) <= len(voters):
                 return f"without the voter {node_id} no majority would be left, and nobody could replace it"
         return super().last_copy_on(node_id, log)
@@ -145,9 +170,16 @@ def last_metadata_on(cluster: SimulatedCluster, nodes: dict[int, KafkaNode], nod
     leading = [nodes[other].raft for other in cluster.controllers if other != node_id]
     leader = next((raft for raft in leading if raft is not None and raft.is_leader), None)
     own = nodes[node_id].disk.log(LOG_FILE)
-    if leader is None or any(
-        raft is None or raft.epoch != leader.epoch or raft.leader_id != leader.node_id
-        or raft.log.synced_end_offset < own.end_offset for raft in leading
-    ) or cluster.is_damaged_on_others(node_id, LOG_FILE, cluster.controllers):
+    if (
+        leader is None
+        or any(
+            raft is None
+            or raft.epoch != leader.epoch
+            or raft.leader_id != leader.node_id
+            or raft.log.synced_end_offset < own.end_offset
+            for raft in leading
+        )
+        or cluster.is_damaged_on_others(node_id, LOG_FILE, cluster.controllers)
+    ):
         return f"node {node_id} leads the quorum or may have the last copy of its metadata"
     return None

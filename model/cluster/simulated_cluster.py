@@ -40,7 +40,12 @@ class SimulatedCluster(DiskFaults):
     ABSENT_OBSERVATIONS: tuple[str, ...] = ()
 
     def __init__(
-        self, seed: int, shape: Shape, config: KafkaConfig, client_config: ClientConfig, physics: Physics,
+        self,
+        seed: int,
+        shape: Shape,
+        config: KafkaConfig,
+        client_config: ClientConfig,
+        physics: Physics,
         recorder: Recorder,
     ) -> None:
         self.shape = shape
@@ -54,15 +59,24 @@ class SimulatedCluster(DiskFaults):
         self.servers: dict[int, Any] = {}
         self._operators: ClientNode | None = None
         self.clients: list[ClientNode] = [
-            self.make_client(index, node_id, client_config) for index, node_id in enumerate(self.client_ids)]
+            self.make_client(index, node_id, client_config) for index, node_id in enumerate(self.client_ids)
+        ]
         for client in self.clients:
             client.administrator = config.administrator
 
     def make_client(self, index: int, node_id: int, client_config: ClientConfig) -> ClientNode:
         """Create a client; its index is its first process id."""
         return ClientNode(
-            node_id, f"client {index}", self.simulation, self.network, index, client_config, self.brokers,
-            self.recorder, self.shape.clients)
+            node_id,
+            f"client {index}",
+            self.simulation,
+            self.network,
+            index,
+            client_config,
+            self.brokers,
+            self.recorder,
+            self.shape.clients,
+        )
 
     # --- time -----------------------------------------------------------------------------------------------------
 
@@ -259,8 +273,16 @@ class SimulatedCluster(DiskFaults):
         if self._operators is None:
             node_id = max(self.network.nodes) + 1
             self._operators = ClientNode(
-                node_id, "operators", self.simulation, self.network, OPERATORS_PROCESS, self.clients[0].config,
-                self.brokers, self.recorder, 1)
+                node_id,
+                "operators",
+                self.simulation,
+                self.network,
+                OPERATORS_PROCESS,
+                self.clients[0].config,
+                self.brokers,
+                self.recorder,
+                1,
+            )
             self._operators.administrator = self.config.administrator
             self._operators.start()
         self._operators.do({**operation, "at_us": self.now_us})
@@ -290,8 +312,7 @@ class SimulatedCluster(DiskFaults):
     def leaders_of(self, partition: str) -> list[int]:
         """Return the brokers that believe they lead the partition."""
         return [
-            node_id for node_id, broker in self.running_brokers().items()
-            if broker.replica_manager.is_leader(partition)
+            node_id for node_id, broker in self.running_brokers().items() if broker.replica_manager.is_leader(partition)
         ]
 
     def replicas_of(self, partition: str) -> list[int]:
@@ -330,8 +351,9 @@ class SimulatedCluster(DiskFaults):
     @classmethod
     def observations(cls) -> list[str]:
         """Return the observations that this mode can record (see `fencepost.histories.vocabulary`)."""
-        return sorted(name for name in OBSERVATIONS
-                      if name not in cls.ABSENT_OBSERVATIONS and not name.startswith("app-"))
+        return sorted(
+            name for name in OBSERVATIONS if name not in cls.ABSENT_OBSERVATIONS and not name.startswith("app-")
+        )
 
     def header(self) -> dict[str, Any]:
         """Return the facts about the cluster that checkers read from the history's header."""

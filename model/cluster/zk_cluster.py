@@ -26,12 +26,24 @@ class ZkCluster(SimulatedCluster):
 
     ABSENT_OBSERVATIONS = (
         *(name for name in OBSERVATIONS if name.startswith(("raft-", "migration-"))),
-        "broker-registration", "broker-heartbeat", "broker-changed", "leader-seen", "stale-request",
+        "broker-registration",
+        "broker-heartbeat",
+        "broker-changed",
+        "leader-seen",
+        "stale-request",
     )
 
     def __init__(
-        self, seed: int, shape: Shape, config: KafkaConfig, client_config: ClientConfig, zookeeper: ZooKeeperConfig,
-        consumer_config: OldConsumerConfig, physics: Physics, composer: Composer, recorder: Recorder,
+        self,
+        seed: int,
+        shape: Shape,
+        config: KafkaConfig,
+        client_config: ClientConfig,
+        zookeeper: ZooKeeperConfig,
+        consumer_config: OldConsumerConfig,
+        physics: Physics,
+        composer: Composer,
+        recorder: Recorder,
     ) -> None:
         self._zookeeper = zookeeper
         self._consumer_config = consumer_config
@@ -61,20 +73,33 @@ class ZkCluster(SimulatedCluster):
         if not self._consumer_config.is_used:
             return super().make_client(index, node_id, client_config)
         return ZkClientNode(
-            node_id, f"client {index}", self.simulation, self.network, index, client_config, self._consumer_config,
-            self._zookeeper, self.shape.zookeeper_ids(), self.recorder, self.shape.clients)
+            node_id,
+            f"client {index}",
+            self.simulation,
+            self.network,
+            index,
+            client_config,
+            self._consumer_config,
+            self._zookeeper,
+            self.shape.zookeeper_ids(),
+            self.recorder,
+            self.shape.clients,
+        )
 
     def make_broker(self, node_id: int) -> Node:
         self.nodes[node_id] = ZkKafkaNode(
-            node_id, self.simulation, self.network, self.config, self._zookeeper, self._composer, self.zookeepers)
+            node_id, self.simulation, self.network, self.config, self._zookeeper, self._composer, self.zookeepers
+        )
         return self.nodes[node_id]
 
     def roles(self) -> dict[str, list[int]]:
         """Return the nodes that believe they are `active-controller` and `zookeeper-leader`."""
         return {
             "active-controller": [
-                node.node_id for node in self.nodes.values()
-                if node.controller is not None and node.controller.is_active],
+                node.node_id
+                for node in self.nodes.values()
+                if node.controller is not None and node.controller.is_active
+            ],
             "zookeeper-leader": [server.node_id for server in self.ensemble.values() if server.is_leading],
         }
 
@@ -104,9 +129,13 @@ class ZkCluster(SimulatedCluster):
             last_zxid = own.entries[-1].zxid if own.entries else 0
             others = [server for server in self.ensemble.values() if server.node_id != node_id]
             epochs = {server.established_epoch: None for server in others}
-            if len(epochs) != 1 or None in epochs or not any(server.is_leading for server in others) or any(
-                server.peer is None or server.peer.storage.synced_zxid < last_zxid for server in others
-            ) or self.is_damaged_on_others(node_id, LOG_FILE, self.ensemble):
+            if (
+                len(epochs) != 1
+                or None in epochs
+                or not any(server.is_leading for server in others)
+                or any(server.peer is None or server.peer.storage.synced_zxid < last_zxid for server in others)
+                or self.is_damaged_on_others(node_id, LOG_FILE, self.ensemble)
+            ):
                 return f"server {node_id} leads the ensemble or may have the last copy of its transactions"
         return super().last_copy_on(node_id, log)
 

@@ -23,8 +23,14 @@ class ZkKafkaNode(Node):
     """One process. broker, controller: its components; None while it is stopped."""
 
     def __init__(
-        self, node_id: int, simulation: Simulation, network: Network, config: KafkaConfig, zookeeper: ZooKeeperConfig,
-        composer: Composer, servers: tuple[int, ...],
+        self,
+        node_id: int,
+        simulation: Simulation,
+        network: Network,
+        config: KafkaConfig,
+        zookeeper: ZooKeeperConfig,
+        composer: Composer,
+        servers: tuple[int, ...],
     ) -> None:
         super().__init__(node_id, f"broker {node_id}", simulation, network)
         self.config = config
@@ -73,8 +79,7 @@ class ZkKafkaNode(Node):
 
     def describe(self) -> dict[str, Any]:
         """The node's state as plain data."""
-        state: dict[str, Any] = {
-            "name": self.name, "running": self.running, "paused": self.paused, "roles": ["broker"]}
+        state: dict[str, Any] = {"name": self.name, "running": self.running, "paused": self.paused, "roles": ["broker"]}
         if self.broker is not None:
             state["broker"] = self.broker.describe()
             state["controller"] = self.broker.controller.describe()

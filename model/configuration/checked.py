@@ -44,16 +44,23 @@ _ALWAYS_MODELLED = (*_AUTHORIZER_PROPERTIES, "eligible.leader.replicas.enable", 
 _VARIABLE = re.compile(r"\$\{([^}:]*):[^}]*\}")
 #: The periods of loops. Kafka accepts 0 for them, but then the simulation's clock would never advance.
 _LOOP_PERIODS = (
-    "log.flush.scheduler.interval.ms", "replica.fetch.wait.max.ms", "replica.high.watermark.checkpoint.interval.ms",
-    "replica.lag.time.max.ms")
+    "log.flush.scheduler.interval.ms",
+    "replica.fetch.wait.max.ms",
+    "replica.high.watermark.checkpoint.interval.ms",
+    "replica.lag.time.max.ms",
+)
 #: scope -> settings of durability that are often put there by mistake -> where they belong.
 _BELONGS = {
     "broker": {
         **{name: f"it is a property of topics, and theirs is {own}" for name, own in TOPIC_PROPERTIES.items()},
         **dict.fromkeys(("acks", "enable.idempotence"), "set it in the producers"),
-        "replication.factor": "theirs is default.replication.factor"},
-    **{scope: dict.fromkeys((*TOPIC_PROPERTIES, "default.replication.factor"), "set it on the topic or in the cluster")
-       for scope in ("producer", "consumer")}}
+        "replication.factor": "theirs is default.replication.factor",
+    },
+    **{
+        scope: dict.fromkeys((*TOPIC_PROPERTIES, "default.replication.factor"), "set it on the topic or in the cluster")
+        for scope in ("producer", "consumer")
+    },
+}
 _LITERAL_VARIABLE = "Kafka reads ${...} as plain text unless config.providers names its provider"
 
 
@@ -168,7 +175,10 @@ def _classify(properties: Iterable[Property], take: Callable[[GivenProperties, P
 def _modelled_names(scope: str) -> Iterable[str]:
     """Return the names that the model uses in this scope."""
     names: dict[str, Iterable[str]] = {
-        "broker": server_fields(), "topic": TOPIC_PROPERTIES, OLD_CONSUMER: old_consumer_fields()}
+        "broker": server_fields(),
+        "topic": TOPIC_PROPERTIES,
+        OLD_CONSUMER: old_consumer_fields(),
+    }
     return names.get(scope, client_fields())
 
 
@@ -203,12 +213,16 @@ def _take_from_file(given: GivenProperties, item: Property, scope: str, release:
         given.not_modelled.append(item.name)
     elif is_resolved and is_modelled:
         given.not_modelled.append(item.name)
-        given.remarks.append(f"{item.origin}: {item.name}: its value is not in the file, so the run uses Kafka's "
-                             "default; use --env-file to give the variable a value")
+        given.remarks.append(
+            f"{item.origin}: {item.name}: its value is not in the file, so the run uses Kafka's "
+            "default; use --env-file to give the variable a value"
+        )
     elif is_too_low:
         given.not_modelled.append(item.name)
-        given.remarks.append(f"{item.origin}: {shown(item)}: Kafka accepts this, but the model cannot run it; the run "
-                             "uses Kafka's default")
+        given.remarks.append(
+            f"{item.origin}: {shown(item)}: Kafka accepts this, but the model cannot run it; the run "
+            "uses Kafka's default"
+        )
     elif is_modelled:
         check_value(item)
         given.modelled[item.name] = _authorizer(given, item) if item.name == _AUTHORIZER else item.value
@@ -221,8 +235,9 @@ def _take_from_file(given: GivenProperties, item: Property, scope: str, release:
             line = f"{item.origin}: {item.name}: Kafka ignores this name; did you mean {meant}?"
             given.remarks.append(NoEffect(line) if meant in modelled_fields() else line)
         elif item.name in _BELONGS.get(scope, {}):
-            given.remarks.append(NoEffect(
-                f"{item.origin}: {item.name}: {scope}s ignore this name; {_BELONGS[scope][item.name]}"))
+            given.remarks.append(
+                NoEffect(f"{item.origin}: {item.name}: {scope}s ignore this name; {_BELONGS[scope][item.name]}")
+            )
         elif scope == "broker" and item.name in known_names("topic"):
             given.remarks.append(f"{item.origin}: {item.name}: brokers ignore this name; it is a property of topics")
 
@@ -247,16 +262,20 @@ def _authorizer(given: GivenProperties, item: Property) -> str:
         return item.value
     if item.value in ACL_AUTHORIZERS:
         return STANDARD_AUTHORIZER
-    given.remarks.append(f"{item.origin}: {item.name}={item.value}: this plug-in is not modelled; "
-                         "the run has no authorisation")
+    given.remarks.append(
+        f"{item.origin}: {item.name}={item.value}: this plug-in is not modelled; the run has no authorisation"
+    )
     return ""
 
 
 def _warn_dropped(given: GivenProperties, scope: str, release: str) -> None:
     """Add one warning for all names that this release has dropped."""
     known = definitions(scope, release)
-    names = [f"{name} (dropped in {dropped_names(scope)[name]})" for name in given.items
-            if name in dropped_names(scope) and name not in known and name not in given.modelled]
+    names = [
+        f"{name} (dropped in {dropped_names(scope)[name]})"
+        for name in given.items
+        if name in dropped_names(scope) and name not in known and name not in given.modelled
+    ]
     if names:
         given.remarks.append(f"{given.source}: Kafka {release} ignores {', '.join(names)}")
 

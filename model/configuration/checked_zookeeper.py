@@ -16,14 +16,33 @@ from fencepost.model.configuration.properties_file import Property, PropertyErro
 from fencepost.model.configuration.values import check_flag, check_number, refused, whole_number
 
 _FLAGS = (
-    "localSessionsEnabled", "localSessionsUpgradingEnabled", "quorumListenOnAllIPs", "syncEnabled", "standaloneEnabled",
-    "reconfigEnabled", "sslQuorum", "portUnification", "sslQuorumReloadCertFiles", "multiAddress.enabled",
-    "multiAddress.reachabilityCheckEnabled", "quorum.auth.enableSasl", "quorum.auth.serverRequireSasl",
-    "quorum.auth.learnerRequireSasl", "jvm.pause.monitor", "admin.enableServer",
+    "localSessionsEnabled",
+    "localSessionsUpgradingEnabled",
+    "quorumListenOnAllIPs",
+    "syncEnabled",
+    "standaloneEnabled",
+    "reconfigEnabled",
+    "sslQuorum",
+    "portUnification",
+    "sslQuorumReloadCertFiles",
+    "multiAddress.enabled",
+    "multiAddress.reachabilityCheckEnabled",
+    "quorum.auth.enableSasl",
+    "quorum.auth.serverRequireSasl",
+    "quorum.auth.learnerRequireSasl",
+    "jvm.pause.monitor",
+    "admin.enableServer",
 )
 _NUMBERS = (
-    "clientPort", "secureClientPort", "observerMasterPort", "clientPortListenBacklog", "maxClientCnxns",
-    "connectToLearnerMasterLimit", "autopurge.snapRetainCount", "autopurge.purgeInterval", "quorum.cnxn.threads.size",
+    "clientPort",
+    "secureClientPort",
+    "observerMasterPort",
+    "clientPortListenBacklog",
+    "maxClientCnxns",
+    "connectToLearnerMasterLimit",
+    "autopurge.snapRetainCount",
+    "autopurge.purgeInterval",
+    "quorum.cnxn.threads.size",
     "admin.serverPort",
 )
 #: The properties with a fixed set of values. ZooKeeper has only one election algorithm left.
@@ -34,7 +53,8 @@ _QUORUM_NAMES = re.compile(r"(group|weight|authProvider|metricsProvider)\..+", r
 _HOST = r"(?:\[[0-9A-Fa-f:.%\w]+\]|[^:\[\]|;]+)"
 _ADDRESS = re.compile(
     rf"{_HOST}:\d+:\d+(?:\|{_HOST}:\d+:\d+)*(?::(?P<role>participant|observer))?(?:;(?:{_HOST}:)?\d+)?",
-    re.ASCII | re.IGNORECASE)
+    re.ASCII | re.IGNORECASE,
+)
 
 
 @dataclass(slots=True)
@@ -75,8 +95,11 @@ def read_zookeeper_properties(
         errors.append(f"{source}: observers need more than one voting server")
     alone = items["standaloneEnabled"].value.lower() != "false" if "standaloneEnabled" in items else True
     if len(voters) > alone and not typed:
-        errors += [f"{source}: {name}: missing; ZooKeeper does not start an ensemble without it"
-                  for name in ("initLimit", "syncLimit") if name not in items]
+        errors += [
+            f"{source}: {name}: missing; ZooKeeper does not start an ensemble without it"
+            for name in ("initLimit", "syncLimit")
+            if name not in items
+        ]
     if errors:
         raise PropertyError(*errors)
     given.servers = len(voters) or None
@@ -107,7 +130,8 @@ def _take(given: GivenZooKeeper, item: Property, voters: set[int], typed: bool) 
         by_letters = {name.lower(): name for name in known}
         for meant in get_close_matches(item.name.lower(), by_letters, n=1, cutoff=0.85):
             given.remarks.append(
-                f"{item.origin}: {item.name}: ZooKeeper ignores this name; did you mean {by_letters[meant]}?")
+                f"{item.origin}: {item.name}: ZooKeeper ignores this name; did you mean {by_letters[meant]}?"
+            )
     given.not_modelled.append(item.name)
 
 

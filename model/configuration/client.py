@@ -31,8 +31,10 @@ def read_client_file(properties: Iterable[Property], scope: str, release: str) -
         raise PropertyError(*given.errors)
     for name in assignor_names(given.modelled.get(_STRATEGY, "")):
         if name not in CLIENT_ASSIGNORS:
-            given.remarks.append(f"{given.items[_STRATEGY].origin}: {_STRATEGY}: the assignor {name} is not modelled; "
-                                 "the run assigns ranges in its place")
+            given.remarks.append(
+                f"{given.items[_STRATEGY].origin}: {_STRATEGY}: the assignor {name} is not modelled; "
+                "the run assigns ranges in its place"
+            )
     if scope == "producer" and "acks" not in given.modelled:
         # Make the default explicit. Otherwise the workload would also send with acks=0 and acks=1.
         default = Property("acks", definitions(scope, release)["acks"].default, KAFKA_DEFAULT_ORIGIN)
@@ -43,9 +45,13 @@ def read_client_file(properties: Iterable[Property], scope: str, release: str) -
 def _producer(settings: Settings) -> Refusals:
     """Check like ProducerConfig. A conflicting setting turns idempotence off, unless it was required explicitly."""
     conflicts = [
-        (name, f"must be {wanted} for an idempotent producer") for name, wanted, is_conflict in (
+        (name, f"must be {wanted} for an idempotent producer")
+        for name, wanted, is_conflict in (
             ("acks", "all", settings.text("acks").lower() not in ("all", "-1")),
-            ("retries", "at least 1", settings.number("retries") == 0)) if is_conflict]
+            ("retries", "at least 1", settings.number("retries") == 0),
+        )
+        if is_conflict
+    ]
     is_explicit, is_on = settings.is_given(_IDEMPOTENCE), settings.flag(_IDEMPOTENCE)
     if is_explicit and is_on:
         yield from conflicts
@@ -71,5 +77,7 @@ def _consumer(settings: Settings) -> Refusals:
         yield "group.remote.assignor", "needs group.protocol=consumer"
     heartbeat, session = settings.number("heartbeat.interval.ms"), settings.number("session.timeout.ms")
     if heartbeat is not None and session is not None and heartbeat >= session:
-        yield "heartbeat.interval.ms" if settings.is_given("heartbeat.interval.ms") else "session.timeout.ms", (
-            f"heartbeat.interval.ms ({heartbeat}) must be less than session.timeout.ms ({session})")
+        yield (
+            "heartbeat.interval.ms" if settings.is_given("heartbeat.interval.ms") else "session.timeout.ms",
+            (f"heartbeat.interval.ms ({heartbeat}) must be less than session.timeout.ms ({session})"),
+        )

@@ -92,8 +92,12 @@ class EffectiveConfig:
 
 
 def effective_config(
-    profile: str, given: Mapping[str, str], brokers: int, consumer: Mapping[str, str] = NOTHING_GIVEN,
-    zookeeper: Mapping[str, str] = NOTHING_GIVEN, producers: Mapping[str, str] = NOTHING_GIVEN,
+    profile: str,
+    given: Mapping[str, str],
+    brokers: int,
+    consumer: Mapping[str, str] = NOTHING_GIVEN,
+    zookeeper: Mapping[str, str] = NOTHING_GIVEN,
+    producers: Mapping[str, str] = NOTHING_GIVEN,
     consumers: Mapping[str, str] = NOTHING_GIVEN,
 ) -> EffectiveConfig:
     """Return the configuration of a run. All mappings hold modelled properties only.
@@ -124,12 +128,15 @@ def effective_config(
     old, ensemble = _old_consumer(profile, consumer), _ensemble_values(profile, zookeeper)
     if profile == SHORTENED:
         for part, held in (
-            (modelled_fields(), values), (client_fields(), producing), (old_consumer_fields(), old),
+            (modelled_fields(), values),
+            (client_fields(), producing),
+            (old_consumer_fields(), old),
             (zookeeper_fields(), ensemble),
         ):
             held.update({name: _shortened(item, held[name]) for name, item in part.items()})
     return EffectiveConfig(
-        KafkaConfig(**_field_values(KafkaConfig, values)), ClientConfig(**_field_values(ClientConfig, values)),
+        KafkaConfig(**_field_values(KafkaConfig, values)),
+        ClientConfig(**_field_values(ClientConfig, values)),
         ClientConfig(**_field_values(ClientConfig, producing)),
         ZooKeeperConfig(**_field_values(ZooKeeperConfig, ensemble)),
         OldConsumerConfig(**_field_values(OldConsumerConfig, old)),
@@ -146,8 +153,7 @@ def property_text(name: str, value: Any) -> str:
 
 def _defaults(profile: str, names: "Mapping[str, Field[Any]]") -> dict[str, Any]:
     """Return the profile's value for each property."""
-    return {
-        name: item.metadata["campaign"] if profile == "campaign" else item.default for name, item in names.items()}
+    return {name: item.metadata["campaign"] if profile == "campaign" else item.default for name, item in names.items()}
 
 
 def _client_values(profile: str, values: Mapping[str, Any], given: Mapping[str, str]) -> dict[str, Any]:
@@ -166,8 +172,10 @@ def _producer_values(profile: str, values: Mapping[str, Any], given: Mapping[str
     for name, forbids in (("acks", taken["acks"] != "all"), ("retries", taken["retries"] == 0)):
         if forbids and taken["enable.idempotence"]:
             if "enable.idempotence" in given:
-                raise PropertyError(f"{name}={given[name]}: an idempotent producer needs another value; "
-                                    "change it, or remove enable.idempotence=true")
+                raise PropertyError(
+                    f"{name}={given[name]}: an idempotent producer needs another value; "
+                    "change it, or remove enable.idempotence=true"
+                )
             taken["enable.idempotence"] = False
     low, high = "request.timeout.ms", "delivery.timeout.ms"
     if taken[low] > taken[high]:
@@ -185,14 +193,14 @@ def _shortened(item: "Field[Any]", value: Any) -> Any:
     return value // SHORTENED_BY
 
 
-def _check_brokers(
-    values: Mapping[str, Any], given: Mapping[str, str], brokers: int, names: tuple[str, ...]
-) -> None:
+def _check_brokers(values: Mapping[str, Any], given: Mapping[str, str], brokers: int, names: tuple[str, ...]) -> None:
     """Reject values that need more brokers than the cluster has."""
     for name in names:
         if name in given and values[name] > brokers:
-            raise PropertyError(f"{name}={given[name]}: must be a whole number from 1 to {brokers}, the number of "
-                                "brokers; use --brokers for more")
+            raise PropertyError(
+                f"{name}={given[name]}: must be a whole number from 1 to {brokers}, the number of "
+                "brokers; use --brokers for more"
+            )
 
 
 def _fit_to_brokers(values: dict[str, Any], given: Mapping[str, str], brokers: int) -> None:
@@ -228,7 +236,8 @@ def _contradiction(
     source = "" if other in given else f", from the {profile} profile; set both"
     return PropertyError(
         f"{first}={property_text(first, values[first])}: must be {relation} {other} "
-        f"({property_text(other, values[other])}{source})")
+        f"({property_text(other, values[other])}{source})"
+    )
 
 
 def _old_consumer(profile: str, given: Mapping[str, str]) -> dict[str, Any]:
@@ -243,8 +252,10 @@ def _old_consumer(profile: str, given: Mapping[str, str]) -> dict[str, Any]:
         raise PropertyError(f"{_FENCING}=true: this needs offsets.storage=zookeeper")
     for name in given:
         if not in_zookeeper and not dual and values[name] != old_consumer_fields()[name].default:
-            raise PropertyError(f"{name}={given[name]}: this needs offsets.storage=zookeeper or "
-                                "dual.commit.enabled=true; consumers since Kafka 0.9 have no such property")
+            raise PropertyError(
+                f"{name}={given[name]}: this needs offsets.storage=zookeeper or "
+                "dual.commit.enabled=true; consumers since Kafka 0.9 have no such property"
+            )
     return values
 
 
@@ -260,14 +271,16 @@ def _ensemble_values(profile: str, given: Mapping[str, str]) -> dict[str, Any]:
         bounds = {"min": shortest_us // 1000, "max": longest_us // 1000}
         raise PropertyError(
             f"{first}SessionTimeout={bounds[first]}: must be {other}SessionTimeout ({bounds[other[-3:]]}; "
-            f"the defaults are 2 and 20 times tickTime)")
+            f"the defaults are 2 and 20 times tickTime)"
+        )
     low, high = _NOTIFICATIONS
     if values[low] > values[high]:
         first, second = (low, high) if low in given else (high, low)
         relation = "at most" if first == low else "at least"
         raise PropertyError(
             f"{first}={field_text(zookeeper_fields()[first], values[first])}: must be {relation} {second} "
-            f"({field_text(zookeeper_fields()[second], values[second])})")
+            f"({field_text(zookeeper_fields()[second], values[second])})"
+        )
     return values
 
 

@@ -17,27 +17,57 @@ from fencepost.model.configuration.properties_file import Property, PropertyErro
 BITNAMI, WURSTMEISTER, DEBEZIUM = "Bitnami", "wurstmeister", "Debezium"
 #: The relevant values in Kafka's config/server.properties that differ from the defaults.
 EXAMPLE_FILE = {
-    "offsets.topic.replication.factor": "1", "transaction.state.log.replication.factor": "1",
-    "transaction.state.log.min.isr": "1"}
+    "offsets.topic.replication.factor": "1",
+    "transaction.state.log.replication.factor": "1",
+    "transaction.state.log.min.isr": "1",
+}
 _LINE = re.compile(r"(?:export\s+)?([A-Za-z_][A-Za-z0-9_.-]*)\s*(?:=(.*))?", re.ASCII)
 #: Variables for the images and Kafka's start scripts. They are not properties.
 _IMAGE_VARIABLES = re.compile(
     r"KAFKA_(VERSION|OPTS|HOME|.*_OPTS|.*LOG4J.*|JMX_PORT|JMX_HOSTNAME|CLASSPATH|DEBUG.*|REST_PROXY.*|ENABLE_KRAFT"
-    r"|KRAFT_CLUSTER_ID|CLUSTER_ID|CREATE_TOPICS)")
+    r"|KRAFT_CLUSTER_ID|CLUSTER_ID|CREATE_TOPICS)"
+)
 #: Names that contain an underscore, which Bitnami's image restores.
 _UNDERSCORED = (("sasl.ssl", "sasl_ssl"), ("sasl.plaintext", "sasl_plaintext"))
 #: Properties that Bitnami's image also accepts without CFG_.
-_WITHOUT_CFG = frozenset((
-    "advertised.listeners", "auto.create.topics.enable", "broker.id", "controller.quorum.voters",
-    "default.replication.factor", "delete.topic.enable", "inter.broker.listener.name", "listener.security.protocol.map",
-    "listeners", "log.dirs", "log.flush.interval.messages", "log.flush.interval.ms", "log.retention.bytes",
-    "log.retention.hours", "message.max.bytes", "node.id", "num.partitions", "offsets.topic.replication.factor",
-    "process.roles", "transaction.state.log.min.isr", "transaction.state.log.replication.factor", "zookeeper.connect"))
-_IMAGE_DEFAULTS = {BITNAMI: {**EXAMPLE_FILE, "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"},
-             WURSTMEISTER: EXAMPLE_FILE, DEBEZIUM: EXAMPLE_FILE}
+_WITHOUT_CFG = frozenset(
+    (
+        "advertised.listeners",
+        "auto.create.topics.enable",
+        "broker.id",
+        "controller.quorum.voters",
+        "default.replication.factor",
+        "delete.topic.enable",
+        "inter.broker.listener.name",
+        "listener.security.protocol.map",
+        "listeners",
+        "log.dirs",
+        "log.flush.interval.messages",
+        "log.flush.interval.ms",
+        "log.retention.bytes",
+        "log.retention.hours",
+        "message.max.bytes",
+        "node.id",
+        "num.partitions",
+        "offsets.topic.replication.factor",
+        "process.roles",
+        "transaction.state.log.min.isr",
+        "transaction.state.log.replication.factor",
+        "zookeeper.connect",
+    )
+)
+_IMAGE_DEFAULTS = {
+    BITNAMI: {**EXAMPLE_FILE, "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"},
+    WURSTMEISTER: EXAMPLE_FILE,
+    DEBEZIUM: EXAMPLE_FILE,
+}
 #: Variables of Debezium's image that have no prefix.
-_DEBEZIUM_VARIABLES = {"NODE_ID": "node.id", "BROKER_ID": "broker.id", "ZOOKEEPER_CONNECT": "zookeeper.connect",
-              "NODE_ROLE": "process.roles"}
+_DEBEZIUM_VARIABLES = {
+    "NODE_ID": "node.id",
+    "BROKER_ID": "broker.id",
+    "ZOOKEEPER_CONNECT": "zookeeper.connect",
+    "NODE_ROLE": "process.roles",
+}
 #: A value, quoted or not, followed by a comment.
 _COMMENTED = re.compile(r"""("[^"]*"|'[^']*'|[^"'#]*[^"'#\s])\s+#.*""")
 _HOST = re.compile(r"://(\[[^\]]*\]|[^:,]*):")
@@ -89,7 +119,7 @@ def kafka_properties(variables: Iterable[Property], maker: str | None = None) ->
         prefix = "KAFKA_CFG_" if item.name.startswith("KAFKA_CFG_") else "KAFKA_"
         if not item.name.startswith(prefix) or _IMAGE_VARIABLES.fullmatch(item.name):
             continue
-        name = item.name[len(prefix):].lower().replace("_", ".").replace("...", "-").replace("..", "_")
+        name = item.name[len(prefix) :].lower().replace("_", ".").replace("...", "-").replace("..", "_")
         for dotted, underscored in _UNDERSCORED:
             name = name.replace(dotted, underscored)
         if (prefix == "KAFKA_CFG_") == bitnami or (bitnami and name in _WITHOUT_CFG):

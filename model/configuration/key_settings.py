@@ -19,8 +19,11 @@ from fencepost.model.configuration.properties_file import Property
 OWN_PRODUCERS = "Fencepost's producers"
 #: The key settings, in the order in which they are printed.
 _KEY_SETTINGS = (
-    "default.replication.factor", "offsets.topic.replication.factor", "min.insync.replicas",
-    "unclean.leader.election.enable", "log.flush.interval.messages",
+    "default.replication.factor",
+    "offsets.topic.replication.factor",
+    "min.insync.replicas",
+    "unclean.leader.election.enable",
+    "log.flush.interval.messages",
 )
 
 #: mode -> the unmodelled property that this mode does model.
@@ -36,8 +39,12 @@ class Setting(NamedTuple):
 
 
 def key_settings(
-    config: EffectiveConfig, profile: str, given: Mapping[str, str], sources: Mapping[str, str],
-    topic_config: Mapping[str, str], producers: Mapping[str, str],
+    config: EffectiveConfig,
+    profile: str,
+    given: Mapping[str, str],
+    sources: Mapping[str, str],
+    topic_config: Mapping[str, str],
+    producers: Mapping[str, str],
 ) -> list[Setting]:
     """Return the key settings in a fixed order. A topic config replaces the broker property that it overrides.
 
@@ -75,19 +82,27 @@ def interaction_warnings(config: EffectiveConfig, given: Mapping[str, str], brok
     kafka, client = config.kafka, config.client
     found = []
     if kafka.offsets_topic_replication_factor > brokers and not config.consumer.is_used:
-        found.append(f"no consumer group can work: __consumer_offsets needs {kafka.offsets_topic_replication_factor} "
-                     "brokers (offsets.topic.replication.factor)")
+        found.append(
+            f"no consumer group can work: __consumer_offsets needs {kafka.offsets_topic_replication_factor} "
+            "brokers (offsets.topic.replication.factor)"
+        )
     if kafka.min_insync_replicas > kafka.default_replication_factor:
-        found.append(f"min.insync.replicas={kafka.min_insync_replicas} does not help topics that have fewer replicas; "
-                     f"default.replication.factor is {kafka.default_replication_factor}")
+        found.append(
+            f"min.insync.replicas={kafka.min_insync_replicas} does not help topics that have fewer replicas; "
+            f"default.replication.factor is {kafka.default_replication_factor}"
+        )
     if "log.flush.interval.ms" in given and kafka.log_flush_scheduler_interval_us >= NEVER:
         found.append(NoEffect("log.flush.interval.ms has no effect without log.flush.scheduler.interval.ms"))
     if not kafka.group_min_session_timeout_us <= client.session_timeout_us <= kafka.group_max_session_timeout_us:
-        found.append("no consumer can join a group: its session.timeout.ms is not between the brokers' "
-                     "group.min.session.timeout.ms and group.max.session.timeout.ms")
+        found.append(
+            "no consumer can join a group: its session.timeout.ms is not between the brokers' "
+            "group.min.session.timeout.ms and group.max.session.timeout.ms"
+        )
     if kafka.broker_session_timeout_us <= kafka.broker_heartbeat_interval_us:
-        found.append("brokers are fenced between two heartbeats: broker.session.timeout.ms is not above "
-                     "broker.heartbeat.interval.ms")
+        found.append(
+            "brokers are fenced between two heartbeats: broker.session.timeout.ms is not above "
+            "broker.heartbeat.interval.ms"
+        )
     return found
 
 
@@ -96,5 +111,8 @@ def unmodelled_risks(properties: Iterable[Property], mode: str, scope: str = "br
 
     scope: broker, producer or consumer.
     """
-    return {item.name: OF_BROKERS[item.name].effect for item in properties if scope == "broker"
-            and item.name in OF_BROKERS and item.name != _MODELLED_IN.get(mode) and is_unmodelled(item)}
+    return {
+        item.name: OF_BROKERS[item.name].effect
+        for item in properties
+        if scope == "broker" and item.name in OF_BROKERS and item.name != _MODELLED_IN.get(mode) and is_unmodelled(item)
+    }

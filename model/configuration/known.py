@@ -40,13 +40,22 @@ LOG_DIRECTORIES = "fencepost.log.directories"
 
 #: The properties that describe a node. They give the cluster its shape, and must be consistent.
 NODE_PROPERTIES = (
-    "process.roles", "node.id", "broker.id", "controller.quorum.voters", "controller.quorum.bootstrap.servers",
-    "controller.listener.names", "listeners", "zookeeper.connect",
+    "process.roles",
+    "node.id",
+    "broker.id",
+    "controller.quorum.voters",
+    "controller.quorum.bootstrap.servers",
+    "controller.listener.names",
+    "listeners",
+    "zookeeper.connect",
 )
 #: Modelled topic config -> the broker property that is its default.
 TOPIC_PROPERTIES: Mapping[str, str] = {
-    "flush.messages": "log.flush.interval.messages", "flush.ms": "log.flush.interval.ms",
-    "min.insync.replicas": "min.insync.replicas", "unclean.leader.election.enable": "unclean.leader.election.enable"}
+    "flush.messages": "log.flush.interval.messages",
+    "flush.ms": "log.flush.interval.ms",
+    "min.insync.replicas": "min.insync.replicas",
+    "unclean.leader.election.enable": "unclean.leader.election.enable",
+}
 
 #: The scope of the properties of the consumer before 0.9.
 OLD_CONSUMER = "old consumer"
@@ -121,7 +130,7 @@ def reading_release(names: Iterable[str], scope: str, least: str, version: str |
 
     version: the user's, such as "4.4.0". Without it, a name that a later release introduced selects that release.
     """
-    later = RELEASES[RELEASES.index(least):]
+    later = RELEASES[RELEASES.index(least) :]
     if (wanted := version_of(version)) is not None:
         return next((one for one in reversed(later) if tuple(map(int, one.split("."))) <= wanted), least)
     first = {next((one for one in later if name in definitions(scope, one)), least) for name in names}
@@ -131,8 +140,12 @@ def reading_release(names: Iterable[str], scope: str, least: str, version: str |
 @cache
 def kinds(name: str) -> frozenset[str]:
     """Return the types that this property has in all scopes and releases."""
-    return frozenset(definitions(scope, release)[name].kind for scope in SCOPES for release in RELEASES
-                     if name in definitions(scope, release))
+    return frozenset(
+        definitions(scope, release)[name].kind
+        for scope in SCOPES
+        for release in RELEASES
+        if name in definitions(scope, release)
+    )
 
 
 @cache
@@ -153,7 +166,7 @@ def known_names(scope: str) -> frozenset[str]:
 @cache
 def known_zookeeper_names() -> frozenset[str]:
     """Return the names that ZooKeeper knows, except numbered ones such as `server.<id>`."""
-    return frozenset(name for name, in _rows("zookeeper_property_names.tsv"))
+    return frozenset(name for (name,) in _rows("zookeeper_property_names.tsv"))
 
 
 @cache
@@ -170,7 +183,7 @@ def is_known_to_brokers(name: str) -> bool:
 def _without_listener(name: str) -> str:
     """Return the known property at the end of listener.name.<listener>[.<mechanism>].<property>, or ""."""
     if name.startswith(_LISTENER_PREFIX):
-        tail = name[len(_LISTENER_PREFIX):].partition(".")[2]
+        tail = name[len(_LISTENER_PREFIX) :].partition(".")[2]
         while tail and tail not in known_names("broker"):
             tail = tail.partition(".")[2]
         return tail
@@ -210,6 +223,9 @@ def unknown_name(item: Property, scope: str) -> str:
     known = sorted(known_names(scope) | modelled.keys())
     elsewhere = [other for other in SCOPES if other != scope and item.name in known_names(other)]
     near = nearest(item.name, known, _ALIASES)
-    hint = f"it is a property of {' and '.join(f'{other}s' for other in elsewhere)}" if elsewhere else (
-        f"did you mean {near[0]}?" if near else "remove it, or look it up in Kafka's documentation")
+    hint = (
+        f"it is a property of {' and '.join(f'{other}s' for other in elsewhere)}"
+        if elsewhere
+        else (f"did you mean {near[0]}?" if near else "remove it, or look it up in Kafka's documentation")
+    )
     return f"{item.origin}: {item.name}: Kafka has no {scope} property of that name; {hint}"

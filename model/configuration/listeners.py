@@ -48,8 +48,10 @@ def listener_refusals(settings: Settings, roles: frozenset[str]) -> Iterator[tup
                 return
             listener = Listener(match[1].upper(), match[2], int(match[3]))
             if listener.name not in protocols:
-                yield source, (f"{listener.name} has no security protocol; {_MAP} must give it one"
-                               f"{_hint(roles, controllers)}")
+                yield (
+                    source,
+                    (f"{listener.name} has no security protocol; {_MAP} must give it one{_hint(roles, controllers)}"),
+                )
                 return
             listeners[source].append(listener)
         if len(set(_names(listeners[source]))) < len(listeners[source]):
@@ -74,7 +76,10 @@ def _hint(roles: frozenset[str], controllers: list[str]) -> str:
 
 
 def _role_errors(
-    settings: Settings, roles: frozenset[str], controllers: list[str], listeners: dict[str, list[Listener]],
+    settings: Settings,
+    roles: frozenset[str],
+    controllers: list[str],
+    listeners: dict[str, list[Listener]],
     protocols: dict[str, str],
 ) -> Iterator[tuple[str, str]]:
     """Yield the errors that depend on the node's roles."""
@@ -127,10 +132,17 @@ def _inter_broker_errors(
         yield inter, f"{name} has no security protocol; {_MAP} must give it one"
         return
     if advertised is not None and name not in advertised:
-        yield (inter if settings.is_given(inter) else protocol if settings.is_given(protocol) else
-               "advertised.listeners" if settings.is_given("advertised.listeners") else "listeners",
-               f"the inter-broker listener {name} must be one of the advertised listeners "
-               f"({', '.join(advertised)}); choose it with {inter}")
+        yield (
+            inter
+            if settings.is_given(inter)
+            else protocol
+            if settings.is_given(protocol)
+            else "advertised.listeners"
+            if settings.is_given("advertised.listeners")
+            else "listeners",
+            f"the inter-broker listener {name} must be one of the advertised listeners "
+            f"({', '.join(advertised)}); choose it with {inter}",
+        )
         return
     plane = "control.plane.listener.name"
     others = {*(advertised or ())} - {name}
@@ -142,8 +154,10 @@ def _inter_broker_errors(
         source = per_listener if settings.list(per_listener) else default
         enabled = settings.list(source)
         if mechanism not in enabled:
-            yield ("sasl.mechanism.inter.broker.protocol",
-                   f"{mechanism} must be one of {source} ({', '.join(enabled)})")
+            yield (
+                "sasl.mechanism.inter.broker.protocol",
+                f"{mechanism} must be one of {source} ({', '.join(enabled)})",
+            )
 
 
 def _protocols(settings: Settings, is_kraft: bool, controllers: list[str]) -> dict[str, str]:

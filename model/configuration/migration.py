@@ -18,8 +18,7 @@ PROTOCOL_VERSION = "inter.broker.protocol.version"
 #: that Kafka's documentation requires.
 _MIGRATION, _TRANSACTIONS, _DIRECTORIES, _DOCUMENTED = (3, 4, 0), (3, 6, 1), (3, 7, 2), (3, 9, 0)
 _UPGRADE = f"set {PROTOCOL_VERSION}=3.9 and restart the brokers first"
-_OWN_ID = ("set broker.id to the id in the broker's meta.properties, and reserved.broker.max.id to at least that "
-           "number")
+_OWN_ID = "set broker.id to the id in the broker's meta.properties, and reserved.broker.max.id to at least that number"
 
 
 class Precondition(NamedTuple):
@@ -68,11 +67,20 @@ def _protocol(given: GivenProperties, node: NodeShape) -> _Found:
         return
     name = "log.dirs" if "log.dirs" in given.items else "log.dir"
     if version < _DIRECTORIES:  # KAFKA-15450
-        yield (name, True, "a broker with several log directories does not start in migration mode below protocol "
-               "version 3.7", _UPGRADE)
+        yield (
+            name,
+            True,
+            "a broker with several log directories does not start in migration mode below protocol version 3.7",
+            _UPGRADE,
+        )
     else:  # KAFKA-16431
-        yield (name, False, "in migration mode a broker stops when any log directory fails, and Kafka before 3.7 "
-               "cannot migrate with several", "repair failed directories first")
+        yield (
+            name,
+            False,
+            "in migration mode a broker stops when any log directory fails, and Kafka before 3.7 "
+            "cannot migrate with several",
+            "repair failed directories first",
+        )
 
 
 def _broker_id(given: GivenProperties, node: NodeShape) -> _Found:
@@ -81,11 +89,19 @@ def _broker_id(given: GivenProperties, node: NodeShape) -> _Found:
         name = "broker.id" if "broker.id" in given.items else "node.id"
         yield name, True, "a broker with a generated id does not start in migration mode", _OWN_ID
     elif node.zookeepers and not given.items.keys() & {"broker.id", "node.id"}:
-        yield "broker.id", False, "it is not set, and a broker with a generated id does not start in migration mode", (
-            _OWN_ID)
+        yield (
+            "broker.id",
+            False,
+            "it is not set, and a broker with a generated id does not start in migration mode",
+            (_OWN_ID),
+        )
     elif node.node_id in node.voters:
-        yield ("controller.quorum.voters", True, f"a controller has the id {node.node_id} of this broker, and they "
-               "share one range of ids", "give the controllers other ids")
+        yield (
+            "controller.quorum.voters",
+            True,
+            f"a controller has the id {node.node_id} of this broker, and they share one range of ids",
+            "give the controllers other ids",
+        )
 
 
 def _for_kraft(given: GivenProperties) -> _Found:

@@ -50,7 +50,10 @@ def _property(name: str, unit: str, default: Any, campaign: Any, low: int | None
         return value if value is None or scale is None else int(value * scale)
 
     metadata = {
-        "property": name, "unit": unit, "scale": scale, "low": low,
+        "property": name,
+        "unit": unit,
+        "scale": scale,
+        "low": low,
         "campaign": scaled(default if campaign is None else campaign),
     }
     return field(default=scaled(default), metadata=metadata)
@@ -83,7 +86,8 @@ class KafkaConfig:
     # Nothing waits for an idle controller's NoOpRecords, so the campaign profile does not shorten their interval.
     metadata_max_idle_interval_us: int = _ms("metadata.max.idle.interval.ms", 500, 500)
     metadata_log_max_record_bytes_between_snapshots: int = _number(
-        "metadata.log.max.record.bytes.between.snapshots", 20 * 1024 * 1024, 75 * BYTES_PER_RECORD, low=1)
+        "metadata.log.max.record.bytes.between.snapshots", 20 * 1024 * 1024, 75 * BYTES_PER_RECORD, low=1
+    )
     metadata_log_max_snapshot_interval_us: int = _ms("metadata.log.max.snapshot.interval.ms", 3_600_000, 360_000)
     # Brokers and the controller
     broker_heartbeat_interval_us: int = _ms("broker.heartbeat.interval.ms", 2000, 200, low=1)
@@ -158,24 +162,29 @@ class KafkaConfig:
     transaction_state_log_replication_factor: int = _number("transaction.state.log.replication.factor", 3, low=1)
     transaction_state_log_min_isr: int = _number("transaction.state.log.min.isr", 2, low=1)
     transaction_state_log_load_buffer_size: int = _number(
-        "transaction.state.log.load.buffer.size", 5_242_880, 64 * BYTES_PER_RECORD, low=1)
+        "transaction.state.log.load.buffer.size", 5_242_880, 64 * BYTES_PER_RECORD, low=1
+    )
     transaction_max_timeout_us: int = _ms("transaction.max.timeout.ms", 900_000, 90_000, low=1)
     transaction_abort_interval_us: int = _ms(
-        "transaction.abort.timed.out.transaction.cleanup.interval.ms", 10_000, 500, low=1)
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms", 10_000, 500, low=1
+    )
     transactional_id_expiration_us: int = _ms("transactional.id.expiration.ms", 604_800_000, 60_480_000, low=1)
     transaction_expiry_interval_us: int = _ms(
-        "transaction.remove.expired.transaction.cleanup.interval.ms", 3_600_000, 360_000, low=1)
+        "transaction.remove.expired.transaction.cleanup.interval.ms", 3_600_000, 360_000, low=1
+    )
     transaction_partition_verification_enable: bool = _flag("transaction.partition.verification.enable", True)
     producer_id_expiration_us: int = _ms("producer.id.expiration.ms", 86_400_000, 8_640_000, low=1)
     producer_id_expiration_check_interval_us: int = _ms(
-        "producer.id.expiration.check.interval.ms", 600_000, 60_000, low=1)
+        "producer.id.expiration.check.interval.ms", 600_000, 60_000, low=1
+    )
     add_partitions_to_txn_retry_backoff_us: int = _ms("add.partitions.to.txn.retry.backoff.ms", 20, 2, low=1)
     add_partitions_to_txn_retry_backoff_max_us: int = _ms("add.partitions.to.txn.retry.backoff.max.ms", 100, 10)
     # The epoch that only a marker may have. A producer gets a new id instead.
     max_producer_epoch: int = _number("fencepost.producer.epoch.max", 32_767, low=3)
     # Authorisation
     authorizer_class_name: str = _text(
-        "authorizer.class.name", "", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+        "authorizer.class.name", "", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+    )
     allow_everyone_if_no_acl_found: bool = _flag("allow.everyone.if.no.acl.found", False, True)
     super_users: str = _text("super.users", "User:admin")
     # CPU time, on top of network and disk time: to compute, send or apply one partition's metadata; to make one replica
@@ -310,7 +319,9 @@ class ZooKeeperConfig:
         """The shortest and the longest session timeout."""
         return (
             2 * self.tick_time_us if self.min_session_timeout_us < 0 else self.min_session_timeout_us,
-            20 * self.tick_time_us if self.max_session_timeout_us < 0 else self.max_session_timeout_us)
+            20 * self.tick_time_us if self.max_session_timeout_us < 0 else self.max_session_timeout_us,
+        )
+
     read_work_us: int = _us("fencepost.work.zookeeper.read.us")
     child_work_us: int = _us("fencepost.work.zookeeper.child.us")
     write_work_us: int = _us("fencepost.work.zookeeper.write.us")

@@ -66,8 +66,10 @@ def read_server_file(
             continue  # it would start only because it ignores a part of the file
         with contextlib.suppress(PropertyError):
             given, shape = read_as(listed, mode, release)
-            given.remarks += [f"{line} (in Kafka {followed}); Kafka {release} starts with this file"
-                              for line in refused_by_followed.lines()]
+            given.remarks += [
+                f"{line} (in Kafka {followed}); Kafka {release} starts with this file"
+                for line in refused_by_followed.lines()
+            ]
             return given, shape
     raise refused_by_followed
 
@@ -84,9 +86,15 @@ def read_as(properties: Iterable[Property], mode: str, release: str) -> tuple[Gi
         _note_dynamic_quorum(given)
     roles = frozenset(settings.list("process.roles")) if mode == "kraft" else frozenset()
     return given, NodeShape(
-        roles, _node_id(settings), len(roles) == 2 if roles else None,
-        len(voters) or _bootstrap_controllers(settings), voters, _known_text(given, "broker.rack") or None,
-        () if roles else zookeeper_servers(_known_text(given, "zookeeper.connect")), *_log_directories(given))
+        roles,
+        _node_id(settings),
+        len(roles) == 2 if roles else None,
+        len(voters) or _bootstrap_controllers(settings),
+        voters,
+        _known_text(given, "broker.rack") or None,
+        () if roles else zookeeper_servers(_known_text(given, "zookeeper.connect")),
+        *_log_directories(given),
+    )
 
 
 def _directory_names(given: GivenProperties) -> list[str]:

@@ -119,7 +119,7 @@ def _unescape(text: str, origin: str) -> str:
         escaped = text[position]
         position += 1
         if escaped == "u":
-            digits = text[position:position + 4]
+            digits = text[position : position + 4]
             if len(digits) < 4 or any(digit not in "0123456789abcdefABCDEF" for digit in digits):
                 raise PropertyError(f"{origin}: \\u needs four hexadecimal digits; write a backslash as \\\\")
             parts.append(chr(int(digits, 16)))

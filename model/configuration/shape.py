@@ -32,7 +32,7 @@ class Shape:
     def controller_ids(self) -> tuple[int, ...]:
         """Return the ids of the first brokers if `combined`. Isolated controllers are numbered from 101 by default."""
         if self.combined:
-            return self.broker_ids()[:self.controllers]
+            return self.broker_ids()[: self.controllers]
         return self.own_controller_ids or tuple(range(FIRST_CONTROLLER_ID, FIRST_CONTROLLER_ID + self.controllers))
 
     def broker_ids(self) -> tuple[int, ...]:
@@ -49,12 +49,16 @@ class Shape:
 
     def node_racks(self) -> dict[int, str]:
         """Node id -> rack, for the nodes that have one."""
-        groups = ((self.broker_ids(), self.racks), (self.controller_ids(), self.controller_racks),
-                  (self.zookeeper_ids(), self.zookeeper_racks))
+        groups = (
+            (self.broker_ids(), self.racks),
+            (self.controller_ids(), self.controller_racks),
+            (self.zookeeper_ids(), self.zookeeper_racks),
+        )
         return {node: rack for ids, racks in groups for node, rack in zip(ids, racks, strict=False) if rack is not None}
 
     def rack_members(self) -> dict[str, tuple[int, ...]]:
         """Rack -> the ids of its nodes; both are sorted."""
         racks = self.node_racks()
-        return {name: tuple(node for node in sorted(racks) if racks[node] == name)
-                for name in sorted(set(racks.values()))}
+        return {
+            name: tuple(node for node in sorted(racks) if racks[node] == name) for name in sorted(set(racks.values()))
+        }

@@ -19,8 +19,11 @@ _STRICT_LISTS = ("log.dirs", "listeners", "group.consumer.assignors")
 
 def startup_refusals(given: GivenProperties, release: str) -> list[str]:
     """Return one line for each reason why this release would not start with the file."""
-    return refusals(given, Settings(given, release), (
-        _log, _replication, _groups, _group_limits, _lists, _cordoned, _network, _checked_on_use, _node))
+    return refusals(
+        given,
+        Settings(given, release),
+        (_log, _replication, _groups, _group_limits, _lists, _cordoned, _network, _checked_on_use, _node),
+    )
 
 
 def refusals(given: GivenProperties, settings: Settings, checks: Iterable[Callable[[Settings], Refusals]]) -> list[str]:
@@ -97,11 +100,15 @@ def _groups(settings: Settings) -> Refusals:
 
 def _group_limits(settings: Settings) -> Refusals:
     """Check the limits of share and streams groups that 4.3 and 4.4 have added."""
-    orders = [("group.streams.num.warmup.replicas", "group.streams.max.warmup.replicas"),
-              ("group.streams.min.task.offset.interval.ms", "group.streams.task.offset.interval.ms")]
+    orders = [
+        ("group.streams.num.warmup.replicas", "group.streams.max.warmup.replicas"),
+        ("group.streams.min.task.offset.interval.ms", "group.streams.task.offset.interval.ms"),
+    ]
     for what in ("delivery.count.limit", "partition.max.record.locks"):
-        orders += [(f"group.share.min.{what}", f"group.share.{what}"),
-                   (f"group.share.{what}", f"group.share.max.{what}")]
+        orders += [
+            (f"group.share.min.{what}", f"group.share.{what}"),
+            (f"group.share.{what}", f"group.share.max.{what}"),
+        ]
     for low, high in orders:
         if (refusal := _order(settings, low, high)) is not None:
             yield refusal
@@ -178,8 +185,10 @@ def _node(settings: Settings) -> Refusals:
         yield "process.roles", "needs a node.id"
     voters = [entry.partition("@")[0] for entry in settings.list("controller.quorum.voters")]
     if not voters and not settings.list("controller.quorum.bootstrap.servers"):
-        yield "process.roles", ("needs controller.quorum.voters (such as 1@localhost:9093) or "
-                                "controller.quorum.bootstrap.servers")
+        yield (
+            "process.roles",
+            ("needs controller.quorum.voters (such as 1@localhost:9093) or controller.quorum.bootstrap.servers"),
+        )
     identity = node if settings.is_given("node.id") else broker
     source = "node.id" if settings.is_given("node.id") else "broker.id"
     if settings.is_given(source) and identity is not None and identity < 0:
@@ -193,8 +202,13 @@ def _node(settings: Settings) -> Refusals:
     if settings.knows("control.plane.listener.name") and settings.text("control.plane.listener.name"):
         yield "control.plane.listener.name", "is only for brokers in ZooKeeper mode; remove it"
     if settings.text("authorizer.class.name") in ACL_AUTHORIZERS:
-        yield "authorizer.class.name", ("keeps its ACLs in ZooKeeper; with process.roles use "
-                                        "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+        yield (
+            "authorizer.class.name",
+            (
+                "keeps its ACLs in ZooKeeper; with process.roles use "
+                "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+            ),
+        )
     yield from listener_refusals(settings, frozenset(roles))
 
 

@@ -68,7 +68,7 @@ def check_defined(item: Property, definition: Definition) -> None:
 
 def _is_version(text: str, versions: list[str]) -> bool:
     """Return whether `text` names one of the versions. 3.9 and 3.9.1 both do (MetadataVersion.fromVersionString)."""
-    short = ".".join(text.split(".")[:3 if text.startswith("0.") else 2])
+    short = ".".join(text.split(".")[: 3 if text.startswith("0.") else 2])
     return any(version == short or version.startswith(f"{short}-") for version in versions)
 
 
@@ -158,5 +158,4 @@ def whole_number(text: str) -> int | None:
 def refused(item: Property, expected: str) -> PropertyError:
     """Return the error that names the property, its value and what the value must be."""
     quoted = len(item.value) > 1 and item.value[0] == item.value[-1] and item.value[0] in "'\""
-    return PropertyError(
-        f"{item.origin}: {shown(item)}: must be {expected}{'; remove the quotes' if quoted else ''}")
+    return PropertyError(f"{item.origin}: {shown(item)}: must be {expected}{'; remove the quotes' if quoted else ''}")

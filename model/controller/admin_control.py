@@ -22,8 +22,14 @@ class AdminControl:
     """
 
     def __init__(
-        self, config: KafkaConfig, cluster: ClusterControl, topics: TopicControl, replication: ReplicationControl,
-        configuration: ConfigurationControl, acls: AclControl, clients: ClientControl,
+        self,
+        config: KafkaConfig,
+        cluster: ClusterControl,
+        topics: TopicControl,
+        replication: ReplicationControl,
+        configuration: ConfigurationControl,
+        acls: AclControl,
+        clients: ClientControl,
     ) -> None:
         self._cluster = cluster
         self._topics = topics

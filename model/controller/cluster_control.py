@@ -54,7 +54,10 @@ class ClusterControl:
     """Handles broker requests against the optimistic image. Holds the heartbeat state of the active controller."""
 
     def __init__(
-        self, config: KafkaConfig, image: MetadataImage, configuration: ConfigurationControl,
+        self,
+        config: KafkaConfig,
+        image: MetadataImage,
+        configuration: ConfigurationControl,
         replication: ReplicationControl,
     ) -> None:
         self._session_us = config.broker_session_timeout_us
@@ -90,14 +93,20 @@ class ClusterControl:
             self.heartbeats.forget(request.broker_id)
             if existing is None or self.must_leave_isrs(request, existing):
                 records += self._changes_for_new_incarnation(request, existing)
-        records.append(RegisterBrokerRecord(
-            request.broker_id, request.incarnation_id, broker_epoch, fenced, in_controlled_shutdown))
+        records.append(
+            RegisterBrokerRecord(
+                request.broker_id, request.incarnation_id, broker_epoch, fenced, in_controlled_shutdown
+            )
+        )
         evidence.epochs["broker_epoch"] = broker_epoch
         points = ("controller.registered-broker",)
         return Result(records, BrokerRegistrationResponse(None, broker_epoch), (evidence,), points)
 
     def is_duplicate_registration(
-        self, request: BrokerRegistrationRequest, existing: BrokerRegistration, now_us: int,
+        self,
+        request: BrokerRegistrationRequest,
+        existing: BrokerRegistration,
+        now_us: int,
     ) -> bool:
         """Return whether another incarnation of the broker still has a valid session."""
         alive = self.heartbeats.has_valid_session(request.broker_id, existing.broker_epoch, now_us)
@@ -118,11 +127,14 @@ class ClusterControl:
         return request.incarnation_id != existing.incarnation_id
 
     def _changes_for_new_incarnation(
-        self, request: BrokerRegistrationRequest, existing: BrokerRegistration | None,
+        self,
+        request: BrokerRegistrationRequest,
+        existing: BrokerRegistration | None,
     ) -> list[Any]:
         """Return the ISR and ELR changes. An unregistered broker has left the ISRs already, and counts as unclean."""
         if self._configuration.is_elr_enabled() and (
-                existing is None or not self.has_shut_down_cleanly(request, existing)):
+            existing is None or not self.has_shut_down_cleanly(request, existing)
+        ):
             return self._replication.changes_for_unclean_shutdown(request.broker_id)
         return [] if existing is None else self._replication.changes_for_lost_broker(request.broker_id)
 
@@ -183,7 +195,8 @@ class ClusterControl:
         elif following == CONTROLLED_SHUTDOWN:
             result.after_append = (self._note_controlled_shutdown, (broker_id,))
         result.response = BrokerHeartbeatResponse(
-            None, self.has_caught_up(request, registration), is_fenced, following == SHUTDOWN_NOW)
+            None, self.has_caught_up(request, registration), is_fenced, following == SHUTDOWN_NOW
+        )
         return result
 
     def is_stale_heartbeat(self, request: BrokerHeartbeatRequest, registration: BrokerRegistration) -> bool:
@@ -222,10 +235,15 @@ class ClusterControl:
         return {
             broker_id: self.heartbeats.state(broker_id).metadata_offset
             for broker_id, broker in self._image.brokers.items()
-            if not broker.fenced and not self.heartbeats.state(broker_id).shutting_down}
+            if not broker.fenced and not self.heartbeats.state(broker_id).shutting_down
+        }
 
     def _offset_evidence(
-        self, request: BrokerHeartbeatRequest, registration: BrokerRegistration, current: str, following: str,
+        self,
+        request: BrokerHeartbeatRequest,
+        registration: BrokerRegistration,
+        current: str,
+        following: str,
     ) -> tuple[Evidence, ...]:
         """Return evidence of the offsets that brokers had applied when this one is unfenced or allowed to stop."""
         broker_id = registration.broker_id
@@ -306,7 +324,8 @@ class ClusterControl:
 
 def _registration_evidence(request: BrokerRegistrationRequest, existing: BrokerRegistration | None) -> Evidence:
     value = {
-        "broker": request.broker_id, "incarnation_id": request.incarnation_id,
+        "broker": request.broker_id,
+        "incarnation_id": request.incarnation_id,
         "previous_incarnation_id": None if existing is None else existing.incarnation_id,
         "previous_fenced": None if existing is None else existing.fenced,
     }
@@ -316,7 +335,8 @@ def _registration_evidence(request: BrokerRegistrationRequest, existing: BrokerR
 
 
 def _heartbeat_evidence(
-    request: BrokerHeartbeatRequest, registration: BrokerRegistration | None,
+    request: BrokerHeartbeatRequest,
+    registration: BrokerRegistration | None,
 ) -> tuple[Evidence, ...]:
     """Return evidence only for a heartbeat with a wrong epoch; normal heartbeats would flood the history."""
     current = -1 if registration is None else registration.broker_epoch

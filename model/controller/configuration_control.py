@@ -25,8 +25,13 @@ _LEGAL_TOPIC_NAME = re.compile(r"[a-zA-Z0-9._-]{1,249}")
 
 #: The numbers that a broker reads, and their lowest values. That of segment.bytes is the one of Kafka 3.9.
 _LOWEST = {
-    "delete.retention.ms": 0, "flush.messages": 1, "flush.ms": 0, "min.compaction.lag.ms": 0, "segment.bytes": 14,
-    "segment.ms": 1}
+    "delete.retention.ms": 0,
+    "flush.messages": 1,
+    "flush.ms": 0,
+    "min.compaction.lag.ms": 0,
+    "segment.bytes": 14,
+    "segment.ms": 1,
+}
 _RATIO = re.compile(r"(\d+\.?\d*|\.\d+)([eE]-?\d+)?", re.ASCII)
 
 

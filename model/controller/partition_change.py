@@ -31,8 +31,14 @@ class PartitionChangeBuilder:
     is_migrating = False
 
     def __init__(
-        self, topic_id: str, index: int, partition: PartitionRegistration, acceptable: frozenset[int], min_isr: int,
-        elr_enabled: bool, election: str = ONLINE,
+        self,
+        topic_id: str,
+        index: int,
+        partition: PartitionRegistration,
+        acceptable: frozenset[int],
+        min_isr: int,
+        elr_enabled: bool,
+        election: str = ONLINE,
     ) -> None:
         self._topic_id = topic_id
         self._index = index
@@ -66,7 +72,10 @@ class PartitionChangeBuilder:
         if self.target_recovery_state != before.leader_recovery_state:
             recovery_state = self.target_recovery_state
         record = PartitionChangeRecord(
-            self._topic_id, self._index, isr, leader,
+            self._topic_id,
+            self._index,
+            isr,
+            leader,
             _changed(self.target_replicas, before.replicas),
             _changed(self.target_adding, before.adding_replicas),
             _changed(self.target_removing, before.removing_replicas),
@@ -151,7 +160,8 @@ class PartitionChangeBuilder:
             return
         candidates = dict.fromkeys((*self._target_elr, *self._partition.isr))
         self._target_elr = tuple(
-            replica for replica in candidates
+            replica
+            for replica in candidates
             if replica not in self.target_isr and replica not in self.unclean_shutdown_replicas
         )
 

@@ -36,8 +36,13 @@ class PeriodicTasks:
     """The tasks and their timers; `run(task)` is called when one is due."""
 
     def __init__(
-        self, node: Node, config: KafkaConfig, cluster: ClusterControl, replication: ReplicationControl,
-        image: MetadataImage, run: Callable[[PeriodicTask], None],
+        self,
+        node: Node,
+        config: KafkaConfig,
+        cluster: ClusterControl,
+        replication: ReplicationControl,
+        image: MetadataImage,
+        run: Callable[[PeriodicTask], None],
     ) -> None:
         self._node = node
         self._cluster = cluster
@@ -48,15 +53,20 @@ class PeriodicTasks:
         self._skips_busy_no_ops = config.skips_busy_no_ops
         self._timers: dict[str, Timer] = {}
         self._tasks = [
-            PeriodicTask("fence-stale-broker", self._fence_one_stale_broker,
-                         max(1_000, config.broker_session_timeout_us // CHECKS_PER_SESSION)),
+            PeriodicTask(
+                "fence-stale-broker",
+                self._fence_one_stale_broker,
+                max(1_000, config.broker_session_timeout_us // CHECKS_PER_SESSION),
+            ),
             PeriodicTask("write-no-op", self._write_no_op, config.metadata_max_idle_interval_us),
-            PeriodicTask("elect-unclean-leaders", replication.elect_unclean_leaders,
-                         config.unclean_leader_election_interval_us),
+            PeriodicTask(
+                "elect-unclean-leaders", replication.elect_unclean_leaders, config.unclean_leader_election_interval_us
+            ),
         ]
         if config.auto_leader_rebalance_enable:
-            self._tasks.append(PeriodicTask(
-                "balance-leaders", replication.balance_leaders, config.leader_imbalance_check_interval_us))
+            self._tasks.append(
+                PeriodicTask("balance-leaders", replication.balance_leaders, config.leader_imbalance_check_interval_us)
+            )
 
     def activate(self) -> None:
         """Schedule every task for the end of its first period. A task with period 0 never runs."""

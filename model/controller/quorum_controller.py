@@ -98,8 +98,14 @@ class QuorumController:
         stream = node.simulation.streams(f"controller {node.node_id}")
         topics = TopicControl(config, self.image, self.replication, stream, node.simulation.shared(Placement))
         self._admin = AdminControl(
-            config, self.cluster, topics, self.replication, self.configuration,
-            composer(AclControl)(self.image), composer(ClientControl)(self.image))
+            config,
+            self.cluster,
+            topics,
+            self.replication,
+            self.configuration,
+            composer(AclControl)(self.image),
+            composer(ClientControl)(self.image),
+        )
         self._late = composer(LateRequests)()
         self._tasks = PeriodicTasks(node, config, self.cluster, self.replication, self.image, self._task_is_due)
         self.queue = EventQueue(node)
@@ -111,14 +117,16 @@ class QuorumController:
         self._can_roll_back = True
         self._snapshots = SnapshotSchedule(node, config, raft)
         raft.register(self)
-        node.handlers.update({
-            BrokerRegistrationRequest: self.handle_broker_registration,
-            BrokerHeartbeatRequest: self.handle_broker_heartbeat,
-            AlterPartitionRequest: self.handle_alter_partition,
-            AllocateProducerIdsRequest: self.handle_allocate_producer_ids,
-            AdminRequest: self.handle_admin,
-            EnvelopeRequest: self.handle_envelope,
-        })
+        node.handlers.update(
+            {
+                BrokerRegistrationRequest: self.handle_broker_registration,
+                BrokerHeartbeatRequest: self.handle_broker_heartbeat,
+                AlterPartitionRequest: self.handle_alter_partition,
+                AllocateProducerIdsRequest: self.handle_allocate_producer_ids,
+                AdminRequest: self.handle_admin,
+                EnvelopeRequest: self.handle_envelope,
+            }
+        )
 
     def start(self) -> None:
         """Do nothing: the controller waits for Raft's first notification."""
@@ -127,16 +135,20 @@ class QuorumController:
         """The controller's state as plain data; `metadata` is the committed part."""
         brokers = {
             str(broker.broker_id): {
-                "broker_epoch": broker.broker_epoch, "fenced": broker.fenced,
+                "broker_epoch": broker.broker_epoch,
+                "fenced": broker.fenced,
                 "in_controlled_shutdown": broker.in_controlled_shutdown,
             }
             for _, broker in sorted(self.image.brokers.items())
         }
         return {
-            "active": self.is_active, "controller_epoch": self.controller_epoch,
+            "active": self.is_active,
+            "controller_epoch": self.controller_epoch,
             "metadata": {"offset": self._state.committed_end, "digest": self._state.committed_digest},
             "next_write_offset": self.next_write_offset if self.is_active else None,
-            "pending_batches": self._state.pending_batches, "deferred": len(self._deferred), "brokers": brokers,
+            "pending_batches": self._state.pending_batches,
+            "deferred": len(self._deferred),
+            "brokers": brokers,
         }
 
     def observe_derived_state(self) -> None:
@@ -227,7 +239,11 @@ class QuorumController:
     # --- operations -----------------------------------------------------------------------------------------------
 
     def _write(
-        self, response_type: type, reply: Reply | None, operation: Callable[..., Result], *args: Any,
+        self,
+        response_type: type,
+        reply: Reply | None,
+        operation: Callable[..., Result],
+        *args: Any,
     ) -> None:
         """Run an operation, and answer when the records that it wrote or read are committed (ControllerWriteEvent)."""
         if not self.is_active:
@@ -294,7 +310,7 @@ class QuorumController:
         """Append, then apply to the optimistic state. Raises NotLeaderError, before anything has changed."""
         limit = self._config.max_records_per_batch
         for start in range(0, len(records), limit):
-            self._append_batch(tuple(records[start:start + limit]))
+            self._append_batch(tuple(records[start : start + limit]))
 
     def _append_batch(self, records: tuple[Any, ...]) -> None:
         base_offset = self._raft.append(self.controller_epoch, records)
@@ -421,11 +437,15 @@ class QuorumController:
     def _observe_applied(self, batch: RaftBatch) -> None:
         if batch.as_data is None:
             batch.as_data = [
-                [offset, *record_as_data(record)] for offset, record in enumerate(batch.records, batch.base_offset)
-                if type(record) not in WITHOUT_METADATA]
+                [offset, *record_as_data(record)]
+                for offset, record in enumerate(batch.records, batch.base_offset)
+                if type(record) not in WITHOUT_METADATA
+            ]
         if batch.as_data:
             value = {
-                "end_offset": batch.end_offset, "digest": self._state.committed_digest, "role": "controller",
+                "end_offset": batch.end_offset,
+                "digest": self._state.committed_digest,
+                "role": "controller",
                 "records": batch.as_data,
             }
             self._node.observe("metadata-applied", value=value, leader_epoch=batch.epoch)
@@ -451,7 +471,9 @@ class QuorumController:
         self._state.load(snapshot_id, entries)
         self._snapshots.note_loaded()
         value = {
-            "end_offset": snapshot_id.end_offset, "epoch": snapshot_id.epoch, "digest": self.image.digest,
+            "end_offset": snapshot_id.end_offset,
+            "epoch": snapshot_id.epoch,
+            "digest": self.image.digest,
             "state": self._raft.state,
         }
         self._node.observe("raft-snapshot-loaded", value=value, leader_epoch=self._raft.epoch)

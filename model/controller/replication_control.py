@@ -66,8 +66,11 @@ class ReplicationControl:
     def led_by(self, broker_id: int) -> list[str]:
         """The topic-partitions that the broker leads."""
         names = self._image.topic_names
-        return [f"{names[topic_id]}-{index}" for (topic_id, index), partition in sorted(self._image.partitions.items())
-                if partition.leader == broker_id]
+        return [
+            f"{names[topic_id]}-{index}"
+            for (topic_id, index), partition in sorted(self._image.partitions.items())
+            if partition.leader == broker_id
+        ]
 
     # --- partition changes caused by a broker's state ---------------------------------------------------------------
 
@@ -99,7 +102,11 @@ class ReplicationControl:
         return self._leader_and_isr_updates(self.partitions_without_leader(), add=broker_id)
 
     def _leader_and_isr_updates(
-        self, keys: list[PartitionKey], remove: int = NO_BROKER, add: int = NO_BROKER, unclean: int = NO_BROKER,
+        self,
+        keys: list[PartitionKey],
+        remove: int = NO_BROKER,
+        add: int = NO_BROKER,
+        unclean: int = NO_BROKER,
     ) -> list[Any]:
         """Return the change records. Broker `add` counts as active although it is still fenced in the image; brokers
         `remove` and `unclean` count as inactive.
@@ -108,8 +115,7 @@ class ReplicationControl:
         records = []
         for key in keys:
             builder = self._builder(key, acceptable)
-            builder.target_isr = tuple(
-                replica for replica in builder.target_isr if replica not in (remove, unclean))
+            builder.target_isr = tuple(replica for replica in builder.target_isr if replica not in (remove, unclean))
             if unclean != NO_BROKER:
                 builder.unclean_shutdown_replicas = (unclean,)
             record = builder.build()
@@ -213,12 +219,14 @@ class ReplicationControl:
         registration = self._image.brokers.get(request.broker_id)
         topic = self._image.topic_names.get(request.topic_id, request.topic_id)
         value = {
-            "topic_id": request.topic_id, "broker": request.broker_id,
+            "topic_id": request.topic_id,
+            "broker": request.broker_id,
             "isr": [broker_id for broker_id, _ in request.new_isr],
             "broker_epochs": [epoch for _, epoch in request.new_isr],
         }
         epochs = {
-            "leader_epoch": request.leader_epoch, "partition_epoch": request.partition_epoch,
+            "leader_epoch": request.leader_epoch,
+            "partition_epoch": request.partition_epoch,
             "broker_epoch": request.broker_epoch,
             "current_leader_epoch": -1 if partition is None else partition.leader_epoch,
             "current_partition_epoch": -1 if partition is None else partition.partition_epoch,
@@ -240,8 +248,7 @@ class ReplicationControl:
             return refused(errors.ELECTION_NOT_NEEDED)
         record = self._builder(key, self._active_brokers(), UNCLEAN if unclean else PREFERRED).build()
         if record is None:
-            return refused(
-                errors.ELIGIBLE_LEADERS_NOT_AVAILABLE if unclean else errors.PREFERRED_LEADER_NOT_AVAILABLE)
+            return refused(errors.ELIGIBLE_LEADERS_NOT_AVAILABLE if unclean else errors.PREFERRED_LEADER_NOT_AVAILABLE)
         return Result([record], AdminResponse(None, {"topic_id": key[0], "leader": record.leader}))
 
     def balance_leaders(self) -> Result:
@@ -317,7 +324,10 @@ class ReplicationControl:
         return records
 
     def _builder(
-        self, key: PartitionKey, acceptable: frozenset[int], election: str | None = None,
+        self,
+        key: PartitionKey,
+        acceptable: frozenset[int],
+        election: str | None = None,
     ) -> PartitionChangeBuilder:
         """Return a builder with the topic's settings. By default it elects uncleanly if the topic allows that."""
         partition = self._image.partitions[key]
@@ -327,7 +337,8 @@ class ReplicationControl:
         elr_enabled = self._configuration.is_elr_enabled()
         min_isr = min(self._configuration.min_insync_replicas(topic), len(partition.replicas))
         builder = self._composer(PartitionChangeBuilder)(
-            key[0], key[1], partition, self._online(acceptable, key), min_isr, elr_enabled, election)
+            key[0], key[1], partition, self._online(acceptable, key), min_isr, elr_enabled, election
+        )
         builder.is_migrating = self._image.scalars.get(MIGRATION_STATE) == MIGRATION
         return builder
 
@@ -362,6 +373,5 @@ def _retarget(builder: PartitionChangeBuilder, partition: PartitionRegistration,
 
 def _current(partition: PartitionRegistration) -> AlterPartitionResponse:
     return AlterPartitionResponse(
-        None, partition.leader, partition.leader_epoch, partition.isr, partition.partition_epoch)
-
-
+        None, partition.leader, partition.leader_epoch, partition.isr, partition.partition_epoch
+    )

@@ -26,7 +26,11 @@ class TopicControl:
     """Reads the optimistic image. `stream` is the random source of topic ids and placements."""
 
     def __init__(
-        self, config: KafkaConfig, image: MetadataImage, replication: ReplicationControl, stream: Stream,
+        self,
+        config: KafkaConfig,
+        image: MetadataImage,
+        replication: ReplicationControl,
+        stream: Stream,
         placement: Placement,
     ) -> None:
         self._config = config

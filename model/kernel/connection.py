@@ -160,15 +160,21 @@ class Connection(Transport):
         for item in items or ():
             self.deliver(direction, item)
 
-    def go_idle(
-        self, correlation: int, wait_us: int, on_wake: OnWake, context: tuple[Any, ...]
-    ) -> IdlePoll | None:
+    def go_idle(self, correlation: int, wait_us: int, on_wake: OnWake, context: tuple[Any, ...]) -> IdlePoll | None:
         """Make the pending request an idle poll, unless a fault affects the connection or one of its nodes."""
         client, server = self.client, self.server
         if (
-            self.on_idle_end is None or correlation != self.correlation or correlation not in self.pending
-            or not self.alive or client.paused or client.waiting is not None or server.waiting is not None
-            or self.stuck[0] is not None or self.stuck[1] is not None or self._held[0] or self._held[1]
+            self.on_idle_end is None
+            or correlation != self.correlation
+            or correlation not in self.pending
+            or not self.alive
+            or client.paused
+            or client.waiting is not None
+            or server.waiting is not None
+            or self.stuck[0] is not None
+            or self.stuck[1] is not None
+            or self._held[0]
+            or self._held[1]
             or not self.links.are_healthy(client.node_id, server.node_id)
         ):
             return None

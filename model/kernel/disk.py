@@ -53,8 +53,15 @@ class LogFile(Generic[V]):
 
     CONTENT: ClassVar[str] = "log"
     __slots__ = (
-        "_dirty_expire_us", "_marks", "_truncations", "_write_offset", "_write_us", "damaged_from", "entries",
-        "start_offset", "synced_end_offset",
+        "_dirty_expire_us",
+        "_marks",
+        "_truncations",
+        "_write_offset",
+        "_write_us",
+        "damaged_from",
+        "entries",
+        "start_offset",
+        "synced_end_offset",
     )
 
     def __init__(self, dirty_expire_us: int) -> None:
@@ -100,7 +107,7 @@ class LogFile(Generic[V]):
 
     def truncate_to(self, end_offset: int) -> None:
         """Drop every entry at or above `end_offset`."""
-        del self.entries[max(0, end_offset - self.start_offset):]
+        del self.entries[max(0, end_offset - self.start_offset) :]
         self._note_truncation(end_offset)
 
     def _note_truncation(self, end_offset: int) -> None:
@@ -190,7 +197,7 @@ class LogFile(Generic[V]):
         if old:
             # A mark holds the end offset before the write that created it, so all entries below are older.
             self.synced_end_offset = max(self.synced_end_offset, min(old[-1][1], self.end_offset))
-            self._marks = self._marks[len(old):]
+            self._marks = self._marks[len(old) :]
 
 
 class Cell(Generic[V]):
@@ -254,12 +261,28 @@ class Disk:
     """
 
     __slots__ = (
-        "_held", "_jitter", "_scheduler", "_stalls", "_stream", "dirty_expire_us", "failed_directories", "failure",
-        "files", "fsync_latency_us", "node_id", "on_failure", "slowdown_us",
+        "_held",
+        "_jitter",
+        "_scheduler",
+        "_stalls",
+        "_stream",
+        "dirty_expire_us",
+        "failed_directories",
+        "failure",
+        "files",
+        "fsync_latency_us",
+        "node_id",
+        "on_failure",
+        "slowdown_us",
     )
 
     def __init__(
-        self, scheduler: Scheduler, stream: Stream, fsync_latency_us: int, dirty_expire_us: int, jitter: bool = True,
+        self,
+        scheduler: Scheduler,
+        stream: Stream,
+        fsync_latency_us: int,
+        dirty_expire_us: int,
+        jitter: bool = True,
         node_id: int = 0,
     ) -> None:
         self.node_id = node_id

@@ -38,8 +38,18 @@ class Links:
     """
 
     __slots__ = (
-        "_pairs", "_retransmissions_us", "_simulation", "_waiting", "cuts", "extra_latency_us", "idle_polls",
-        "jitter_bits", "latency_us", "loss", "physics", "scheduler",
+        "_pairs",
+        "_retransmissions_us",
+        "_simulation",
+        "_waiting",
+        "cuts",
+        "extra_latency_us",
+        "idle_polls",
+        "jitter_bits",
+        "latency_us",
+        "loss",
+        "physics",
+        "scheduler",
     )
 
     def __init__(self, simulation: "Simulation") -> None:
@@ -48,8 +58,11 @@ class Links:
         self.physics = simulation.physics
         self.latency_us = simulation.physics.link_latency_us
         #: The times of a packet's retransmissions, counted from its first transmission.
-        self._retransmissions_us = list(accumulate(
-            self.physics.retransmission_us * min(1 << retry, _MAX_TIMEOUT_FACTOR) for retry in range(RETRIES + 1)))
+        self._retransmissions_us = list(
+            accumulate(
+                self.physics.retransmission_us * min(1 << retry, _MAX_TIMEOUT_FACTOR) for retry in range(RETRIES + 1)
+            )
+        )
         self.jitter_bits = max(1, self.latency_us.bit_length() - 1) if simulation.physics.jitter else 0
         self.cuts: dict[Link, int] = {}
         self.loss: dict[Link, int] = {}

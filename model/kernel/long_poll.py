@@ -27,12 +27,24 @@ class IdlePoll:
     """A request that waits at the server and stands for all following rounds. Times are virtual microseconds."""
 
     __slots__ = (
-        "_began_us", "_client_wait_us", "_connection", "_context", "_correlation", "_on_idle_end", "_on_wake",
-        "_round_us", "_wait_us",
+        "_began_us",
+        "_client_wait_us",
+        "_connection",
+        "_context",
+        "_correlation",
+        "_on_idle_end",
+        "_on_wake",
+        "_round_us",
+        "_wait_us",
     )
 
     def __init__(
-        self, connection: "Connection", correlation: int, on_idle_end: OnIdleEnd, wait_us: int, on_wake: OnWake,
+        self,
+        connection: "Connection",
+        correlation: int,
+        on_idle_end: OnIdleEnd,
+        wait_us: int,
+        on_wake: OnWake,
         context: tuple[Any, ...],
     ) -> None:
         scheduler = connection.links.scheduler

@@ -41,8 +41,15 @@ class Network:
     # --- requests and streams -------------------------------------------------------------------------------------
 
     def request(
-        self, client: "Node", destination: int, channel: str, request: Any, timeout_us: int,
-        callback: Callable[..., None] | None, context: tuple[Any, ...], on_idle_end: OnIdleEnd | None,
+        self,
+        client: "Node",
+        destination: int,
+        channel: str,
+        request: Any,
+        timeout_us: int,
+        callback: Callable[..., None] | None,
+        context: tuple[Any, ...],
+        on_idle_end: OnIdleEnd | None,
     ) -> None:
         """Send a request over the client's connection for (destination, channel). Connect first if necessary."""
         key = (client.node_id, destination, channel)
@@ -66,7 +73,11 @@ class Network:
         connection.transmit(TO_SERVER, (correlation, request))
 
     def open(
-        self, client: "Node", destination: int, channel: str, on_message: Callable[[Any], None],
+        self,
+        client: "Node",
+        destination: int,
+        channel: str,
+        on_message: Callable[[Any], None],
         on_end: Callable[[], None],
     ) -> Connection:
         """Open a stream. The server's handlers receive the client's messages and respond with `Reply.push`.

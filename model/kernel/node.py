@@ -48,9 +48,26 @@ class Node:
     """
 
     __slots__ = (
-        "_disk_has_failed", "address", "backlog", "disk", "handlers", "incarnation", "message_us", "name", "network",
-        "node_id", "overdue", "paused", "power_losses", "powered", "running", "scheduler", "simulation", "stalls",
-        "waiting", "wall_offset_us",
+        "_disk_has_failed",
+        "address",
+        "backlog",
+        "disk",
+        "handlers",
+        "incarnation",
+        "message_us",
+        "name",
+        "network",
+        "node_id",
+        "overdue",
+        "paused",
+        "power_losses",
+        "powered",
+        "running",
+        "scheduler",
+        "simulation",
+        "stalls",
+        "waiting",
+        "wall_offset_us",
     )
 
     def __init__(self, node_id: int, name: str, simulation: Simulation, network: Network) -> None:
@@ -273,8 +290,14 @@ class Node:
     # --- messages -------------------------------------------------------------------------------------------------
 
     def request(
-        self, destination: int, channel: str, request: Any, timeout_us: int, callback: Callable[..., None],
-        *context: Any, on_idle_end: OnIdleEnd | None = None,
+        self,
+        destination: int,
+        channel: str,
+        request: Any,
+        timeout_us: int,
+        callback: Callable[..., None],
+        *context: Any,
+        on_idle_end: OnIdleEnd | None = None,
     ) -> None:
         """Send a request and call `callback(response, *context)` once. After a disconnect or timeout, response is None.
 
@@ -333,8 +356,14 @@ class Node:
         for connection, correlation, time_us in self.overdue:
             request = connection.unanswered.get(correlation)
             if request is not None and connection.server_incarnation == self.incarnation:
-                self.observe("request-unanswered", value={
-                    "request": type(request).__name__, "from": connection.client.node_id, "timed_out_us": time_us})
+                self.observe(
+                    "request-unanswered",
+                    value={
+                        "request": type(request).__name__,
+                        "from": connection.client.node_id,
+                        "timed_out_us": time_us,
+                    },
+                )
 
     def observe_promise(self, what: str, promised: Any, durable: Any) -> None:
         """Record a promise in a message that is being sent, and how much of it a power loss would leave."""

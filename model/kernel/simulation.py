@@ -67,6 +67,7 @@ class Simulation:
             stream = self.streams(f"disk {node_id}")
             physics = self.physics
             disk = Disk(
-                self.scheduler, stream, physics.fsync_latency_us, physics.dirty_expire_us, physics.jitter, node_id)
+                self.scheduler, stream, physics.fsync_latency_us, physics.dirty_expire_us, physics.jitter, node_id
+            )
             self._disks[node_id] = disk
         return disk

@@ -43,8 +43,19 @@ class Transport:
     """
 
     __slots__ = (
-        "_held", "_held_since_us", "_last_arrival_us", "_power_losses", "_random_bits", "alive", "client",
-        "client_incarnation", "links", "lost", "routes", "server", "server_incarnation",
+        "_held",
+        "_held_since_us",
+        "_last_arrival_us",
+        "_power_losses",
+        "_random_bits",
+        "alive",
+        "client",
+        "client_incarnation",
+        "links",
+        "lost",
+        "routes",
+        "server",
+        "server_incarnation",
     )
 
     def __init__(self, links: Links, client: "Node", server: "Node") -> None:

@@ -83,8 +83,11 @@ class PartitionRegistration(NamedTuple):
             self.leader_epoch + 1 if leader_changes else self.leader_epoch,
             self.partition_epoch + 1,
             self.leader_recovery_state if change.leader_recovery_state is None else change.leader_recovery_state,
-            (self.eligible_leader_replicas if change.eligible_leader_replicas is None
-             else change.eligible_leader_replicas),
+            (
+                self.eligible_leader_replicas
+                if change.eligible_leader_replicas is None
+                else change.eligible_leader_replicas
+            ),
             self.last_known_elr if change.last_known_elr is None else change.last_known_elr,
         )
 
@@ -111,8 +114,16 @@ class MetadataImage:
     """
 
     TABLES = (
-        "brokers", "topics", "topic_names", "partition_counts", "partitions", "configs", "acls", "scalars",
-        "offline_replicas")
+        "brokers",
+        "topics",
+        "topic_names",
+        "partition_counts",
+        "partitions",
+        "configs",
+        "acls",
+        "scalars",
+        "offline_replicas",
+    )
 
     __slots__ = (*TABLES, "_changes", "_digest", "_track_changes", "epoch", "next_offset", "version")
 
@@ -234,8 +245,12 @@ class MetadataImage:
 
     def _register_broker(self, record: RegisterBrokerRecord, offset: int, undo: list[Undo] | None) -> None:
         registration = BrokerRegistration(
-            record.broker_id, record.incarnation_id, record.broker_epoch, offset, record.fenced,
-            record.in_controlled_shutdown
+            record.broker_id,
+            record.incarnation_id,
+            record.broker_epoch,
+            offset,
+            record.fenced,
+            record.in_controlled_shutdown,
         )
         if record.broker_id in self.offline_replicas and record.fenced:
             # The broker's first heartbeat reports its offline replicas again, before it can be unfenced.
@@ -247,13 +262,19 @@ class MetadataImage:
 
     def _change_broker(self, record: BrokerRegistrationChangeRecord, offset: int, undo: list[Undo] | None) -> None:
         broker = self.brokers[record.broker_id]
-        self._set("brokers", record.broker_id, broker._replace(
-            fenced=broker.fenced if record.fenced is None else record.fenced,
-            in_controlled_shutdown=(
-                broker.in_controlled_shutdown if record.in_controlled_shutdown is None else
-                record.in_controlled_shutdown
+        self._set(
+            "brokers",
+            record.broker_id,
+            broker._replace(
+                fenced=broker.fenced if record.fenced is None else record.fenced,
+                in_controlled_shutdown=(
+                    broker.in_controlled_shutdown
+                    if record.in_controlled_shutdown is None
+                    else record.in_controlled_shutdown
+                ),
             ),
-        ), undo)
+            undo,
+        )
 
     def _unregister_broker(self, record: UnregisterBrokerRecord, offset: int, undo: list[Undo] | None) -> None:
         self._set("brokers", record.broker_id, None, undo)

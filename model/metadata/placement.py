@@ -48,7 +48,11 @@ class Placement:
 
 
 def striped_over_racks(
-    unfenced: Sequence[int], fenced: Sequence[int], racks: Mapping[int, str], partitions: int, factor: int,
+    unfenced: Sequence[int],
+    fenced: Sequence[int],
+    racks: Mapping[int, str],
+    partitions: int,
+    factor: int,
     stream: Stream,
 ) -> Assignments:
     """Assign replicas as KRaft does (StripedReplicaPlacer). Needs one unfenced broker and `factor` brokers in all.
@@ -57,8 +61,10 @@ def striped_over_racks(
     rack and are never leaders. The order is shuffled after every `len(unfenced)` partitions.
     """
     names = sorted({racks.get(broker, "") for broker in (*unfenced, *fenced)})
-    members = [[[broker for broker in group if racks.get(broker, "") == name] for group in (unfenced, fenced)]
-               for name in names]
+    members = [
+        [[broker for broker in group if racks.get(broker, "") == name] for group in (unfenced, fenced)]
+        for name in names
+    ]
     first_rack = stream.below(len(names))
     members = [[rotated(group, stream.below(len(group) or 1)) for group in rack] for rack in members]
     assignments = []

@@ -26,7 +26,8 @@ def image_rows(image: MetadataImage) -> dict[str, Any]:
     rows.update((f"scalar/{name}", value) for name, value in image.scalars.items())
     rows.update(
         (f"offline/{broker_id}", [list(replica) for replica in replicas])
-        for broker_id, replicas in image.offline_replicas.items())
+        for broker_id, replicas in image.offline_replicas.items()
+    )
     return rows
 
 

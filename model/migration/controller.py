@@ -60,7 +60,11 @@ class MigratingController(QuorumController):
         return self.image.scalars.get(MIGRATION_STATE)
 
     def _write(
-        self, response_type: type, reply: Reply | None, operation: Callable[..., Result], *args: Any,
+        self,
+        response_type: type,
+        reply: Reply | None,
+        operation: Callable[..., Result],
+        *args: Any,
     ) -> None:
         if self.is_active and self.must_wait_for_migration(operation) and reply is not None:
             reply.send(response_type(errors.NOT_CONTROLLER))
@@ -97,14 +101,15 @@ class MigratingController(QuorumController):
     def is_about_to_join(self, broker_id: int) -> bool:
         """Whether the broker is registered and alive, but not unfenced yet."""
         broker = self.image.brokers.get(broker_id)
-        return broker is not None and broker.fenced and self.cluster.heartbeats.has_valid_session(
-            broker_id, broker.broker_epoch, self._node.now_us)
+        return (
+            broker is not None
+            and broker.fenced
+            and self.cluster.heartbeats.has_valid_session(broker_id, broker.broker_epoch, self._node.now_us)
+        )
 
     # --- the migration ------------------------------------------------------------------------------------------------
 
-    def take_over(
-        self, records: list[Any], in_sync: dict[int, str], callback: Callable[[AdminResponse], None]
-    ) -> None:
+    def take_over(self, records: list[Any], in_sync: dict[int, str], callback: Callable[[AdminResponse], None]) -> None:
         """Write the copied metadata and the MIGRATION state. Calls `callback(response)` on commit or rejection.
 
         in_sync: broker id -> the incarnation that is in sync according to ZooKeeper.

@@ -23,7 +23,12 @@ class DriverMetadata(MetadataLoader):
     """Loads the driver's image like a broker's. It records no observations, because the controller already does."""
 
     def __init__(
-        self, node: Node, config: KafkaConfig, raft: RaftReplica, image: MetadataImage, driver: MigrationDriver,
+        self,
+        node: Node,
+        config: KafkaConfig,
+        raft: RaftReplica,
+        image: MetadataImage,
+        driver: MigrationDriver,
     ) -> None:
         super().__init__(node, config, raft, image, driver)
         self._driver = driver
@@ -54,8 +59,15 @@ class MigrationControllerNode(KafkaNode):
     controller: MigratingController | None
 
     def __init__(
-        self, node_id: int, simulation: Simulation, network: Network, config: KafkaConfig, zookeeper: ZooKeeperConfig,
-        composer: Composer, voters: tuple[int, ...], servers: tuple[int, ...],
+        self,
+        node_id: int,
+        simulation: Simulation,
+        network: Network,
+        config: KafkaConfig,
+        zookeeper: ZooKeeperConfig,
+        composer: Composer,
+        voters: tuple[int, ...],
+        servers: tuple[int, ...],
     ) -> None:
         super().__init__(node_id, simulation, network, config, composer, voters, True, False)
         self._timeouts = ClientTimeouts(config.zookeeper_session_timeout_us, zookeeper.client_spin_delay_us)
@@ -74,9 +86,11 @@ class MigrationControllerNode(KafkaNode):
         if self.is_migration_enabled:
             image = MetadataImage(track_changes=True)
             client = self.composer(KafkaZkClient)(
-                self, self.config.zookeeper_max_in_flight_requests, self._make_session)
+                self, self.config.zookeeper_max_in_flight_requests, self._make_session
+            )
             self.driver = self.composer(MigrationDriver)(
-                self, self.config, client, image, self.controller, self.composer)
+                self, self.config, client, image, self.controller, self.composer
+            )
             DriverMetadata(self, self.config, raft, image, self.driver)
             self.driver.start()
 

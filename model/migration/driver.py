@@ -40,16 +40,29 @@ from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutco
 from fencepost.model.zk_controller.persistent_paths import create_persistent_paths
 
 INACTIVE, WAIT_FOR_CONTROLLER_QUORUM, WAIT_FOR_BROKERS, BECOME_CONTROLLER = (
-    "INACTIVE", "WAIT_FOR_CONTROLLER_QUORUM", "WAIT_FOR_BROKERS", "BECOME_CONTROLLER")
+    "INACTIVE",
+    "WAIT_FOR_CONTROLLER_QUORUM",
+    "WAIT_FOR_BROKERS",
+    "BECOME_CONTROLLER",
+)
 ZK_MIGRATION, SYNC_KRAFT_TO_ZK, KRAFT_CONTROLLER_TO_BROKER_COMM, DUAL_WRITE = (
-    "ZK_MIGRATION", "SYNC_KRAFT_TO_ZK", "KRAFT_CONTROLLER_TO_BROKER_COMM", "DUAL_WRITE")
+    "ZK_MIGRATION",
+    "SYNC_KRAFT_TO_ZK",
+    "KRAFT_CONTROLLER_TO_BROKER_COMM",
+    "DUAL_WRITE",
+)
 
 #: The failpoint that is hit on entering each state.
 _POINTS = {
-    INACTIVE: "migration.inactive", WAIT_FOR_CONTROLLER_QUORUM: "migration.wait-for-controller-quorum",
-    WAIT_FOR_BROKERS: "migration.wait-for-brokers", BECOME_CONTROLLER: "migration.become-controller",
-    ZK_MIGRATION: "migration.zk-migration", SYNC_KRAFT_TO_ZK: "migration.sync-kraft-to-zk",
-    KRAFT_CONTROLLER_TO_BROKER_COMM: "migration.kraft-controller-to-broker-comm", DUAL_WRITE: "migration.dual-write"}
+    INACTIVE: "migration.inactive",
+    WAIT_FOR_CONTROLLER_QUORUM: "migration.wait-for-controller-quorum",
+    WAIT_FOR_BROKERS: "migration.wait-for-brokers",
+    BECOME_CONTROLLER: "migration.become-controller",
+    ZK_MIGRATION: "migration.zk-migration",
+    SYNC_KRAFT_TO_ZK: "migration.sync-kraft-to-zk",
+    KRAFT_CONTROLLER_TO_BROKER_COMM: "migration.kraft-controller-to-broker-comm",
+    DUAL_WRITE: "migration.dual-write",
+}
 
 _CREATE_MIGRATION = zk.CreateOp(znodes.MIGRATION, znodes.MigrationZnode())
 
@@ -62,8 +75,13 @@ class MigrationDriver:
     """The driver of one process. A loader keeps the committed metadata in `image`, and calls `publish` on changes."""
 
     def __init__(
-        self, node: Node, config: KafkaConfig, client: KafkaZkClient, image: MetadataImage,
-        controller: MigratingController, composer: Composer,
+        self,
+        node: Node,
+        config: KafkaConfig,
+        client: KafkaZkClient,
+        image: MetadataImage,
+        controller: MigratingController,
+        composer: Composer,
     ) -> None:
         self._node = node
         self._client = client
@@ -88,10 +106,14 @@ class MigrationDriver:
         self._written = znodes.MigrationZnode()
         self.state = INACTIVE
         self._steps: dict[str, Callable[[], None]] = {
-            WAIT_FOR_CONTROLLER_QUORUM: self._wait_for_quorum, WAIT_FOR_BROKERS: self._wait_for_brokers,
-            BECOME_CONTROLLER: self._become_controller, ZK_MIGRATION: self._migrate,
-            SYNC_KRAFT_TO_ZK: self._synchronise, KRAFT_CONTROLLER_TO_BROKER_COMM: self._update_brokers,
-            DUAL_WRITE: self._write_behind}
+            WAIT_FOR_CONTROLLER_QUORUM: self._wait_for_quorum,
+            WAIT_FOR_BROKERS: self._wait_for_brokers,
+            BECOME_CONTROLLER: self._become_controller,
+            ZK_MIGRATION: self._migrate,
+            SYNC_KRAFT_TO_ZK: self._synchronise,
+            KRAFT_CONTROLLER_TO_BROKER_COMM: self._update_brokers,
+            DUAL_WRITE: self._write_behind,
+        }
 
     def start(self) -> None:
         """Connect to ZooKeeper, create /migration if it is missing, and start polling."""
@@ -181,8 +203,11 @@ class MigrationDriver:
             self._enter(BECOME_CONTROLLER)
 
     def _has_joined(self, broker_id: int) -> bool:
-        return broker_id in self._image.brokers and self._image.is_on_zookeeper(broker_id) and (
-            not self._controller.is_about_to_join(broker_id))
+        return (
+            broker_id in self._image.brokers
+            and self._image.is_on_zookeeper(broker_id)
+            and (not self._controller.is_about_to_join(broker_id))
+        )
 
     def _become_controller(self) -> None:
         self._zk.ask([_CREATE_MIGRATION, zk.GetDataOp(znodes.MIGRATION)], self._claim)
@@ -196,7 +221,8 @@ class MigrationDriver:
 
     def _on_claimed(self) -> None:
         self._zk.learn_version(
-            self._written, self._enter, self.state_after_failover() if self._is_taken_over else ZK_MIGRATION)
+            self._written, self._enter, self.state_after_failover() if self._is_taken_over else ZK_MIGRATION
+        )
 
     def state_after_failover(self) -> str:
         """A new controller first writes to ZooKeeper what its predecessor may have missed (KAFKA-15010)."""
@@ -245,8 +271,7 @@ class MigrationDriver:
         """Plan: update these znodes to match the current image."""
         image = self._image
         target = mirror.wanted(image, paths, self._written.kraft_controller_epoch)
-        progress = self._written._replace(
-            kraft_metadata_offset=image.next_offset - 1, kraft_metadata_epoch=image.epoch)
+        progress = self._written._replace(kraft_metadata_offset=image.next_offset - 1, kraft_metadata_epoch=image.epoch)
         epochs = mirror.partition_epochs(image, paths)
         self._metadata.read(list(paths), self._write, target, epochs, progress, then, context)
 
@@ -255,15 +280,18 @@ class MigrationDriver:
         return changes
 
     def _write(
-        self, present: Found, target: mirror.Znodes, epochs: dict[str, int], progress: znodes.MigrationZnode,
-        then: Callable[..., None], context: tuple[Any, ...],
+        self,
+        present: Found,
+        target: mirror.Znodes,
+        epochs: dict[str, int],
+        progress: znodes.MigrationZnode,
+        then: Callable[..., None],
+        context: tuple[Any, ...],
     ) -> None:
         operations = mirror.writes(present, target, epochs, self.times_to_write)
         self._zk.write_behind(operations, progress, self._on_written, progress, then, context)
 
-    def _on_written(
-        self, progress: znodes.MigrationZnode, then: Callable[..., None], context: tuple[Any, ...]
-    ) -> None:
+    def _on_written(self, progress: znodes.MigrationZnode, then: Callable[..., None], context: tuple[Any, ...]) -> None:
         self._written = progress
         self._is_behind = False
         then(*context)

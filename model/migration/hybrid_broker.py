@@ -45,20 +45,28 @@ class HybridBrokerServer(ZkBrokerServer):
     lifecycle: HybridLifecycle
 
     def __init__(
-        self, node: Node, config: KafkaConfig, zookeeper: ZooKeeperConfig, composer: Composer, servers: tuple[int, ...],
+        self,
+        node: Node,
+        config: KafkaConfig,
+        zookeeper: ZooKeeperConfig,
+        composer: Composer,
+        servers: tuple[int, ...],
         raft: RaftReplica,
     ) -> None:
         self._registration: QuorumRegistration | None = None
-        hybrid = composer.with_variants({
-            ControlRequests: HybridControlRequests, ZkBrokerLifecycle: HybridLifecycle, **GUARDED})
+        hybrid = composer.with_variants(
+            {ControlRequests: HybridControlRequests, ZkBrokerLifecycle: HybridLifecycle, **GUARDED}
+        )
         super().__init__(node, config, zookeeper, hybrid, servers)
         self.image.quorum = raft
         self._registration = QuorumRegistration(
-            node, config, composer, raft, self.lifecycle.incarnation_id, self._use_epoch, self.lifecycle.end)
+            node, config, composer, raft, self.lifecycle.incarnation_id, self._use_epoch, self.lifecycle.end
+        )
         self.lifecycle.registration, self.lifecycle.is_under_quorum = self._registration, self._is_under_quorum
         self.control.follow(self._registration, self._use_epoch)
         self._quorum_channel = ControllerChannel(
-            node, config, raft, "quorum-forwarding", config.controller_channel_retry_timeout_us)
+            node, config, raft, "quorum-forwarding", config.controller_channel_retry_timeout_us
+        )
 
     def _is_under_quorum(self) -> bool:
         return self.image.is_under_quorum
@@ -89,16 +97,25 @@ class HybridBrokerServer(ZkBrokerServer):
     def describe(self) -> dict[str, Any]:
         """The broker's state as plain data."""
         assert self._registration is not None
-        return {**super().describe(), "quorum": {
-            "broker_epoch": self._registration.broker_epoch, "in_control": self.image.is_under_quorum}}
+        return {
+            **super().describe(),
+            "quorum": {"broker_epoch": self._registration.broker_epoch, "in_control": self.image.is_under_quorum},
+        }
 
 
 class HybridKafkaNode(ZkKafkaNode):
     """The process of a ZooKeeper-mode broker that is also an observer of the quorum."""
 
     def __init__(
-        self, node_id: int, simulation: Simulation, network: Network, config: KafkaConfig, zookeeper: ZooKeeperConfig,
-        composer: Composer, servers: tuple[int, ...], voters: tuple[int, ...],
+        self,
+        node_id: int,
+        simulation: Simulation,
+        network: Network,
+        config: KafkaConfig,
+        zookeeper: ZooKeeperConfig,
+        composer: Composer,
+        servers: tuple[int, ...],
+        voters: tuple[int, ...],
     ) -> None:
         super().__init__(node_id, simulation, network, config, zookeeper, composer, servers)
         self.voters = voters
@@ -107,6 +124,7 @@ class HybridKafkaNode(ZkKafkaNode):
         """Build the components from disk and start them."""
         raft = self.composer(RaftReplica)(self, self.config, self.voters)
         self.broker = self.composer(HybridBrokerServer)(
-            self, self.config, self.zookeeper, self.composer, self.servers, raft)
+            self, self.config, self.zookeeper, self.composer, self.servers, raft
+        )
         raft.start()
         self.broker.start()

@@ -51,12 +51,16 @@ class HybridControlRequests(ControlRequests):
         Kafka 3.9 accepts them, and can so become leader after a power loss has removed committed records.
         """
         return (self._is_from_quorum and self._registration.broker_epoch < 0) or super().is_stale_broker_epoch(
-            broker_epoch)
+            broker_epoch
+        )
 
     def is_stale_leader_epoch(self, leader_epoch: int, local_epoch: int) -> bool:
         """A KRaft controller may send changes with an equal leader epoch."""
-        return leader_epoch < local_epoch if self._is_from_quorum else super().is_stale_leader_epoch(
-            leader_epoch, local_epoch)
+        return (
+            leader_epoch < local_epoch
+            if self._is_from_quorum
+            else super().is_stale_leader_epoch(leader_epoch, local_epoch)
+        )
 
     def _take_metadata(self, request: UpdateMetadataRequest, reply: Reply, error: str | None) -> None:
         super()._take_metadata(request, reply, error)

@@ -33,24 +33,43 @@ class MigrationCluster(ZkCluster):
     """
 
     ABSENT_OBSERVATIONS = tuple(
-        name for name in KRaftCluster.ABSENT_OBSERVATIONS
-        if name in ZkCluster.ABSENT_OBSERVATIONS and not name.startswith("migration-"))
+        name
+        for name in KRaftCluster.ABSENT_OBSERVATIONS
+        if name in ZkCluster.ABSENT_OBSERVATIONS and not name.startswith("migration-")
+    )
     operator: Operator | None = None
 
     def __init__(
-        self, seed: int, shape: Shape, config: KafkaConfig, client_config: ClientConfig, zookeeper: ZooKeeperConfig,
-        consumer_config: OldConsumerConfig, physics: Physics, composer: Composer, recorder: Recorder, until_us: int,
+        self,
+        seed: int,
+        shape: Shape,
+        config: KafkaConfig,
+        client_config: ClientConfig,
+        zookeeper: ZooKeeperConfig,
+        consumer_config: OldConsumerConfig,
+        physics: Physics,
+        composer: Composer,
+        recorder: Recorder,
+        until_us: int,
     ) -> None:
-        super().__init__(
-            seed, shape, config, client_config, zookeeper, consumer_config, physics, composer, recorder)
+        super().__init__(seed, shape, config, client_config, zookeeper, consumer_config, physics, composer, recorder)
         self.controllers = shape.controller_ids()
-        controllers = composer.with_variants({
-            QuorumController: MigratingController, ClusterControl: FencedMayBeReplaced})
+        controllers = composer.with_variants(
+            {QuorumController: MigratingController, ClusterControl: FencedMayBeReplaced}
+        )
         self.migration_controllers = {
             node_id: MigrationControllerNode(
-                node_id, self.simulation, self.network, config, zookeeper, controllers, self.controllers,
-                self.zookeepers)
-            for node_id in self.controllers}
+                node_id,
+                self.simulation,
+                self.network,
+                config,
+                zookeeper,
+                controllers,
+                self.controllers,
+                self.zookeepers,
+            )
+            for node_id in self.controllers
+        }
         self.quorum: dict[int, KafkaNode] = dict(self.migration_controllers)
         self.servers.update(self.quorum)
         self.operator = Operator(self, until_us, composer)
@@ -87,24 +106,42 @@ class MigrationCluster(ZkCluster):
             has_left = self.operator is not None and broker_id in self.servers
             variants = {**GUARDED, ControlRequests: RolledBackRequests} if has_left else GUARDED
             self.nodes[broker_id] = ZkKafkaNode(
-                broker_id, self.simulation, self.network, self.config, self._zookeeper,
-                self._composer.with_variants(variants), self.zookeepers)
+                broker_id,
+                self.simulation,
+                self.network,
+                self.config,
+                self._zookeeper,
+                self._composer.with_variants(variants),
+                self.zookeepers,
+            )
             return self.nodes[broker_id]
         if mode == KRAFT:
             self.quorum[broker_id] = KafkaNode(
-                broker_id, self.simulation, self.network, self.config, self._composer, self.controllers, False, True)
+                broker_id, self.simulation, self.network, self.config, self._composer, self.controllers, False, True
+            )
             return self.quorum[broker_id]
         self.nodes[broker_id] = HybridKafkaNode(
-            broker_id, self.simulation, self.network, self.config, self._zookeeper, self._composer, self.zookeepers,
-            self.controllers)
+            broker_id,
+            self.simulation,
+            self.network,
+            self.config,
+            self._zookeeper,
+            self._composer,
+            self.zookeepers,
+            self.controllers,
+        )
         return self.nodes[broker_id]
 
     def delete_controller(self) -> bool:
         """Delete /controller, unless the quorum has claimed it: that would be an unintended rollback."""
-        owners = [server.peer.tree.get(znodes.CONTROLLER) for server in self.ensemble.values()
-                  if server.is_leading and server.peer is not None]
+        owners = [
+            server.peer.tree.get(znodes.CONTROLLER)
+            for server in self.ensemble.values()
+            if server.is_leading and server.peer is not None
+        ]
         return not any(owner is not None and owner.data.kraft_controller_epoch >= 0 for owner in owners) and (
-            super().delete_controller())
+            super().delete_controller()
+        )
 
     def hold_migration(self, node_id: int | None, held: bool) -> bool:
         assert self.operator is not None
@@ -128,8 +165,10 @@ class MigrationCluster(ZkCluster):
         active = [node.node_id for node in running if node.controller is not None and node.controller.is_active]
         deciding = [node_id for node_id in active if self.migration_controllers[node_id].is_migrated]
         return {
-            **roles, "active-controller": deciding or roles["active-controller"],
-            "raft-leader": [node.node_id for node in running if node.raft is not None and node.raft.is_leader]}
+            **roles,
+            "active-controller": deciding or roles["active-controller"],
+            "raft-leader": [node.node_id for node in running if node.raft is not None and node.raft.is_leader],
+        }
 
     def survives_without(self, index: int) -> bool:
         """A broker in migration mode stops when any log directory fails (ReplicaManager.handleLogDirFailure).

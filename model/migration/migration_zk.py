@@ -52,8 +52,7 @@ class MigrationZk(ControllerZk):
             self._become_active(int(stored.value), stored.stat, then, context)
             return
         new_epoch = self.next_controller_epoch(int(stored.value), epoch)
-        operations: list[zk.MultiPart] = [
-            zk.SetDataOp(znodes.CONTROLLER_EPOCH, str(new_epoch), stored.stat.version)]
+        operations: list[zk.MultiPart] = [zk.SetDataOp(znodes.CONTROLLER_EPOCH, str(new_epoch), stored.stat.version)]
         if controller.stat is not None:
             operations.append(zk.DeleteOp(znodes.CONTROLLER, controller.stat.version))
         operations.append(zk.CreateOp(znodes.CONTROLLER, own))
@@ -135,7 +134,10 @@ class MigrationZk(ControllerZk):
         return True
 
     def _on_written(
-        self, outcomes: list[ZkOutcome], znode: znodes.MigrationZnode, then: Callable[..., None],
+        self,
+        outcomes: list[ZkOutcome],
+        znode: znodes.MigrationZnode,
+        then: Callable[..., None],
         context: tuple[Any, ...],
     ) -> None:
         self._on_version(outcomes, 1, self._observe_written, (outcomes, znode))
@@ -148,7 +150,10 @@ class MigrationZk(ControllerZk):
             stat = results[1].stat
             assert stat is not None
             value = {
-                "offset": znode.kraft_metadata_offset, "writes": len(outcomes) - 1,
-                "base_offset": offset_of(stat.mzxid), "end_offset": offset_of(stat.mzxid + 1)}
+                "offset": znode.kraft_metadata_offset,
+                "writes": len(outcomes) - 1,
+                "base_offset": offset_of(stat.mzxid),
+                "end_offset": offset_of(stat.mzxid + 1),
+            }
             self._node.observe("migration-written", value=value, controller_epoch=self._context.epoch)
             self._node.at_point("migration.written")

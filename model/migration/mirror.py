@@ -82,8 +82,10 @@ def partition_epochs(image: MetadataImage, paths: Iterable[str]) -> dict[str, in
     names = [path.rpartition("/")[2] for path in paths if path.startswith(f"{znodes.TOPICS}/")]
     return {
         znodes.state_path(name, index): state.partition_epoch
-        for name in names if name in image.topics
-        for index, state in enumerate(image.topic_partitions(image.topics[name]))}
+        for name in names
+        if name in image.topics
+        for index, state in enumerate(image.topic_partitions(image.topics[name]))
+    }
 
 
 def _topic(image: MetadataImage, name: str, controller_epoch: int) -> Iterator[tuple[str, Any]]:
@@ -91,22 +93,31 @@ def _topic(image: MetadataImage, name: str, controller_epoch: int) -> Iterator[t
     if topic_id is None:
         return
     partitions = dict(enumerate(image.topic_partitions(topic_id)))
-    yield znodes.topic_path(name), encode_assignments(topic_id, {
-        index: ReplicaAssignment(state.replicas, state.adding_replicas, state.removing_replicas)
-        for index, state in partitions.items()})
+    yield (
+        znodes.topic_path(name),
+        encode_assignments(
+            topic_id,
+            {
+                index: ReplicaAssignment(state.replicas, state.adding_replicas, state.removing_replicas)
+                for index, state in partitions.items()
+            },
+        ),
+    )
     yield znodes.partitions_path(name), None
     for index, state in partitions.items():
         yield znodes.partition_path(name, index), None
-        yield znodes.state_path(name, index), znodes.PartitionStateZnode(
-            state.leader, state.leader_epoch, controller_epoch, state.isr, state.leader_recovery_state)
+        yield (
+            znodes.state_path(name, index),
+            znodes.PartitionStateZnode(
+                state.leader, state.leader_epoch, controller_epoch, state.isr, state.leader_recovery_state
+            ),
+        )
 
 
 # --- writes -----------------------------------------------------------------------------------------------------------
 
 
-def writes(
-    present: Found, target: Znodes, epochs: dict[str, int], times_to_write: Callable[[int], int]
-) -> list[Write]:
+def writes(present: Found, target: Znodes, epochs: dict[str, int], times_to_write: Callable[[int], int]) -> list[Write]:
     """Return the writes that turn `present` into `target`: deletions (children first), then creations and updates.
 
     epochs: the partition epochs, by the path of the state znode.
@@ -114,8 +125,10 @@ def writes(
     """
     gone = {path: None for path in present if _must_delete(path, present, target)}
     operations: list[Write] = [
-        zk.DeleteOp(path) for path in sorted(gone, key=lambda path: (-path.count("/"), path))
-        if path != znodes.PRODUCER_ID_BLOCK]
+        zk.DeleteOp(path)
+        for path in sorted(gone, key=lambda path: (-path.count("/"), path))
+        if path != znodes.PRODUCER_ID_BLOCK
+    ]
     changed = [path for path in gone if path not in target]
     for path, data in target.items():
         is_new = path not in present or path in gone

@@ -88,11 +88,13 @@ class Operator(Steps):
         """Roll back after the current step, in the wrong order if `is_hasty`. Return a reason if that is impossible."""
         if self._rolls_back or self._requested_rollback:
             return "the migration is rolled back already"
-        if self._is_finalised or self._phases[self._phase:] in ((), (FINALISE,)):
+        if self._is_finalised or self._phases[self._phase :] in ((), (FINALISE,)):
             return "the migration is over, or about to be"
         is_early = not self._is_quorum_in_control() and any(
-            self._mode_of(broker_id) == ZOOKEEPER for broker_id in self._cluster.brokers
-            if broker_id != self._node or self._is_rushed)
+            self._mode_of(broker_id) == ZOOKEEPER
+            for broker_id in self._cluster.brokers
+            if broker_id != self._node or self._is_rushed
+        )
         self._requested_rollback = EARLY_ROLLBACK if is_early else HASTY_ROLLBACK if is_hasty else LATE_ROLLBACK
         return None
 
@@ -136,10 +138,10 @@ class Operator(Steps):
     def mode_of_new_brokers(self) -> str:
         """The mode of a broker that is added now."""
         if self._rolls_back:
-            return HYBRID if HYBRID in self._phases[self._phase:] else ZOOKEEPER
+            return HYBRID if HYBRID in self._phases[self._phase :] else ZOOKEEPER
         if self._is_finalised or any(self._mode_of(broker_id) == KRAFT for broker_id in self._cluster.brokers):
             return KRAFT
-        is_early = self._phases[self._phase:self._phase + 1] == (START,) or self._requested_rollback is EARLY_ROLLBACK
+        is_early = self._phases[self._phase : self._phase + 1] == (START,) or self._requested_rollback is EARLY_ROLLBACK
         return ZOOKEEPER if is_early else HYBRID
 
     def describe(self) -> dict[str, Any]:
@@ -184,7 +186,8 @@ class Operator(Steps):
         self._is_rushed = step == HYBRID and self._node in self._rushed and not self._rolls_back
         self._step = KRAFT if self._is_rushed else step
         cluster.recorder.observe(
-            cluster.now_us, "migration-step", None, None, {"step": self._step, "node": self._node}, None, None)
+            cluster.now_us, "migration-step", None, None, {"step": self._step, "node": self._node}, None, None
+        )
         probes = cluster.simulation.scheduler.probes
         if probes is not None and "migration-step" in probes.observations and self._node is not None:
             probes.observed("migration-step", self._node)

@@ -56,8 +56,13 @@ class HybridRequestBatch(ControllerBrokerRequestBatch):
 
     def _send(self, broker_id: int, request_type: Any, *content: Any, **named: Any) -> None:
         request = request_type(
-            self._node.node_id, self._context.epoch, self.broker_epoch(broker_id), *content, is_kraft_controller=True,
-            **named)
+            self._node.node_id,
+            self._context.epoch,
+            self.broker_epoch(broker_id),
+            *content,
+            is_kraft_controller=True,
+            **named,
+        )
         if isinstance(request, LeaderAndIsrRequest):
             request.is_full = self._is_full
         self._channels.send(broker_id, request)
@@ -97,8 +102,11 @@ class MigrationPropagator:
         changed = list(changes)
         new = self._take_brokers(image)
         self._delete_topics([name for name, topic_id in context.topics.items() if image.topics.get(name) != topic_id])
-        keys = [key for table, key in changed
-                if table == "partitions" and key in image.partitions and self.must_send_topic(key[0])]
+        keys = [
+            key
+            for table, key in changed
+            if table == "partitions" and key in image.partitions and self.must_send_topic(key[0])
+        ]
         removed = self._removed_replicas(image, keys)
         partitions = [self._take_partition(image, key) for key in keys]
         if any(table == "brokers" for table, _ in changed):
@@ -115,8 +123,11 @@ class MigrationPropagator:
             self._send_roles(partitions, context.on_zookeeper, removed)
 
     def _send_roles(
-        self, partitions: Iterable[TopicPartition], brokers: Iterable[int],
-        removed: Iterable[tuple[int, TopicPartition]] = (), is_full: bool = False,
+        self,
+        partitions: Iterable[TopicPartition],
+        brokers: Iterable[int],
+        removed: Iterable[tuple[int, TopicPartition]] = (),
+        is_full: bool = False,
     ) -> None:
         context, batch, recipients = self._context, self._batch, dict.fromkeys(brokers)
         batch.begin()
@@ -140,20 +151,22 @@ class MigrationPropagator:
     # --- what the image says --------------------------------------------------------------------------------------
 
     def _take_brokers(self, image: MetadataImage) -> list[int]:
-        """Update the brokers from the image. Return the ZooKeeper-mode brokers that are newly registered and unfenced.
-        """
+        """Update the brokers from the image. Return the ZooKeeper-mode brokers that are newly registered and unfenced."""
         context = self._context
         before = {broker_id: context.live_brokers[broker_id] for broker_id in context.on_zookeeper}
         context.live_brokers = {broker.broker_id: broker.broker_epoch for _, broker in sorted(image.brokers.items())}
         context.fenced = {broker_id: None for broker_id in context.live_brokers if image.brokers[broker_id].fenced}
         context.on_zookeeper = {
-            broker_id: None for broker_id in context.live_brokers
-            if image.is_on_zookeeper(broker_id) and broker_id not in context.fenced}
+            broker_id: None
+            for broker_id in context.live_brokers
+            if image.is_on_zookeeper(broker_id) and broker_id not in context.fenced
+        }
         for broker_id, epoch in before.items():
             if broker_id not in context.on_zookeeper or context.live_brokers[broker_id] != epoch:
                 self._channels.remove_broker(broker_id)
-        new = [broker_id for broker_id in context.on_zookeeper
-               if before.get(broker_id) != context.live_brokers[broker_id]]
+        new = [
+            broker_id for broker_id in context.on_zookeeper if before.get(broker_id) != context.live_brokers[broker_id]
+        ]
         for broker_id in new:
             self._channels.add_broker(broker_id)
         return new
@@ -165,8 +178,13 @@ class MigrationPropagator:
         context.topics[partition[0]] = key[0]
         context.assign(partition, ReplicaAssignment(state.replicas, state.adding_replicas, state.removing_replicas))
         context.leadership[partition] = LeaderAndIsr(
-            state.leader, state.leader_epoch, state.isr, state.leader_recovery_state, state.partition_epoch,
-            context.epoch)
+            state.leader,
+            state.leader_epoch,
+            state.isr,
+            state.leader_recovery_state,
+            state.partition_epoch,
+            context.epoch,
+        )
         return partition
 
     def _removed_replicas(
@@ -177,8 +195,11 @@ class MigrationPropagator:
         for key in keys:
             partition = (image.topic_names[key[0]], key[1])
             replicas = image.partitions[key].replicas
-            found += [(broker_id, partition) for broker_id in self._context.assignment(partition).replicas
-                      if broker_id not in replicas]
+            found += [
+                (broker_id, partition)
+                for broker_id in self._context.assignment(partition).replicas
+                if broker_id not in replicas
+            ]
         return found
 
     def must_delete_reassigned(self) -> bool:

@@ -39,8 +39,14 @@ class QuorumRegistration:
     """
 
     def __init__(
-        self, node: Node, config: KafkaConfig, composer: Composer, raft: RaftReplica, incarnation_id: str,
-        on_registered: Callable[[], None], on_ended: Callable[[], None],
+        self,
+        node: Node,
+        config: KafkaConfig,
+        composer: Composer,
+        raft: RaftReplica,
+        incarnation_id: str,
+        on_registered: Callable[[], None],
+        on_ended: Callable[[], None],
     ) -> None:
         self._node = node
         self._offset = -1

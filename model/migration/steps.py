@@ -68,7 +68,8 @@ class Steps:
     def _is_quorum_in_control(self) -> bool:
         return any(
             not node.is_migration_enabled or (node.driver is not None and node.driver.state == DUAL_WRITE)
-            for node in self._cluster.migration_controllers.values())
+            for node in self._cluster.migration_controllers.values()
+        )
 
     def _has_step_timed_out(self) -> bool:
         return self._cluster.now_us - self._begun_us > self._step_timeout_us
@@ -105,7 +106,8 @@ class Steps:
         if step == FINALISE:
             return not self._cluster.migration_controllers[node_id].is_migration_enabled
         return self._cluster.mode_of(node_id) == step or (
-            self._mode_of(node_id) == KRAFT and step == HYBRID and not self._rolls_back)
+            self._mode_of(node_id) == KRAFT and step == HYBRID and not self._rolls_back
+        )
 
     def _set_up(self, step: str, node_id: int) -> None:
         if step == FINALISE:
@@ -126,4 +128,6 @@ class Steps:
         return all(
             len(partition.isr) == len(partition.replicas)
             for broker in self._cluster.running_brokers().values()
-            for partition in broker.replica_manager.partitions.values() if partition.role == LEADER)
+            for partition in broker.replica_manager.partitions.values()
+            if partition.role == LEADER
+        )

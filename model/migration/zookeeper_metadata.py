@@ -16,8 +16,14 @@ from fencepost.model.zk_controller.metadata_records import MetadataRecords, Tree
 
 #: The znodes whose children are read: pending deletions, topics, configurations and ACLs.
 PARENTS = (
-    znodes.DELETE_TOPICS, znodes.TOPICS, znodes.TOPIC_CONFIGS, znodes.BROKER_CONFIGS, znodes.USER_CONFIGS,
-    znodes.CLIENT_CONFIGS, *(f"{znodes.ACLS}/{kind}" for kind in ("topic", "group", "cluster")))
+    znodes.DELETE_TOPICS,
+    znodes.TOPICS,
+    znodes.TOPIC_CONFIGS,
+    znodes.BROKER_CONFIGS,
+    znodes.USER_CONFIGS,
+    znodes.CLIENT_CONFIGS,
+    *(f"{znodes.ACLS}/{kind}" for kind in ("topic", "group", "cluster")),
+)
 
 #: path -> (data, stat), of znodes that exist
 Found = dict[str, tuple[Any, zk.Stat]]
@@ -56,8 +62,10 @@ class ZooKeeperMetadata:
     @staticmethod
     def _take_names(outcomes: list[ZkOutcome], then: Callable[..., None], context: tuple[Any, ...]) -> None:
         paths = [
-            f"{parent}/{name}" for parent, outcome in zip(PARENTS, outcomes, strict=True)
-            for name in outcome.result.value or ()]
+            f"{parent}/{name}"
+            for parent, outcome in zip(PARENTS, outcomes, strict=True)
+            for name in outcome.result.value or ()
+        ]
         then([*paths, znodes.PRODUCER_ID_BLOCK], *context)
 
     def read(self, paths: list[str], then: Callable[..., None], *context: Any) -> None:
@@ -79,7 +87,9 @@ class ZooKeeperMetadata:
 
     @staticmethod
     def _join(
-        outcomes: list[ZkOutcome], found: Found, then: Callable[..., None],
+        outcomes: list[ZkOutcome],
+        found: Found,
+        then: Callable[..., None],
         context: tuple[Any, ...],
     ) -> None:
         then({**found, **_found(outcomes)}, *context)
@@ -89,7 +99,8 @@ class ZooKeeperMetadata:
     def read_records(self, then: Callable[..., None]) -> None:
         """Plan: call `then(records, in_sync)`, without the topics that are being deleted. See `processes_in_sync`."""
         self._zk.ask(
-            [zk.GetChildrenOp(znodes.DELETE_TOPICS), zk.GetChildrenOp(znodes.BROKER_IDS)], self._read_kept, then)
+            [zk.GetChildrenOp(znodes.DELETE_TOPICS), zk.GetChildrenOp(znodes.BROKER_IDS)], self._read_kept, then
+        )
 
     def _read_kept(self, outcomes: list[ZkOutcome], then: Callable[..., None]) -> None:
         deleted, brokers = (dict.fromkeys(outcome.result.value or ()) for outcome in outcomes)
@@ -98,15 +109,20 @@ class ZooKeeperMetadata:
     def _leave_out(
         self, paths: list[str], deleted: dict[str, None], brokers: list[str], then: Callable[..., None]
     ) -> None:
-        gone = {path: None for topic in deleted for path in (
-            znodes.topic_path(topic), znodes.config_path("topic", topic))}
+        gone = {
+            path: None for topic in deleted for path in (znodes.topic_path(topic), znodes.config_path("topic", topic))
+        }
         self.read([*brokers, *(path for path in paths if path not in gone)], self._as_records, then)
 
     def _as_records(self, found: Found, then: Callable[..., None]) -> None:
-        begun = {int(path.rpartition("/")[2]): found.pop(path)
-                 for path in list(found) if path.startswith(f"{znodes.BROKER_IDS}/")}
+        begun = {
+            int(path.rpartition("/")[2]): found.pop(path)
+            for path in list(found)
+            if path.startswith(f"{znodes.BROKER_IDS}/")
+        }
         tree: list[TreeNode] = [
-            (path, data, stat.version, stat.czxid, stat.mzxid) for path, (data, stat) in found.items()]
+            (path, data, stat.version, stat.czxid, stat.mzxid) for path, (data, stat) in found.items()
+        ]
         for path, (data, stat) in found.items():
             if path.startswith(f"{znodes.TOPICS}/") and path.count("/") == 3:
                 tree += _uninitialised(path.rpartition("/")[2], data, stat, found)
@@ -124,8 +140,12 @@ class ZooKeeperMetadata:
         Any other incarnation may have lost data (see `controller`). `begun` holds the brokers' registrations.
         """
         younger = dict.fromkeys(
-            member for data, stat in found.values() if isinstance(data, znodes.PartitionStateZnode)
-            for member in data.isr if member in begun and begun[member][1].czxid > stat.mzxid)
+            member
+            for data, stat in found.values()
+            if isinstance(data, znodes.PartitionStateZnode)
+            for member in data.isr
+            if member in begun and begun[member][1].czxid > stat.mzxid
+        )
         return {broker_id: data.incarnation_id for broker_id, (data, _) in begun.items() if broker_id not in younger}
 
     def next_producer_id(self, block: znodes.ProducerIdBlockZnode) -> int:
@@ -135,15 +155,16 @@ class ZooKeeperMetadata:
 
 def _found(outcomes: list[ZkOutcome]) -> Found:
     return {
-        outcome.operation.path: (outcome.result.value, outcome.result.stat) for outcome in outcomes
-        if isinstance(outcome.operation, zk.GetDataOp) and outcome.result.stat is not None}
+        outcome.operation.path: (outcome.result.value, outcome.result.stat)
+        for outcome in outcomes
+        if isinstance(outcome.operation, zk.GetDataOp) and outcome.result.stat is not None
+    }
 
 
-def _uninitialised(
-    topic: str, znode: znodes.TopicZnode, stat: zk.Stat, found: Found
-) -> list[TreeNode]:
+def _uninitialised(topic: str, znode: znodes.TopicZnode, stat: zk.Stat, found: Found) -> list[TreeNode]:
     """Invent states for partitions that no controller initialized. They are empty, so all replicas are in sync."""
     return [
         (path, znodes.PartitionStateZnode(replicas[0], 0, 0, replicas), 0, stat.mzxid, stat.mzxid)
         for partition, replicas in znode.replicas
-        if (path := znodes.state_path(topic, partition)) not in found]
+        if (path := znodes.state_path(topic, partition)) not in found
+    ]

@@ -49,9 +49,13 @@ def sticky_assignment(
     """Balance the partitions, and move as few of the `previous` ones as possible."""
     subscribers = _subscribers(subscriptions, counts)
     assigned: Assignments = {
-        member: [(topic, index) for topic, index in previous.get(member, ())
-                 if topic in topics and index < counts.get(topic, 0)]
-        for member, topics in subscriptions.items()}
+        member: [
+            (topic, index)
+            for topic, index in previous.get(member, ())
+            if topic in topics and index < counts.get(topic, 0)
+        ]
+        for member, topics in subscriptions.items()
+    }
     kept = {partition for partitions in assigned.values() for partition in partitions}
 
     def least_loaded(topic: str) -> list[TopicPartition]:
@@ -61,9 +65,15 @@ def sticky_assignment(
         for index in range(counts[topic]):
             if (topic, index) not in kept:
                 least_loaded(topic).append((topic, index))
-    while move := next((
-            (partitions, partition) for partitions in sorted(assigned.values(), key=len, reverse=True)
-            for partition in reversed(partitions) if len(least_loaded(partition[0])) + 1 < len(partitions)), None):
+    while move := next(
+        (
+            (partitions, partition)
+            for partitions in sorted(assigned.values(), key=len, reverse=True)
+            for partition in reversed(partitions)
+            if len(least_loaded(partition[0])) + 1 < len(partitions)
+        ),
+        None,
+    ):
         partitions, partition = move
         least_loaded(partition[0]).append(partition)
         partitions.remove(partition)

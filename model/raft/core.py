@@ -66,10 +66,35 @@ class ReplicaCore:
 
     # Python's fast access to attributes ends at 30 in `__dict__`, and the roles add their own.
     __slots__ = (
-        "__dict__", "_election_file", "_has_fetched", "_initial_voters", "_listeners", "_random", "_records_log_events",
-        "_shutting_down", "_term", "_timer", "_voters_by_id", "config", "epoch", "has_moved", "high_watermark",
-        "is_voter", "leader_id", "log", "may_join", "membership", "node", "node_id", "other_voters", "own", "state",
-        "thread", "voted_id", "voter_set", "voters",
+        "__dict__",
+        "_election_file",
+        "_has_fetched",
+        "_initial_voters",
+        "_listeners",
+        "_random",
+        "_records_log_events",
+        "_shutting_down",
+        "_term",
+        "_timer",
+        "_voters_by_id",
+        "config",
+        "epoch",
+        "has_moved",
+        "high_watermark",
+        "is_voter",
+        "leader_id",
+        "log",
+        "may_join",
+        "membership",
+        "node",
+        "node_id",
+        "other_voters",
+        "own",
+        "state",
+        "thread",
+        "voted_id",
+        "voter_set",
+        "voters",
     )
 
     voter_set: VoterSet
@@ -89,7 +114,8 @@ class ReplicaCore:
         self.thread = RaftThread(node, self._poll)
         self.log = MetadataLog(node.disk)
         self._initial_voters = (
-            tuple(Voter(voter) for voter in sorted(voters)) if membership is None else membership.initial_voters)
+            tuple(Voter(voter) for voter in sorted(voters)) if membership is None else membership.initial_voters
+        )
         self._load_voter_set()
         self._election_file = node.disk.cell("quorum-state", ElectionState())
         self.state = UNATTACHED
@@ -181,8 +207,11 @@ class ReplicaCore:
 
     def _is_removal_uncommitted(self) -> bool:
         latest = self.log.voters.latest
-        return (latest is not None and any(voter[:2] == self.own[:2] for voter in self.log.voters.before_latest)
-                and (self.high_watermark is None or self.high_watermark <= latest.offset))
+        return (
+            latest is not None
+            and any(voter[:2] == self.own[:2] for voter in self.log.voters.before_latest)
+            and (self.high_watermark is None or self.high_watermark <= latest.offset)
+        )
 
     def _ask_voter(self, voter: Voter, request: Any, callback: Then, *args: Any) -> None:
         """Send a request to a voter's recorded address. If the voter is not at that address, the request times out."""
@@ -312,9 +341,7 @@ class ReplicaCore:
         else:
             then(*args)
 
-    def _take_response(
-        self, error: str | None, leader_id: int | None, epoch: int, then: Then, *args: Any
-    ) -> None:
+    def _take_response(self, error: str | None, leader_id: int | None, epoch: int, then: Then, *args: Any) -> None:
         """Handle the leader and epoch in a response. Call `then` only if the rest of the response is usable."""
         if self.is_stale_epoch(epoch) or error == errors.UNKNOWN_LEADER_EPOCH:
             return
@@ -357,7 +384,8 @@ class ReplicaCore:
         if self.may_join:
             latest = self.log.voters.latest
             value = {
-                "voters": [list(voter) for voter in self.voter_set], "own": list(self.own),
+                "voters": [list(voter) for voter in self.voter_set],
+                "own": list(self.own),
                 "offset": BOOTSTRAP_OFFSET if latest is None else latest.offset,
             }
             self.node.observe("raft-voters", value=value, leader_epoch=self.epoch)
@@ -378,8 +406,12 @@ class ReplicaCore:
 
     def _observe_state(self) -> None:
         value = {
-            "state": self.state, "leader": self.leader_id, "voted": self.voted_id, "voter": self.is_voter,
-            "durable": self._durable_election()}
+            "state": self.state,
+            "leader": self.leader_id,
+            "voted": self.voted_id,
+            "voter": self.is_voter,
+            "durable": self._durable_election(),
+        }
         self.node.observe("raft-state", value=value, leader_epoch=self.epoch)
 
     def _observe_append(self, batches: Sequence[RaftBatch]) -> None:
@@ -391,7 +423,8 @@ class ReplicaCore:
     def _observe_truncation(self, old_end_offset: int) -> None:
         if self._records_log_events:
             value = {
-                "end_offset": self.log.end_offset, "old_end_offset": old_end_offset,
+                "end_offset": self.log.end_offset,
+                "old_end_offset": old_end_offset,
                 "high_watermark": self.high_watermark,
             }
             self.node.observe("raft-truncate", value=value, leader_epoch=self.epoch)

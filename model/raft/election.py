@@ -142,7 +142,8 @@ class ElectionRole(ReplicaCore):
             return
         pre_vote, asked = self.state == PROSPECTIVE, self._voter(voter)
         request = VoteRequest(
-            self.epoch, self.node_id, voter, self.log.last_epoch, self.log.end_offset, pre_vote, asked.directory_id)
+            self.epoch, self.node_id, voter, self.log.last_epoch, self.log.end_offset, pre_vote, asked.directory_id
+        )
         self._ask_voter(asked, request, self._on_vote_response, voter, term)
 
     def _on_vote_response(self, response: VoteResponse | None, voter: int, term: int) -> None:
@@ -150,9 +151,7 @@ class ElectionRole(ReplicaCore):
 
     def _take_vote_response(self, response: VoteResponse | None, voter: int, term: int) -> None:
         if response is None:
-            self.thread.schedule(
-                self.config.controller_quorum_retry_backoff_us, self._ask_for_vote, voter, term
-            )
+            self.thread.schedule(self.config.controller_quorum_retry_backoff_us, self._ask_for_vote, voter, term)
         else:
             self._take_response(
                 response.error, response.leader_id, response.leader_epoch, self._note_vote, response, voter, term

@@ -67,13 +67,21 @@ class FollowerRole(ReplicaCore):
             snapshot_id, entries = self._download
             callback = self._on_snapshot_response
             request = FetchSnapshotRequest(
-                self.node_id, self.epoch, snapshot_id, len(entries), config.raft_max_fetch_records,
+                self.node_id,
+                self.epoch,
+                snapshot_id,
+                len(entries),
+                config.raft_max_fetch_records,
                 self.own.directory_id,
             )
         else:
             callback = self._on_fetch_response
             request = RaftFetchRequest(
-                self.node_id, self.epoch, self.log.end_offset, self.log.last_epoch, config.raft_max_fetch_wait_us,
+                self.node_id,
+                self.epoch,
+                self.log.end_offset,
+                self.log.last_epoch,
+                config.raft_max_fetch_wait_us,
                 self.own.directory_id,
             )
             if self._records_log_events:
@@ -81,8 +89,14 @@ class FollowerRole(ReplicaCore):
             if self._has_fetched and destination == self.leader_id and not self.has_moved:
                 on_idle_end = self._on_idle_end
         self.node.request(
-            destination, CHANNEL, request, config.controller_quorum_request_timeout_us, callback, self._fetch_number,
-            destination, on_idle_end=on_idle_end,
+            destination,
+            CHANNEL,
+            request,
+            config.controller_quorum_request_timeout_us,
+            callback,
+            self._fetch_number,
+            destination,
+            on_idle_end=on_idle_end,
         )
 
     def _observe_acknowledgement(self, fetch_offset: int) -> None:
@@ -95,8 +109,7 @@ class FollowerRole(ReplicaCore):
     def _on_idle_end(self, answered_us: int) -> None:
         """Restart the fetch timeout from `answered_us`, the time of the idle poll's last response."""
         if self.may_be_candidate() and self.state == FOLLOWER:
-            self._timer.reset(
-                max(0, answered_us + self.config.controller_quorum_fetch_timeout_us - self.node.now_us))
+            self._timer.reset(max(0, answered_us + self.config.controller_quorum_fetch_timeout_us - self.node.now_us))
 
     def _is_fetch_idle(self) -> bool:
         return self.leader_id is not None and self.node.network.is_idle(self.node, self.leader_id, CHANNEL)
@@ -248,9 +261,7 @@ class FollowerRole(ReplicaCore):
     def _on_snapshot_response(self, response: FetchSnapshotResponse | None, number: int, destination: int) -> None:
         self.thread.run(self._take_snapshot_response, response, number, destination)
 
-    def _take_snapshot_response(
-        self, response: FetchSnapshotResponse | None, number: int, destination: int
-    ) -> None:
+    def _take_snapshot_response(self, response: FetchSnapshotResponse | None, number: int, destination: int) -> None:
         error = None if response is None else response.error
         current = self._note_answer(number, destination, error, response is not None)
         if response is None:

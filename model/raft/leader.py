@@ -81,8 +81,16 @@ class LeaderState:
     """
 
     __slots__ = (
-        "end_offsets", "epoch_start_offset", "fetched", "fetched_us", "followers", "high_watermark", "last_response",
-        "observed_us", "pending")
+        "end_offsets",
+        "epoch_start_offset",
+        "fetched",
+        "fetched_us",
+        "followers",
+        "high_watermark",
+        "last_response",
+        "observed_us",
+        "pending",
+    )
 
     def __init__(self, voters: tuple[int, ...], epoch_start_offset: int) -> None:
         self.epoch_start_offset = epoch_start_offset
@@ -171,7 +179,8 @@ class LeaderRole(ElectionRole):
         leader = self._leader
         leader.end_offsets = {
             voter.node_id: follower.end_offset if (follower := self._follower(voter)) is not None else -1
-            for voter in self.voter_set}
+            for voter in self.voter_set
+        }
         if self.counts_itself():
             leader.end_offsets[self.node_id] = self.countable_own_end()
         for voter in [voter for voter in leader.fetched if voter not in leader.end_offsets]:
@@ -438,13 +447,15 @@ class LeaderRole(ElectionRole):
             self._answer_fetch(fetch.reply, (), fetch.high_watermark)
 
     def _answer_fetch(
-        self, reply: Reply, batches: tuple[RaftBatch, ...], high_watermark: int | None,
-        diverging: EpochEnd | None = None, snapshot_id: SnapshotId | None = None,
+        self,
+        reply: Reply,
+        batches: tuple[RaftBatch, ...],
+        high_watermark: int | None,
+        diverging: EpochEnd | None = None,
+        snapshot_id: SnapshotId | None = None,
     ) -> None:
         self._leader.last_response[reply.connection.client.node_id] = reply.connection, high_watermark
-        reply.send(RaftFetchResponse(
-            None, self.leader_id, self.epoch, high_watermark, batches, diverging, snapshot_id
-        ))
+        reply.send(RaftFetchResponse(None, self.leader_id, self.epoch, high_watermark, batches, diverging, snapshot_id))
 
     def _refuse_fetch(self, reply: Reply, error: str) -> None:
         reply.send(RaftFetchResponse(error, self.leader_id, self.epoch))
@@ -463,8 +474,10 @@ class LeaderRole(ElectionRole):
         if position < 0 or position > size or (position == size and size > 0):
             reply.send(FetchSnapshotResponse(errors.POSITION_OUT_OF_RANGE, self.leader_id, self.epoch))
             return
-        entries = snapshot.entries[position:position + request.max_entries]
-        reply.send(FetchSnapshotResponse(
-            None, self.leader_id, self.epoch, request.snapshot_id, position, size, entries, snapshot.voters
-        ))
+        entries = snapshot.entries[position : position + request.max_entries]
+        reply.send(
+            FetchSnapshotResponse(
+                None, self.leader_id, self.epoch, request.snapshot_id, position, size, entries, snapshot.voters
+            )
+        )
         self._note_fetching_voter(request.replica_id, request.directory_id)

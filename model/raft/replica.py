@@ -83,9 +83,15 @@ class RaftReplica(VoterChanges, FollowerRole):
         """Return the replica's state as plain data."""
         latest = self.latest_snapshot_id
         return {
-            "state": self.state, "epoch": self.epoch, "leader": self.leader_id, "voted": self.voted_id,
-            "voter": self.is_voter, "high_watermark": self.high_watermark, "log_start_offset": self.log.start_offset,
-            "log_end_offset": self.log.end_offset, "synced_end_offset": self.log.synced_end_offset,
+            "state": self.state,
+            "epoch": self.epoch,
+            "leader": self.leader_id,
+            "voted": self.voted_id,
+            "voter": self.is_voter,
+            "high_watermark": self.high_watermark,
+            "log_start_offset": self.log.start_offset,
+            "log_end_offset": self.log.end_offset,
+            "synced_end_offset": self.log.synced_end_offset,
             "latest_snapshot": None if latest is None else list(latest),
         }
 
@@ -181,9 +187,7 @@ class RaftReplica(VoterChanges, FollowerRole):
             return False
         snapshot = Snapshot(snapshot_id, entries, self.log.voters.before(snapshot_id.end_offset))
         cell = self.log.snapshots.write(snapshot)
-        self.node.disk.fsync(
-            cell, self.node.schedule, self.thread.run, self._on_snapshot_durable, snapshot, digest
-        )
+        self.node.disk.fsync(cell, self.node.schedule, self.thread.run, self._on_snapshot_durable, snapshot, digest)
         return True
 
     def is_valid_snapshot(self, snapshot_id: SnapshotId) -> bool:
@@ -198,7 +202,9 @@ class RaftReplica(VoterChanges, FollowerRole):
             return
         self.log.snapshots.add(snapshot)
         value = {
-            "end_offset": snapshot_id.end_offset, "epoch": snapshot_id.epoch, "digest": digest,
+            "end_offset": snapshot_id.end_offset,
+            "epoch": snapshot_id.epoch,
+            "digest": digest,
             "log_start_offset": self.log.start_offset,
         }
         self.node.observe("raft-snapshot-created", value=value)
@@ -219,12 +225,22 @@ class RaftReplica(VoterChanges, FollowerRole):
 
     def _handle_begin_quorum_epoch(self, request: BeginQuorumEpochRequest, reply: Reply) -> None:
         self.thread.run(
-            self._take_quorum_request, request.leader_id, request.leader_epoch, reply, self._begin_quorum_epoch,
-            request, reply,
+            self._take_quorum_request,
+            request.leader_id,
+            request.leader_epoch,
+            reply,
+            self._begin_quorum_epoch,
+            request,
+            reply,
         )
 
     def _handle_end_quorum_epoch(self, request: EndQuorumEpochRequest, reply: Reply) -> None:
         self.thread.run(
-            self._take_quorum_request, request.leader_id, request.leader_epoch, reply, self._end_quorum_epoch,
-            request, reply,
+            self._take_quorum_request,
+            request.leader_id,
+            request.leader_epoch,
+            reply,
+            self._end_quorum_epoch,
+            request,
+            reply,
         )

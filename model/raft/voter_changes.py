@@ -97,8 +97,11 @@ class VoterChanges(LeaderRole):
     def has_caught_up(self, voter: Voter) -> bool:
         """Return whether a replica has reached the leader's log end and still fetches."""
         follower = self._follower(voter)
-        return (follower is not None and follower.caught_up
-                and follower.fetched_us > self.node.now_us - _CAUGHT_UP_EXPIRY_US)
+        return (
+            follower is not None
+            and follower.caught_up
+            and follower.fetched_us > self.node.now_us - _CAUGHT_UP_EXPIRY_US
+        )
 
     # --- adding and removing --------------------------------------------------------------------------------------
 

@@ -75,15 +75,16 @@ class VoterHistory:
         return self._entries[-2].voters if len(self._entries) > 1 else ()
 
     def note(self, batch: RaftBatch) -> None:
-        """Note the voter set in an appended batch. Raises ValueError if its majorities may not overlap the last set's.
-        """
+        """Note the voter set in an appended batch. Raises ValueError if its majorities may not overlap the last set's."""
         record = batch.records[-1]
         if not isinstance(record, VotersRecord):
             return
         latest = self.latest
         if latest is not None and not have_overlapping_majorities(latest.voters, record.voters):
-            raise ValueError(f"the voters {format_voters(record.voters)} after {format_voters(latest.voters)}: "
-                             "majorities of them need not overlap")
+            raise ValueError(
+                f"the voters {format_voters(record.voters)} after {format_voters(latest.voters)}: "
+                "majorities of them need not overlap"
+            )
         self._keep([*self._entries, VotersEntry(batch.end_offset - 1, record.voters)])
 
     def truncate_to(self, end_offset: int) -> None:
@@ -110,5 +111,7 @@ def have_overlapping_majorities(one: VoterSet, other: VoterSet) -> bool:
 
 def format_voters(voters: VoterSet) -> list[str]:
     """Format the voters for an error message."""
-    return [f"{voter.node_id}" if voter.directory_id is None else f"{voter.node_id} ({voter.directory_id})"
-            for voter in voters]
+    return [
+        f"{voter.node_id}" if voter.directory_id is None else f"{voter.node_id} ({voter.directory_id})"
+        for voter in voters
+    ]

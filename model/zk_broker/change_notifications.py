@@ -52,8 +52,11 @@ class ChangeNotifications:
             numbers = [_number(name) for name in outcome.result.value or ()]
             self._seen[parent] = max([self._seen[parent], *numbers])
         paths = [
-            f"{outcome.operation.path}/{name}" for outcome in outcomes[len(self._seen):]
-            if isinstance(outcome.operation, zk.GetChildrenOp) for name in outcome.result.value or ()]
+            f"{outcome.operation.path}/{name}"
+            for outcome in outcomes[len(self._seen) :]
+            if isinstance(outcome.operation, zk.GetChildrenOp)
+            for name in outcome.result.value or ()
+        ]
         self._read(paths, callback, *context)
 
     def read_topics(self, topics: list[str], callback: Callable[..., None], *context: Any) -> None:
@@ -85,7 +88,8 @@ class ChangeNotifications:
         new = [name for name in sorted(outcomes[0].result.value or ()) if _number(name) > self._seen[parent]]
         if new:
             self._client.request_all(
-                [zk.GetDataOp(f"{parent}/{name}") for name in new], self._read_changed, parent, _number(new[-1]))
+                [zk.GetDataOp(f"{parent}/{name}") for name in new], self._read_changed, parent, _number(new[-1])
+            )
 
     def _read_changed(self, outcomes: list[ZkOutcome], parent: str, number: int) -> None:
         if any(outcome.result.error == zk.SESSIONEXPIRED for outcome in outcomes):

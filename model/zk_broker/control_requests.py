@@ -41,7 +41,10 @@ from fencepost.model.zk_broker.metadata_cache import MetadataCache, registration
 TopicReader = Callable[..., None]
 
 _NAMES = {
-    LeaderAndIsrRequest: "LeaderAndIsr", UpdateMetadataRequest: "UpdateMetadata", StopReplicaRequest: "StopReplica"}
+    LeaderAndIsrRequest: "LeaderAndIsr",
+    UpdateMetadataRequest: "UpdateMetadata",
+    StopReplicaRequest: "StopReplica",
+}
 
 
 class ControlRequests:
@@ -52,8 +55,14 @@ class ControlRequests:
     """
 
     def __init__(
-        self, node: Node, config: KafkaConfig, replica_manager: ReplicaManager, cache: MetadataCache,
-        broker_epoch: Callable[[], int], read_topics: TopicReader, on_topic_deleted: Callable[[str], None],
+        self,
+        node: Node,
+        config: KafkaConfig,
+        replica_manager: ReplicaManager,
+        cache: MetadataCache,
+        broker_epoch: Callable[[], int],
+        read_topics: TopicReader,
+        on_topic_deleted: Callable[[str], None],
     ) -> None:
         self._node = node
         self._metadata_work_us = config.partition_metadata_work_us
@@ -73,10 +82,13 @@ class ControlRequests:
 
     def open(self) -> None:
         """Start accepting requests."""
-        self._node.handlers.update({
-            LeaderAndIsrRequest: self.handle_leader_and_isr, UpdateMetadataRequest: self.handle_update_metadata,
-            StopReplicaRequest: self.handle_stop_replica,
-        })
+        self._node.handlers.update(
+            {
+                LeaderAndIsrRequest: self.handle_leader_and_isr,
+                UpdateMetadataRequest: self.handle_update_metadata,
+                StopReplicaRequest: self.handle_stop_replica,
+            }
+        )
 
     def handle_leader_and_isr(self, request: LeaderAndIsrRequest, reply: Reply) -> None:
         self._enqueue(self._leader_and_isr, request, reply)
@@ -141,8 +153,7 @@ class ControlRequests:
         return leader_epoch <= local_epoch
 
     def is_stale_stop(self, leader_epoch: int, local_epoch: int) -> bool:
-        """Whether the replica has a newer leader epoch. A topic deletion or a request without an epoch is never stale.
-        """
+        """Whether the replica has a newer leader epoch. A topic deletion or a request without an epoch is never stale."""
         return leader_epoch not in (EPOCH_DURING_DELETE, NO_EPOCH) and leader_epoch < local_epoch
 
     def _rejection(self, request: Any, is_stale: Callable[[int], bool]) -> str | None:
@@ -157,8 +168,12 @@ class ControlRequests:
             self.controller_epoch = max(own_controller, request.controller_epoch)
         if error is not None:
             self._node.observe(
-                "request-fenced", value={"request": _NAMES[type(request)], "from": request.controller_id}, error=error,
-                controller_epoch=request.controller_epoch, broker_epoch=request.broker_epoch)
+                "request-fenced",
+                value={"request": _NAMES[type(request)], "from": request.controller_id},
+                error=error,
+                controller_epoch=request.controller_epoch,
+                broker_epoch=request.broker_epoch,
+            )
         is_late = request.broker_epoch < own_broker or request.controller_epoch < own_controller
         self._before = self._known(request) if error is None and is_late else None
         return error
@@ -184,15 +199,22 @@ class ControlRequests:
         if (request.broker_epoch, request.controller_epoch) == self._own:
             return
         value = {
-            "request": _NAMES[type(request)], "from": request.controller_id,
-            "local_controller_epoch": own_controller, "local_broker_epoch": own_broker}
+            "request": _NAMES[type(request)],
+            "from": request.controller_id,
+            "local_controller_epoch": own_controller,
+            "local_broker_epoch": own_broker,
+        }
         if self._before is not None:
             after = self._known(request)
             value["changed"] = [
-                [name, known, after[name]] for name, known in self._before.items() if known != after[name]]
+                [name, known, after[name]] for name, known in self._before.items() if known != after[name]
+            ]
         self._node.observe(
-            "request-accepted", value=value, controller_epoch=request.controller_epoch,
-            broker_epoch=request.broker_epoch)
+            "request-accepted",
+            value=value,
+            controller_epoch=request.controller_epoch,
+            broker_epoch=request.broker_epoch,
+        )
 
     # --- LeaderAndIsr -------------------------------------------------------------------------------------------------
 
@@ -204,7 +226,8 @@ class ControlRequests:
             return
         hosted = self._replica_manager.partitions
         new = dict.fromkeys(
-            state.topic for state in request.partitions if f"{state.topic}-{state.partition}" not in hosted)
+            state.topic for state in request.partitions if f"{state.topic}-{state.partition}" not in hosted
+        )
         if new:
             self._read_topics(list(new), self._process_roles, request, reply)
         else:
@@ -216,7 +239,8 @@ class ControlRequests:
         if self._role_work_us:
             work_us += self._role_work_us * sum(
                 not self.is_stale_leader_epoch(state.leader_epoch, self._local_epoch(state))
-                for state in request.partitions)
+                for state in request.partitions
+            )
         self._work_queue.spend(work_us, self._take_roles, request, reply)
 
     def _local_epoch(self, state: PartitionState) -> int:

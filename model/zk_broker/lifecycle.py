@@ -33,8 +33,14 @@ class ZkBrokerLifecycle:
     """The lifecycle of one process. `shutdown_channel` connects to the controller."""
 
     def __init__(
-        self, node: Node, config: KafkaConfig, client: KafkaZkClient, registrar: BrokerRegistrar, incarnation_id: str,
-        shutdown_channel: RequestChannel, owner: ZkLifecycleOwner,
+        self,
+        node: Node,
+        config: KafkaConfig,
+        client: KafkaZkClient,
+        registrar: BrokerRegistrar,
+        incarnation_id: str,
+        shutdown_channel: RequestChannel,
+        owner: ZkLifecycleOwner,
     ) -> None:
         self._node = node
         self._config = config

@@ -22,8 +22,17 @@ _UNKNOWN_PARTITION = PartitionRegistration((), (), (), (), NO_LEADER, -1, -1, "R
 def registration(state: PartitionState) -> PartitionRegistration:
     """Convert a partition state to the data plane's format."""
     return PartitionRegistration(
-        state.replicas, state.isr, state.adding_replicas, state.removing_replicas, state.leader, state.leader_epoch,
-        state.partition_epoch, state.leader_recovery_state, (), ())
+        state.replicas,
+        state.isr,
+        state.adding_replicas,
+        state.removing_replicas,
+        state.leader,
+        state.leader_epoch,
+        state.partition_epoch,
+        state.leader_recovery_state,
+        (),
+        (),
+    )
 
 
 class MetadataCache(MetadataImage):

@@ -41,7 +41,12 @@ class ZkBrokerServer(KafkaApis):
     image: MetadataCache
 
     def __init__(
-        self, node: Node, config: KafkaConfig, zookeeper: ZooKeeperConfig, composer: Composer, servers: tuple[int, ...],
+        self,
+        node: Node,
+        config: KafkaConfig,
+        zookeeper: ZooKeeperConfig,
+        composer: Composer,
+        servers: tuple[int, ...],
         chroot: str = "",
     ) -> None:
         cache, retry_us = MetadataCache(), config.controller_channel_retry_timeout_us
@@ -52,21 +57,37 @@ class ZkBrokerServer(KafkaApis):
         self.client = composer(KafkaZkClient)(node, config.zookeeper_max_in_flight_requests, self._make_session)
         self._isr_manager = None if uses_alter_partition(config) else composer(ZkIsrManager)(node, config, self.client)
         super().__init__(
-            node, config, composer, cache,
+            node,
+            config,
+            composer,
+            cache,
             self._isr_manager or ControllerChannel(node, config, cache, "alter-partition", None),
-            ControllerChannel(node, config, cache, "producer-ids", retry_us))
+            ControllerChannel(node, config, cache, "producer-ids", retry_us),
+        )
         stream = node.simulation.streams(f"incarnation {node.node_id}")
         incarnation_id = f"{node.node_id}-{stream.bits(32):08x}"
         self.registrar = composer(BrokerRegistrar)(node, self.client, incarnation_id)
         self.registrar.listeners.append(self._on_registered)
         self.controller = composer(ZkController)(node, config, self.client, self.registrar, composer)
         self.lifecycle = composer(ZkBrokerLifecycle)(
-            node, config, self.client, self.registrar, incarnation_id,
-            NoRetryChannel(node, config, cache, "controlled-shutdown"), self)
+            node,
+            config,
+            self.client,
+            self.registrar,
+            incarnation_id,
+            NoRetryChannel(node, config, cache, "controlled-shutdown"),
+            self,
+        )
         self._changes = composer(ChangeNotifications)(self.client, cache, self.controller.on_unclean_election_enabled)
         self.control = composer(ControlRequests)(
-            node, config, self.replica_manager, cache, self._broker_epoch, self._changes.read_topics,
-            self.coordinator.on_topic_deleted)
+            node,
+            config,
+            self.replica_manager,
+            cache,
+            self._broker_epoch,
+            self._changes.read_topics,
+            self.coordinator.on_topic_deleted,
+        )
         self._admin = composer(ZkAdminManager)(node, config, self.client, self.controller, cache)
         self._admin_channel = NoRetryChannel(node, config, cache, "forwarding")
 
@@ -104,9 +125,13 @@ class ZkBrokerServer(KafkaApis):
             "brokers": sorted(image.brokers),
             "partitions": {
                 f"{image.topic_names[topic_id]}-{index}/{topic_id}": {
-                    "leader": state.leader, "leader_epoch": state.leader_epoch, "partition_epoch":
-                    state.partition_epoch, "isr": list(state.isr)}
-                for (topic_id, index), state in sorted(image.partitions.items())},
+                    "leader": state.leader,
+                    "leader_epoch": state.leader_epoch,
+                    "partition_epoch": state.partition_epoch,
+                    "isr": list(state.isr),
+                }
+                for (topic_id, index), state in sorted(image.partitions.items())
+            },
         }
 
     # --- what differs by mode -----------------------------------------------------------------------------------------

@@ -29,8 +29,17 @@ class ZkClientNode(ClientNode):
     zk_client: KafkaZkClient
 
     def __init__(
-        self, node_id: int, name: str, simulation: Simulation, network: Network, index: int, config: ClientConfig,
-        consumer_config: OldConsumerConfig, zookeeper: ZooKeeperConfig, servers: tuple[int, ...], recorder: Recorder,
+        self,
+        node_id: int,
+        name: str,
+        simulation: Simulation,
+        network: Network,
+        index: int,
+        config: ClientConfig,
+        consumer_config: OldConsumerConfig,
+        zookeeper: ZooKeeperConfig,
+        servers: tuple[int, ...],
+        recorder: Recorder,
         clients: int,
     ) -> None:
         super().__init__(node_id, name, simulation, network, index, config, (), recorder, clients)

@@ -55,42 +55,63 @@ class ZkConsumer(Consumer):
             return
         names = {partition_name(partition): offset for partition, offset in offsets.items()}
         client.invoke(
-            operation, member.group, {"offsets": names, "member": member.member_id},
-            client.config.default_api_timeout_us)
+            operation,
+            member.group,
+            {"offsets": names, "member": member.member_id},
+            client.config.default_api_timeout_us,
+        )
         if client.consumer_config.dual_commit_enabled:
             request = messages.OffsetCommitRequest(
-                member.group, member.generation, "", None,
-                tuple((partition, offset, -1) for partition, offset in offsets.items()), client.principal)
+                member.group,
+                member.generation,
+                "",
+                None,
+                tuple((partition, offset, -1) for partition, offset in offsets.items()),
+                client.principal,
+            )
             client.coordinators.find(member.group, operation, self.send_commit, operation, member, request)
         else:
             self._write_znodes(operation, member, offsets, {}, None)
 
     def on_commit_accepted(
-        self, response: messages.OffsetCommitResponse, operation: Operation, member: Any,
+        self,
+        response: messages.OffsetCommitResponse,
+        operation: Operation,
+        member: Any,
         request: messages.OffsetCommitRequest,
     ) -> None:
         """Continue a dual commit: the broker has accepted it, so write it to ZooKeeper next."""
         facts: dict[str, Any] = {"record_offset": response.record_offset, "partition": response.partition}
         offsets = {partition: offset for partition, offset, _ in request.offsets}
         self._client.at_point(COMMIT_ANSWERED)
-        self._client.schedule(
-            0, self._write_znodes, operation, member, offsets, facts, response.coordinator_epoch)
+        self._client.schedule(0, self._write_znodes, operation, member, offsets, facts, response.coordinator_epoch)
 
     def _write_znodes(
-        self, operation: Operation, member: ZkGroupMember, offsets: dict[TopicPartition, int], facts: dict[str, Any],
+        self,
+        operation: Operation,
+        member: ZkGroupMember,
+        offsets: dict[TopicPartition, int],
+        facts: dict[str, Any],
         coordinator_epoch: int | None,
     ) -> None:
         if not operation.is_open:
             return
         changed = {
-            partition: offset for partition, offset in offsets.items() if member.committed.get(partition) != offset}
+            partition: offset for partition, offset in offsets.items() if member.committed.get(partition) != offset
+        }
         if changed:
             operation.in_doubt += 1
         member.write_offsets(changed, self._on_znodes_written, operation, member, changed, facts, coordinator_epoch)
 
     def _on_znodes_written(
-        self, written: dict[TopicPartition, int], error: str | None, operation: Operation, member: ZkGroupMember,
-        changed: dict[TopicPartition, int], facts: dict[str, Any], coordinator_epoch: int | None,
+        self,
+        written: dict[TopicPartition, int],
+        error: str | None,
+        operation: Operation,
+        member: ZkGroupMember,
+        changed: dict[TopicPartition, int],
+        facts: dict[str, Any],
+        coordinator_epoch: int | None,
     ) -> None:
         if error is None:
             member.committed.update(changed)
@@ -119,7 +140,8 @@ class ZkConsumer(Consumer):
             client = self._client
             principal = client.administrator if operation.f == "final-offsets" else client.principal
             offsets.fetch(
-                partitions, data.get("require_stable", True), principal, self._on_fetched_offsets, operation, offsets)
+                partitions, data.get("require_stable", True), principal, self._on_fetched_offsets, operation, offsets
+            )
 
     def _on_fetched_offsets(
         self, fetched: Fetched | None, error: str | None, operation: Operation, offsets: StoredOffsets
@@ -138,9 +160,11 @@ def _described(fetched: Fetched) -> dict[str, Any]:
     """Convert fetched offsets to the history's format."""
     value: dict[str, Any] = {
         "offsets": {partition_name(partition): offset for partition, offset in fetched.offsets.items()},
-        "zxids": {partition_name(partition): reading[1] for partition, reading in fetched.readings.items()}}
+        "zxids": {partition_name(partition): reading[1] for partition, reading in fetched.readings.items()},
+    }
     if fetched.kafka is not None:
         value["stores"] = {
             "kafka": {partition_name(partition): offset for partition, offset in fetched.kafka.items()},
-            "zookeeper": {partition_name(partition): reading[0] for partition, reading in fetched.readings.items()}}
+            "zookeeper": {partition_name(partition): reading[0] for partition, reading in fetched.readings.items()},
+        }
     return value

@@ -36,9 +36,7 @@ class OffsetFence:
         mark = result.results[1].stat
         self._versions[partition] = 0 if mark is None else mark.version
 
-    def write(
-        self, offsets: Mapping[TopicPartition, int], then: Callable[..., None], *args: Any
-    ) -> None:
+    def write(self, offsets: Mapping[TopicPartition, int], then: Callable[..., None], *args: Any) -> None:
         """Commit atomically, then call `then({partition: zxid}, error or None, *args)`.
 
         BADVERSION means that nothing was written. Any other error is indeterminate.
@@ -48,11 +46,15 @@ class OffsetFence:
             return
         parts = tuple(
             zk.SetDataOp(partition_path(self._group, OFFSETS, partition), str(offset), self._versions[partition])
-            for partition, offset in offsets.items())
+            for partition, offset in offsets.items()
+        )
         self._zk_client.request_all([zk.MultiOp(parts)], self._on_written, tuple(offsets), then, args)
 
     def _on_written(
-        self, outcomes: list[ZkOutcome], partitions: tuple[TopicPartition, ...], then: Callable[..., None],
+        self,
+        outcomes: list[ZkOutcome],
+        partitions: tuple[TopicPartition, ...],
+        then: Callable[..., None],
         args: tuple[Any, ...],
     ) -> None:
         result, resent = outcomes[0].result, outcomes[0].resent

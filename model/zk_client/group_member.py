@@ -44,9 +44,7 @@ class ZkGroupMember(Membership):
     #: These groups have no generations.
     generation = NO_GENERATION
 
-    def __init__(
-        self, client: "ZkClientNode", group: str, topics: tuple[str, ...], instance_id: str | None
-    ) -> None:
+    def __init__(self, client: "ZkClientNode", group: str, topics: tuple[str, ...], instance_id: str | None) -> None:
         self._client = client
         self._config = client.consumer_config
         self.group = group
@@ -141,7 +139,8 @@ class ZkGroupMember(Membership):
         result = outcomes[-1].result
         if result.error == zk.NODEEXISTS:
             self._zk_client.request_all(
-                [zk.ExistsOp(consumer_path(self.group, self.member_id))], self._on_found_registered, session)
+                [zk.ExistsOp(consumer_path(self.group, self.member_id))], self._on_found_registered, session
+            )
         elif result.error is not None:
             self._register_later(session)
         else:
@@ -183,7 +182,8 @@ class ZkGroupMember(Membership):
         self._tries += 1
         self._triggered = self._lacks_brokers = self.joined = False
         self._attempt = RebalanceAttempt(
-            self, self._zk_client, self._offsets, self._fence, self.assignment, self._client.principal)
+            self, self._zk_client, self._offsets, self._fence, self.assignment, self._client.principal
+        )
         self._attempt.begin()
 
     def _give_up_attempt(self) -> None:
@@ -200,7 +200,8 @@ class ZkGroupMember(Membership):
         self.assignment = own
         self.positions = {partition: max(0, fetched.offsets[partition]) for partition in own}
         self.committed = {
-            partition: fetched.offsets[partition] for partition in own if fetched.offsets[partition] != NO_OFFSET}
+            partition: fetched.offsets[partition] for partition in own if fetched.offsets[partition] != NO_OFFSET
+        }
         self.joined = True
         self._end()
         waiting, self._waiting = (self._waiting, None) if self.joined else (None, self._waiting)

@@ -47,15 +47,25 @@ class OffsetZnodes:
             self._read(partition, len(partitions), readings, then, args)
 
     def _read(
-        self, partition: TopicPartition, count: int, readings: Readings, then: Callable[..., None],
+        self,
+        partition: TopicPartition,
+        count: int,
+        readings: Readings,
+        then: Callable[..., None],
         args: tuple[Any, ...],
     ) -> None:
         self._zk_client.request_all(
-            [zk.GetDataOp(self.path(partition), False)], self._on_read, partition, count, readings, then, args)
+            [zk.GetDataOp(self.path(partition), False)], self._on_read, partition, count, readings, then, args
+        )
 
     def _on_read(
-        self, outcomes: list[ZkOutcome], partition: TopicPartition, count: int, readings: Readings,
-        then: Callable[..., None], args: tuple[Any, ...],
+        self,
+        outcomes: list[ZkOutcome],
+        partition: TopicPartition,
+        count: int,
+        readings: Readings,
+        then: Callable[..., None],
+        args: tuple[Any, ...],
     ) -> None:
         result = outcomes[0].result
         if self._stopped:
@@ -77,8 +87,12 @@ class OffsetZnodes:
         self._write(left, {}, {}, then, args)
 
     def _write(
-        self, left: dict[str, tuple[TopicPartition, int]], missing: Mapping[str, None],
-        written: dict[TopicPartition, int], then: Callable[..., None], args: tuple[Any, ...],
+        self,
+        left: dict[str, tuple[TopicPartition, int]],
+        missing: Mapping[str, None],
+        written: dict[TopicPartition, int],
+        then: Callable[..., None],
+        args: tuple[Any, ...],
     ) -> None:
         if not left:
             then(written, *args)
@@ -93,8 +107,12 @@ class OffsetZnodes:
         self._zk_client.request_all(operations, self._on_written, left, written, then, args)
 
     def _on_written(
-        self, outcomes: list[ZkOutcome], left: dict[str, tuple[TopicPartition, int]],
-        written: dict[TopicPartition, int], then: Callable[..., None], args: tuple[Any, ...],
+        self,
+        outcomes: list[ZkOutcome],
+        left: dict[str, tuple[TopicPartition, int]],
+        written: dict[TopicPartition, int],
+        then: Callable[..., None],
+        args: tuple[Any, ...],
     ) -> None:
         if self._stopped:
             return

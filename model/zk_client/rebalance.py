@@ -47,8 +47,13 @@ class RebalanceAttempt:
     """One attempt. `owned` is what the consumer must release first. `fence` is None if claims do not fence."""
 
     def __init__(
-        self, member: "ZkGroupMember", zk_client: KafkaZkClient, offsets: StoredOffsets, fence: OffsetFence | None,
-        owned: Partitions, principal: str,
+        self,
+        member: "ZkGroupMember",
+        zk_client: KafkaZkClient,
+        offsets: StoredOffsets,
+        fence: OffsetFence | None,
+        owned: Partitions,
+        principal: str,
     ) -> None:
         self._owner: AttemptOwner = member
         self._group = member.group
@@ -87,7 +92,8 @@ class RebalanceAttempt:
     def _release(self, partitions: Partitions, then: Callable[[], None]) -> None:
         """Release the partitions, then call `then`."""
         operations: list[zk.Operation] = [
-            zk.DeleteOp(partition_path(self._group, OWNERS, partition)) for partition in partitions]
+            zk.DeleteOp(partition_path(self._group, OWNERS, partition)) for partition in partitions
+        ]
         if operations:
             self._ask(operations, self._on_released, then)
         else:
@@ -115,10 +121,15 @@ class RebalanceAttempt:
             self._ask([zk.ExistsOp(topic_path(topic)) for topic in missing], self._on_checked)
         counts = {
             topic: 0 if result.error is not None else len(result.value.replicas)
-            for topic, result in zip(self._topics, topics, strict=True)}
+            for topic, result in zip(self._topics, topics, strict=True)
+        }
         consumers = tuple(names.value)
-        self._ask([zk.GetDataOp(consumer_path(self._group, name)) for name in consumers], self._on_consumers, consumers,
-                  counts)
+        self._ask(
+            [zk.GetDataOp(consumer_path(self._group, name)) for name in consumers],
+            self._on_consumers,
+            consumers,
+            counts,
+        )
 
     @staticmethod
     def _on_checked(outcomes: list[ZkOutcome]) -> None:
@@ -130,8 +141,10 @@ class RebalanceAttempt:
             return
         topics = {name: outcome.result.value for name, outcome in zip(consumers, outcomes, strict=True)}
         own = tuple(
-            (topic, index) for topic in self._topics
-            for index in own_range(counts[topic], sorted(name for name in topics if topic in topics[name]), self._id))
+            (topic, index)
+            for topic in self._topics
+            for index in own_range(counts[topic], sorted(name for name in topics if topic in topics[name]), self._id)
+        )
         self._offsets.fetch(own, True, self._principal, self._on_offsets, own)
 
     def _on_offsets(self, fetched: Fetched | None, error: str | None, own: Partitions) -> None:
@@ -166,7 +179,7 @@ class RebalanceAttempt:
         """Collect the claims. After a lost response, NODEEXISTS may be our own claim, so read its owner."""
         claimed: list[TopicPartition] = []
         doubtful: list[TopicPartition] = []
-        for partition, outcome in zip(own, outcomes[len(outcomes) - len(own):], strict=True):
+        for partition, outcome in zip(own, outcomes[len(outcomes) - len(own) :], strict=True):
             result = outcome.result
             if result.error is None:
                 claimed.append(partition)
@@ -177,18 +190,29 @@ class RebalanceAttempt:
         if doubtful:
             self._ask(
                 [zk.GetDataOp(partition_path(self._group, OWNERS, partition)) for partition in doubtful],
-                self._on_owners, own, claimed, doubtful, fetched)
+                self._on_owners,
+                own,
+                claimed,
+                doubtful,
+                fetched,
+            )
         else:
             self._conclude(own, claimed, fetched, len(claimed) == len(own))
 
     def _on_owners(
-        self, outcomes: list[ZkOutcome], own: Partitions, claimed: list[TopicPartition], doubtful: list[TopicPartition],
+        self,
+        outcomes: list[ZkOutcome],
+        own: Partitions,
+        claimed: list[TopicPartition],
+        doubtful: list[TopicPartition],
         fetched: Fetched,
     ) -> None:
         """Count our own claims. With fencing the attempt still fails, because their versions are unknown."""
         mine = [
-            partition for partition, outcome in zip(doubtful, outcomes, strict=True)
-            if (stat := outcome.result.stat) is not None and stat.ephemeral_owner == self._zk_client.session_id]
+            partition
+            for partition, outcome in zip(doubtful, outcomes, strict=True)
+            if (stat := outcome.result.stat) is not None and stat.ephemeral_owner == self._zk_client.session_id
+        ]
         held = [*claimed, *mine]
         self._conclude(own, held, fetched, len(held) == len(own) and self._fence is None)
 

@@ -36,7 +36,11 @@ class StoredOffsets:
         self._group = group
 
     def fetch(
-        self, partitions: Sequence[TopicPartition], require_stable: bool, principal: str, then: Callable[..., None],
+        self,
+        partitions: Sequence[TopicPartition],
+        require_stable: bool,
+        principal: str,
+        then: Callable[..., None],
         *args: Any,
     ) -> None:
         """Read once, then call `then(Fetched or None, error or None, *args)`."""
@@ -54,8 +58,15 @@ class StoredOffsets:
             then(None, errors.COORDINATOR_NOT_AVAILABLE, *args)
             return
         client.request(
-            coordinator, "group", request, client.config.request_timeout_us // 3, self._on_kafka, coordinator, then,
-            args)
+            coordinator,
+            "group",
+            request,
+            client.config.request_timeout_us // 3,
+            self._on_kafka,
+            coordinator,
+            then,
+            args,
+        )
 
     def _on_kafka(
         self, response: OffsetFetchResponse | None, coordinator: int, then: Callable[..., None], args: tuple[Any, ...]

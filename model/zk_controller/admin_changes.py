@@ -28,7 +28,11 @@ def striped(broker_ids: list[int], partitions: int, factor: int, stream: Stream,
 
 
 def more_partitions(
-    present: TopicZnode | None, count: int, broker_ids: list[int], stream: Stream, placement: Placement,
+    present: TopicZnode | None,
+    count: int,
+    broker_ids: list[int],
+    stream: Stream,
+    placement: Placement,
     found: dict[str, str],
 ) -> Any:
     """Return the topic with `count` partitions. The topic id, or the error, is stored in `found`."""

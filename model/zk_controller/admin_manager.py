@@ -50,7 +50,12 @@ class ZkAdminManager:
     """Executes the operations of `AdminRequest`. The process has already authorized them."""
 
     def __init__(
-        self, node: Node, config: KafkaConfig, client: KafkaZkClient, controller: ZkController, view: TopicView,
+        self,
+        node: Node,
+        config: KafkaConfig,
+        client: KafkaZkClient,
+        controller: ZkController,
+        view: TopicView,
     ) -> None:
         self._node = node
         self._config = config
@@ -59,10 +64,15 @@ class ZkAdminManager:
         self._view = view
         self._stream = node.simulation.streams(f"zk admin {node.node_id}")
         self._operations = {
-            "create-topic": self._create_topic, "delete-topic": self._delete_topic,
-            "create-partitions": self._create_partitions, "alter-config": self._alter_config,
-            "create-acl": self._create_acl, "delete-acl": self._delete_acl, "alter-client": self._alter_client,
-            "elect-leader": controller.elect_leader, "reassign": controller.reassign,
+            "create-topic": self._create_topic,
+            "delete-topic": self._delete_topic,
+            "create-partitions": self._create_partitions,
+            "alter-config": self._alter_config,
+            "create-acl": self._create_acl,
+            "delete-acl": self._delete_acl,
+            "alter-client": self._alter_client,
+            "elect-leader": controller.elect_leader,
+            "reassign": controller.reassign,
         }
 
     def execute(self, operation: str, arguments: dict[str, Any], done: AdminCallback) -> None:
@@ -88,8 +98,7 @@ class ZkAdminManager:
         elif not all(is_valid_config("topic", key, str(configs[key])) for key in configs):
             done(AdminResponse(errors.INVALID_CONFIG))
         else:
-            reads: list[zk.Operation] = [
-                zk.ExistsOp(znodes.topic_path(name)), zk.GetChildrenOp(znodes.BROKER_IDS)]
+            reads: list[zk.Operation] = [zk.ExistsOp(znodes.topic_path(name)), zk.GetChildrenOp(znodes.BROKER_IDS)]
             self._client.request_all(reads, self._place_topic, arguments, done)
 
     def _place_topic(self, outcomes: list[ZkOutcome], arguments: dict[str, Any], done: AdminCallback) -> None:
@@ -105,8 +114,13 @@ class ZkAdminManager:
         topic = znodes.TopicZnode(f"{name}@{self._stream.bits(64):016x}", tuple(enumerate(assignments)))
         entries = znodes.ConfigZnode(tuple((key, str(configs[key])) for key in sorted(configs)))
         self.update(
-            self._client, znodes.config_path("topic", name), _replaced, (entries,), self._write_topic,
-            (name, topic, done)).run()
+            self._client,
+            znodes.config_path("topic", name),
+            _replaced,
+            (entries,),
+            self._write_topic,
+            (name, topic, done),
+        ).run()
 
     def _assignments(self, arguments: dict[str, Any], broker_ids: list[int]) -> list[tuple[int, ...]] | str:
         """Return each partition's replicas, or an error. A missing or -1 argument means the default."""
@@ -114,7 +128,8 @@ class ZkAdminManager:
             chosen = [tuple(replicas) for replicas in arguments["assignments"]]
             valid = all(
                 replicas and len(set(replicas)) == len(replicas) and all(r in broker_ids for r in replicas)
-                for replicas in chosen)
+                for replicas in chosen
+            )
             return chosen if valid else errors.INVALID_REPLICA_ASSIGNMENT
         partitions, factor = arguments.get("partitions", -1), arguments.get("replication_factor", -1)
         partitions = self._config.num_partitions if partitions == -1 else partitions
@@ -144,8 +159,7 @@ class ZkAdminManager:
     ) -> None:
         result = outcomes[0].result
         if result.error == zk.NODEEXISTS and outcomes[0].resent:
-            self._client.request_all(
-                [zk.GetDataOp(znodes.topic_path(name))], self._recognise_topic, name, topic, done)
+            self._client.request_all([zk.GetDataOp(znodes.topic_path(name))], self._recognise_topic, name, topic, done)
         elif result.error == zk.NODEEXISTS:
             done(AdminResponse(errors.TOPIC_ALREADY_EXISTS))
         elif result.error is not None:
@@ -186,12 +200,22 @@ class ZkAdminManager:
         broker_ids = sorted(int(name) for name in outcomes[0].result.value or ())
         name, found = arguments["name"], {"error": errors.UNKNOWN_TOPIC_OR_PARTITION, "topic_id": ""}
         self.update(
-            self._client, znodes.topic_path(name), more_partitions,
+            self._client,
+            znodes.topic_path(name),
+            more_partitions,
             (arguments["count"], broker_ids, self._stream, self._node.simulation.shared(Placement), found),
-            self._on_partitions_added, (name, arguments["count"], found, done)).run()
+            self._on_partitions_added,
+            (name, arguments["count"], found, done),
+        ).run()
 
     def _on_partitions_added(
-        self, error: str | None, zxid: int, name: str, count: int, found: dict[str, str], done: AdminCallback,
+        self,
+        error: str | None,
+        zxid: int,
+        name: str,
+        count: int,
+        found: dict[str, str],
+        done: AdminCallback,
     ) -> None:
         if error is not None:
             done(AdminResponse(errors.UNKNOWN_SERVER_ERROR))
@@ -212,9 +236,7 @@ class ZkAdminManager:
         create = zk.CreateOp(znodes.delete_topic_path(name), None)
         self._client.request_all([create], self._on_deletion_requested, name, topic_id, done)
 
-    def _on_deletion_requested(
-        self, outcomes: list[ZkOutcome], name: str, topic_id: str, done: AdminCallback
-    ) -> None:
+    def _on_deletion_requested(self, outcomes: list[ZkOutcome], name: str, topic_id: str, done: AdminCallback) -> None:
         """Wait for the deletion, even if another request started it."""
         if outcomes[0].result.error not in (None, zk.NODEEXISTS):
             done(AdminResponse(errors.UNKNOWN_SERVER_ERROR))
@@ -228,7 +250,8 @@ class ZkAdminManager:
             self._node.schedule(POLL_US, self._await_deletion, name, topic_id, deadline_us, done)
         else:
             self._client.request_all(
-                [zk.GetDataOp(znodes.topic_path(name))], self._check_deletion, name, topic_id, deadline_us, done)
+                [zk.GetDataOp(znodes.topic_path(name))], self._check_deletion, name, topic_id, deadline_us, done
+            )
 
     def _check_deletion(
         self, outcomes: list[ZkOutcome], name: str, topic_id: str, deadline_us: int, done: AdminCallback
@@ -264,7 +287,13 @@ class ZkAdminManager:
             self._update_config([], *setting, done)
 
     def _update_config(
-        self, outcomes: list[ZkOutcome], kind: str, name: str, key: str, value: str | None, done: AdminCallback,
+        self,
+        outcomes: list[ZkOutcome],
+        kind: str,
+        name: str,
+        key: str,
+        value: str | None,
+        done: AdminCallback,
     ) -> None:
         if outcomes and outcomes[0].result.error is not None:
             missing = errors.UNKNOWN_TOPIC_OR_PARTITION if kind == "topic" else errors.BROKER_ID_NOT_REGISTERED
@@ -272,8 +301,13 @@ class ZkAdminManager:
             return
         change = znodes.ConfigChangeZnode(f"{kind}s/{name or znodes.DEFAULT_ENTITY}")
         self.update(
-            self._client, znodes.config_path(kind, name), changed_setting, (key, value), self._notify,
-            (f"{znodes.CONFIG_CHANGES}/config_change_", change, done)).run()
+            self._client,
+            znodes.config_path(kind, name),
+            changed_setting,
+            (key, value),
+            self._notify,
+            (f"{znodes.CONFIG_CHANGES}/config_change_", change, done),
+        ).run()
 
     def _create_acl(self, arguments: dict[str, Any], done: AdminCallback) -> None:
         self._update_acl(arguments, added_entry, done)
@@ -288,8 +322,13 @@ class ZkAdminManager:
         kind, name = arguments["resource_type"], arguments["resource_name"]
         entry = (arguments["principal"], arguments["operation"], arguments["permission"])
         self.update(
-            self._client, znodes.acl_path(kind, name), change, (entry,), self._notify,
-            (f"{znodes.ACL_CHANGES}/acl_changes_", znodes.AclChangeZnode(kind, name), done)).run()
+            self._client,
+            znodes.acl_path(kind, name),
+            change,
+            (entry,),
+            self._notify,
+            (f"{znodes.ACL_CHANGES}/acl_changes_", znodes.AclChangeZnode(kind, name), done),
+        ).run()
 
     def _notify(self, error: str | None, zxid: int, prefix: str, data: Any, done: AdminCallback) -> None:
         """Create the notification that makes the brokers read the written change."""

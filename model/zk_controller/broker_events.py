@@ -50,17 +50,26 @@ class BrokerEvents:
     def _on_brokers_read(self, outcomes: list[ZkOutcome], broker_ids: list[int], at_failover: bool) -> None:
         epochs = {
             broker_id: outcome.result.stat.czxid
-            for broker_id, outcome in zip(broker_ids, outcomes, strict=True) if outcome.result.stat is not None
+            for broker_id, outcome in zip(broker_ids, outcomes, strict=True)
+            if outcome.result.stat is not None
         }
         known = self._context.live_brokers
         new = [broker_id for broker_id in epochs if broker_id not in known]
         dead = [broker_id for broker_id in sorted(known) if broker_id not in epochs]
-        bounced = [] if at_failover else [
-            broker_id for broker_id, epoch in epochs.items()
-            if broker_id in known and self.has_bounced(epoch, known[broker_id])
-        ]
-        value = {"brokers": [[broker_id, epoch] for broker_id, epoch in epochs.items()], "dead": dead,
-                 "bounced": bounced}
+        bounced = (
+            []
+            if at_failover
+            else [
+                broker_id
+                for broker_id, epoch in epochs.items()
+                if broker_id in known and self.has_bounced(epoch, known[broker_id])
+            ]
+        )
+        value = {
+            "brokers": [[broker_id, epoch] for broker_id, epoch in epochs.items()],
+            "dead": dead,
+            "bounced": bounced,
+        }
         self._parts.node.observe("broker-list", value=value, controller_epoch=self._context.epoch)
         if at_failover:
             self._context.live_brokers = epochs
@@ -171,11 +180,16 @@ class BrokerEvents:
         broker_id = request.broker_id
         context.shutting_down[broker_id] = None
         parts.node.observe(
-            "controlled-shutdown", value={"broker": broker_id}, controller_epoch=context.epoch,
-            broker_epoch=context.live_brokers[broker_id])
+            "controlled-shutdown",
+            value={"broker": broker_id},
+            controller_epoch=context.epoch,
+            broker_epoch=context.live_brokers[broker_id],
+        )
         concerned = [
-            partition for partition in context.partitions_on(broker_id)
-            if len(context.assignment(partition).replicas) > 1 and partition in context.leadership
+            partition
+            for partition in context.partitions_on(broker_id)
+            if len(context.assignment(partition).replicas) > 1
+            and partition in context.leadership
             and partition[0] not in context.topics_to_be_deleted
         ]
         led = [partition for partition in concerned if context.leadership[partition].leader == broker_id]
@@ -199,6 +213,8 @@ class BrokerEvents:
     def _answer_controlled_shutdown(self, broker_id: int, concerned: list[TopicPartition], reply: Reply) -> None:
         leadership = self._context.leadership
         remaining = tuple(
-            partition for partition in concerned
-            if partition in leadership and leadership[partition].leader == broker_id)
+            partition
+            for partition in concerned
+            if partition in leadership and leadership[partition].leader == broker_id
+        )
         reply.send(ControlledShutdownResponse(None, remaining))

@@ -49,7 +49,9 @@ class ClusterMetadata:
             self.image.apply(record, offset)
         if records:
             value = {
-                "end_offset": end_offset, "digest": self.image.digest, "role": "controller",
+                "end_offset": end_offset,
+                "digest": self.image.digest,
+                "role": "controller",
                 "records": [[offset, *record_as_data(record)] for offset, record in records],
             }
             self.node.observe("metadata-applied", value=value, leader_epoch=epoch_of(zxid))

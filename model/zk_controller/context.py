@@ -35,25 +35,33 @@ class LeaderAndIsr(NamedTuple):
     def of(cls, znode: PartitionStateZnode, version: int) -> "LeaderAndIsr":
         """Build the state from a znode and its version."""
         return cls(
-            znode.leader, znode.leader_epoch, znode.isr, znode.leader_recovery_state, version, znode.controller_epoch)
+            znode.leader, znode.leader_epoch, znode.isr, znode.leader_recovery_state, version, znode.controller_epoch
+        )
 
     def znode(self, controller_epoch: int) -> PartitionStateZnode:
         """The data to write under a controller epoch."""
         return PartitionStateZnode(
-            self.leader, self.leader_epoch, controller_epoch, self.isr, self.leader_recovery_state)
+            self.leader, self.leader_epoch, controller_epoch, self.isr, self.leader_recovery_state
+        )
 
     def with_leader(
         self, leader: int, isr: tuple[int, ...], leader_recovery_state: str | None = None
     ) -> "LeaderAndIsr":
         """Return the state with a new leader or ISR. The leader epoch rises even if the leader stays."""
         return LeaderAndIsr(
-            leader, self.leader_epoch + 1, isr, leader_recovery_state or self.leader_recovery_state,
-            self.partition_epoch, self.controller_epoch)
+            leader,
+            self.leader_epoch + 1,
+            isr,
+            leader_recovery_state or self.leader_recovery_state,
+            self.partition_epoch,
+            self.controller_epoch,
+        )
 
     def written(self, partition_epoch: int, controller_epoch: int) -> "LeaderAndIsr":
         """Return the state as a controller has written it."""
         return LeaderAndIsr(
-            self.leader, self.leader_epoch, self.isr, self.leader_recovery_state, partition_epoch, controller_epoch)
+            self.leader, self.leader_epoch, self.isr, self.leader_recovery_state, partition_epoch, controller_epoch
+        )
 
 
 class ReplicaAssignment(NamedTuple):
@@ -79,7 +87,8 @@ class ReplicaAssignment(NamedTuple):
         return ReplicaAssignment(
             target + tuple(replica for replica in origin if replica not in target),
             tuple(replica for replica in target if replica not in origin),
-            tuple(replica for replica in origin if replica not in target))
+            tuple(replica for replica in origin if replica not in target),
+        )
 
 
 class ControllerContext:
@@ -125,8 +134,10 @@ class ControllerContext:
     def is_online(self, broker_id: int, partition: TopicPartition) -> bool:
         """Whether the broker is live and its replica is not in a failed log directory (isReplicaOnline)."""
         return (
-            broker_id in self.live_brokers and broker_id not in self.shutting_down
-            and partition not in self.on_offline_directories.get(broker_id, ()))
+            broker_id in self.live_brokers
+            and broker_id not in self.shutting_down
+            and partition not in self.on_offline_directories.get(broker_id, ())
+        )
 
     def live_or_shutting_down(self) -> list[int]:
         """Every registered broker, sorted."""
@@ -154,7 +165,9 @@ class ControllerContext:
 
     def replicas_on(self, broker_ids: Collection[int]) -> list[Replica]:
         return [
-            (partition, broker) for broker in sorted(broker_ids) for partition in self.partitions()
+            (partition, broker)
+            for broker in sorted(broker_ids)
+            for partition in self.partitions()
             if broker in self.assignment(partition).replicas
         ]
 

@@ -38,8 +38,7 @@ from fencepost.model.zk_controller.state_rows import context_rows
 from fencepost.model.zk_controller.topic_events import TopicEvents
 
 #: The znodes that only an active controller watches.
-_WATCHED_WHILE_ACTIVE = (
-    f"{znodes.BROKERS}/", znodes.PREFERRED_ELECTION, znodes.REASSIGN_PARTITIONS)
+_WATCHED_WHILE_ACTIVE = (f"{znodes.BROKERS}/", znodes.PREFERRED_ELECTION, znodes.REASSIGN_PARTITIONS)
 #: The first leader balance check comes this fraction of the interval after a failover (Kafka: 5 s of 300 s).
 FIRST_BALANCE_CHECK_DIVISOR = 60
 
@@ -51,7 +50,12 @@ class ZkController:
     """
 
     def __init__(
-        self, node: Node, config: KafkaConfig, client: KafkaZkClient, registrar: BrokerRegistrar, composer: Composer,
+        self,
+        node: Node,
+        config: KafkaConfig,
+        client: KafkaZkClient,
+        registrar: BrokerRegistrar,
+        composer: Composer,
     ) -> None:
         self._node = node
         self._config = config
@@ -69,11 +73,13 @@ class ZkController:
         self._election = composer(ControllerElection)(parts, self._failover, self._resign)
         parts.events.on_moved = self._election.maybe_resign
         client.session_listeners.append(self)
-        node.handlers.update({
-            AlterPartitionRequest: self.handle_alter_partition,
-            AllocateProducerIdsRequest: self.handle_allocate_producer_ids,
-            ControlledShutdownRequest: self.handle_controlled_shutdown,
-        })
+        node.handlers.update(
+            {
+                AlterPartitionRequest: self.handle_alter_partition,
+                AllocateProducerIdsRequest: self.handle_allocate_producer_ids,
+                ControlledShutdownRequest: self.handle_controlled_shutdown,
+            }
+        )
 
     def start(self) -> None:
         """Enter the controller election. The broker must already be registered."""
@@ -93,16 +99,20 @@ class ZkController:
         """The controller's state as plain data."""
         context = self.parts.context
         return {
-            "active": self.is_active, "active_controller_id": self.active_controller_id,
-            "controller_epoch": context.epoch, "queue": self.parts.events.size,
+            "active": self.is_active,
+            "active_controller_id": self.active_controller_id,
+            "controller_epoch": context.epoch,
+            "queue": self.parts.events.size,
             "brokers": {
                 str(broker_id): {"broker_epoch": epoch, "in_controlled_shutdown": broker_id in context.shutting_down}
-                for broker_id, epoch in sorted(context.live_brokers.items())},
+                for broker_id, epoch in sorted(context.live_brokers.items())
+            },
             "offline_partitions": sum(context.lacks_live_leader(state) for state in context.leadership.values()),
             "topics_to_be_deleted": sorted(context.topics_to_be_deleted),
             "reassigning": sorted(f"{topic}-{partition}" for topic, partition in context.being_reassigned),
             "unanswered_requests": {
-                str(broker_id): self.parts.channels.queued(broker_id) for broker_id in sorted(context.live_brokers)},
+                str(broker_id): self.parts.channels.queued(broker_id) for broker_id in sorted(context.live_brokers)
+            },
         }
 
     def observe_context(self) -> None:
@@ -157,7 +167,10 @@ class ZkController:
             self.parts.events.put(self._on_replicas_deleted, broker_id, request, response)
 
     def _on_replicas_deleted(
-        self, broker_id: int, request: StopReplicaRequest, response: StopReplicaResponse,
+        self,
+        broker_id: int,
+        request: StopReplicaRequest,
+        response: StopReplicaResponse,
     ) -> None:
         """Event TopicDeletionStopReplicaResponseReceived."""
         if not self.is_active:
@@ -232,7 +245,8 @@ class ZkController:
         events.do(self.elections.on_preferred_election_znode)
         events.do(
             self.elections.schedule_balance,
-            self._config.leader_imbalance_check_interval_us // FIRST_BALANCE_CHECK_DIVISOR)
+            self._config.leader_imbalance_check_interval_us // FIRST_BALANCE_CHECK_DIVISOR,
+        )
 
     def _ensure_feature(self, outcomes: list[ZkOutcome]) -> None:
         if outcomes[0].result.error == zk.NONODE:
@@ -244,21 +258,29 @@ class ZkController:
 
     def register_handlers(self) -> None:
         """Register the watch handlers before any read, so that no change is missed (KAFKA-928)."""
-        self._client.child_handlers.update({
-            path: partial(self._put_event, event) for path, event in (
-                (znodes.BROKER_IDS, self.brokers.on_broker_change), (znodes.TOPICS, self.topics.on_topic_change),
-                (znodes.DELETE_TOPICS, self.topics.on_topic_deletion),
-                (znodes.ISR_CHANGES, self.topics.on_isr_change_notification))
-        })
+        self._client.child_handlers.update(
+            {
+                path: partial(self._put_event, event)
+                for path, event in (
+                    (znodes.BROKER_IDS, self.brokers.on_broker_change),
+                    (znodes.TOPICS, self.topics.on_topic_change),
+                    (znodes.DELETE_TOPICS, self.topics.on_topic_deletion),
+                    (znodes.ISR_CHANGES, self.topics.on_isr_change_notification),
+                )
+            }
+        )
         if self._config.log_directories > 1:  # a broker with one directory just stops when it fails
             notified = partial(self._put_event, self._log_directories.on_notification)
             self._client.child_handlers[znodes.LOG_DIR_EVENTS] = notified
-        self._client.change_handlers.update({
-            znodes.PREFERRED_ELECTION: partial(self._put_event, self.elections.on_preferred_election_znode),
-            znodes.REASSIGN_PARTITIONS: partial(self._put_event, self.elections.on_reassignment_znode),
-        })
+        self._client.change_handlers.update(
+            {
+                znodes.PREFERRED_ELECTION: partial(self._put_event, self.elections.on_preferred_election_znode),
+                znodes.REASSIGN_PARTITIONS: partial(self._put_event, self.elections.on_reassignment_znode),
+            }
+        )
         self.parts.zk.ask(
-            [zk.ExistsOp(znodes.PREFERRED_ELECTION), zk.ExistsOp(znodes.REASSIGN_PARTITIONS)], ignore_results)
+            [zk.ExistsOp(znodes.PREFERRED_ELECTION), zk.ExistsOp(znodes.REASSIGN_PARTITIONS)], ignore_results
+        )
 
     def _put_event(self, process: Any, event: zk.WatchEvent) -> None:
         if event.type != zk.DELETED:
@@ -288,8 +310,11 @@ class ZkController:
 
     def _observe_ready(self) -> None:
         context = self.parts.context
-        value = {"brokers": context.live_or_shutting_down(), "topics": len(context.topics),
-                 "partitions": len(context.partition_states)}
+        value = {
+            "brokers": context.live_or_shutting_down(),
+            "topics": len(context.topics),
+            "partitions": len(context.partition_states),
+        }
         self.observe_context()
         self._node.observe("controller-ready", value=value, controller_epoch=context.epoch)
         self._node.at_point("controller.ready")

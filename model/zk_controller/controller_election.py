@@ -33,7 +33,8 @@ class ControllerElection:
         """Event ControllerChange: read /controller, and resign if it no longer names this broker."""
         was_active = self._parts.is_active
         self._parts.zk.ask(
-            [zk.ExistsOp(znodes.CONTROLLER), zk.GetDataOp(znodes.CONTROLLER)], self._on_controller_read, was_active)
+            [zk.ExistsOp(znodes.CONTROLLER), zk.GetDataOp(znodes.CONTROLLER)], self._on_controller_read, was_active
+        )
 
     def reelect(self) -> None:
         """Event Reelect."""
@@ -81,7 +82,8 @@ class ControllerElection:
         data = znodes.ControllerZnode(self._parts.node.node_id)
         operations = (
             zk.CreateOp(znodes.CONTROLLER, data, ephemeral=True),
-            zk.SetDataOp(znodes.CONTROLLER_EPOCH, str(epoch), version))
+            zk.SetDataOp(znodes.CONTROLLER_EPOCH, str(epoch), version),
+        )
         self._parts.zk.ask([zk.MultiOp(operations)], self._on_election_result, epoch)
 
     def _on_election_result(self, outcomes: list[ZkOutcome], epoch: int) -> None:

@@ -39,7 +39,11 @@ class ControllerZk:
     """Runs on the controller's thread. Each result callback runs before the steps that were planned after the call."""
 
     def __init__(
-        self, node: Node, config: KafkaConfig, client: KafkaZkClient, events: ControllerEventManager,
+        self,
+        node: Node,
+        config: KafkaConfig,
+        client: KafkaZkClient,
+        events: ControllerEventManager,
         context: ControllerContext,
     ) -> None:
         self._node = node
@@ -112,7 +116,9 @@ class ControllerZk:
 
     @staticmethod
     def _decode_states(
-        outcomes: list[ZkOutcome], partitions: Sequence[TopicPartition], then: Callable[..., None],
+        outcomes: list[ZkOutcome],
+        partitions: Sequence[TopicPartition],
+        then: Callable[..., None],
         context: tuple[Any, ...],
     ) -> None:
         states = {partition: state_of(outcome) for partition, outcome in zip(partitions, outcomes, strict=True)}
@@ -130,8 +136,12 @@ class ControllerZk:
         self.write(writes, self._on_states_written, updates, epoch, then, context)
 
     def _on_states_written(
-        self, outcomes: list[ZkOutcome], updates: dict[TopicPartition, LeaderAndIsr], epoch: int,
-        then: Callable[..., None], context: tuple[Any, ...],
+        self,
+        outcomes: list[ZkOutcome],
+        updates: dict[TopicPartition, LeaderAndIsr],
+        epoch: int,
+        then: Callable[..., None],
+        context: tuple[Any, ...],
     ) -> None:
         writes, doubtful = [], []
         for (partition, state), outcome in zip(updates.items(), outcomes, strict=True):
@@ -159,12 +169,17 @@ class ControllerZk:
         self.write([zk.CreateOp(znodes.partition_path(*partition), None) for partition in states], ignore_results)
         epoch = self._context.epoch
         creates = [
-            zk.CreateOp(znodes.state_path(*partition), state.znode(epoch)) for partition, state in states.items()]
+            zk.CreateOp(znodes.state_path(*partition), state.znode(epoch)) for partition, state in states.items()
+        ]
         self.write(creates, self._on_states_created, states, epoch, then, context)
 
     def _on_states_created(
-        self, outcomes: list[ZkOutcome], states: dict[TopicPartition, LeaderAndIsr], epoch: int,
-        then: Callable[..., None], context: tuple[Any, ...],
+        self,
+        outcomes: list[ZkOutcome],
+        states: dict[TopicPartition, LeaderAndIsr],
+        epoch: int,
+        then: Callable[..., None],
+        context: tuple[Any, ...],
     ) -> None:
         writes, doubtful = [], []
         for (partition, state), outcome in zip(states.items(), outcomes, strict=True):
@@ -197,8 +212,12 @@ class ControllerZk:
             self._events.do(then, writes, *context)
 
     def _recognise(
-        self, states: dict[TopicPartition, LeaderAndIsr | None], writes: list[StateWrite], doubtful: list[int],
-        then: Callable[..., None], context: tuple[Any, ...],
+        self,
+        states: dict[TopicPartition, LeaderAndIsr | None],
+        writes: list[StateWrite],
+        doubtful: list[int],
+        then: Callable[..., None],
+        context: tuple[Any, ...],
     ) -> None:
         for place in doubtful:
             write = writes[place]
@@ -215,13 +234,23 @@ class ControllerZk:
         records = []
         for (topic, partition), state in states:
             assignment = self._context.assignment((topic, partition))
-            records.append(["PartitionRecord", {
-                "topic_id": self._context.topics.get(topic, ""), "partition": partition,
-                "replicas": list(assignment.replicas), "isr": list(state.isr),
-                "adding_replicas": list(assignment.adding), "removing_replicas": list(assignment.removing),
-                "leader": state.leader, "leader_epoch": state.leader_epoch, "partition_epoch": state.partition_epoch,
-                "leader_recovery_state": state.leader_recovery_state,
-            }])
+            records.append(
+                [
+                    "PartitionRecord",
+                    {
+                        "topic_id": self._context.topics.get(topic, ""),
+                        "partition": partition,
+                        "replicas": list(assignment.replicas),
+                        "isr": list(state.isr),
+                        "adding_replicas": list(assignment.adding),
+                        "removing_replicas": list(assignment.removing),
+                        "leader": state.leader,
+                        "leader_epoch": state.leader_epoch,
+                        "partition_epoch": state.partition_epoch,
+                        "leader_recovery_state": state.leader_recovery_state,
+                    },
+                ]
+            )
         self.observe_write(records, zxid)
 
     def observe_write(self, records: list[Any], zxid: int) -> None:
@@ -236,5 +265,6 @@ class ControllerZk:
 def state_of(outcome: ZkOutcome) -> LeaderAndIsr | None:
     """Return the partition state from a read of its znode; None if the read failed."""
     result = outcome.result
-    return None if result.error is not None or result.stat is None else LeaderAndIsr.of(
-        result.value, result.stat.version)
+    return (
+        None if result.error is not None or result.stat is None else LeaderAndIsr.of(result.value, result.stat.version)
+    )

@@ -14,7 +14,10 @@ Election = Callable[[ControllerContext, TopicPartition, LeaderAndIsr], LeaderAnd
 
 
 def elect_offline(
-    context: ControllerContext, partition: TopicPartition, state: LeaderAndIsr, unclean: bool = False,
+    context: ControllerContext,
+    partition: TopicPartition,
+    state: LeaderAndIsr,
+    unclean: bool = False,
 ) -> LeaderAndIsr | None:
     """Elect the first live ISR member. If there is none and `unclean` is set, elect the first live replica.
 
@@ -32,7 +35,9 @@ def elect_offline(
 
 
 def elect_for_reassignment(
-    context: ControllerContext, partition: TopicPartition, state: LeaderAndIsr,
+    context: ControllerContext,
+    partition: TopicPartition,
+    state: LeaderAndIsr,
 ) -> LeaderAndIsr | None:
     """Elect the first target replica that is live and in the ISR."""
     for replica in context.assignment(partition).target:
@@ -42,7 +47,9 @@ def elect_for_reassignment(
 
 
 def elect_preferred(
-    context: ControllerContext, partition: TopicPartition, state: LeaderAndIsr,
+    context: ControllerContext,
+    partition: TopicPartition,
+    state: LeaderAndIsr,
 ) -> LeaderAndIsr | None:
     """Elect the first replica of the assignment, if it is live and in the ISR."""
     replica = context.assignment(partition).replicas[0]
@@ -51,7 +58,9 @@ def elect_preferred(
 
 
 def elect_for_controlled_shutdown(
-    context: ControllerContext, partition: TopicPartition, state: LeaderAndIsr,
+    context: ControllerContext,
+    partition: TopicPartition,
+    state: LeaderAndIsr,
 ) -> LeaderAndIsr | None:
     """Elect the first live ISR member, and remove the brokers that are shutting down from the ISR."""
     for replica in context.assignment(partition).replicas:

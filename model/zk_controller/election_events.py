@@ -66,7 +66,11 @@ class ElectionEvents:
         return None if needed else errors.ELECTION_NOT_NEEDED
 
     def _answer_election(
-        self, partition: TopicPartition, unclean: bool, elected: Elected, done: AdminCallback,
+        self,
+        partition: TopicPartition,
+        unclean: bool,
+        elected: Elected,
+        done: AdminCallback,
     ) -> None:
         topic_id = self._context.topics.get(partition[0], "")
         if elected.get(partition) is not None:
@@ -120,8 +124,10 @@ class ElectionEvents:
         if not context.is_live(broker_id) or context.being_reassigned:
             return
         electable = [
-            partition for partition in partitions
-            if partition in context.leadership and broker_id in context.leadership[partition].isr]
+            partition
+            for partition in partitions
+            if partition in context.leadership and broker_id in context.leadership[partition].isr
+        ]
         self._parts.partitions.change(electable, ONLINE_PARTITION, elect_preferred)
 
     # --- reassignment ------------------------------------------------------------------------------------------------

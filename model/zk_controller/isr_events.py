@@ -50,7 +50,9 @@ class IsrEvents:
                 return
             wanted = current._replace(
                 isr=tuple(member for member, _ in request.new_isr),
-                leader_recovery_state=request.leader_recovery_state, partition_epoch=request.partition_epoch)
+                leader_recovery_state=request.leader_recovery_state,
+                partition_epoch=request.partition_epoch,
+            )
             self._parts.zk.write_states({partition: wanted}, self._on_written, request, current, reply)
 
     def _find(self, request: AlterPartitionRequest) -> TopicPartition | None:
@@ -98,7 +100,8 @@ class IsrEvents:
     def is_already_made(self, request: AlterPartitionRequest, current: LeaderAndIsr) -> bool:
         """Whether the change is already applied, perhaps by an earlier attempt (equalsAllowStalePartitionEpoch)."""
         return (
-            request.broker_id == current.leader and tuple(member for member, _ in request.new_isr) == current.isr
+            request.broker_id == current.leader
+            and tuple(member for member, _ in request.new_isr) == current.isr
             and request.leader_recovery_state == current.leader_recovery_state
         )
 
@@ -111,7 +114,11 @@ class IsrEvents:
         return not self._context.is_live(broker_id)
 
     def _on_written(
-        self, writes: list[StateWrite], request: AlterPartitionRequest, before: LeaderAndIsr, reply: Reply,
+        self,
+        writes: list[StateWrite],
+        request: AlterPartitionRequest,
+        before: LeaderAndIsr,
+        reply: Reply,
     ) -> None:
         write = writes[0]
         if write.status != WRITTEN:
@@ -126,7 +133,11 @@ class IsrEvents:
         self._parts.reassignment.finish_if_complete(partition)
 
     def _accept(
-        self, request: AlterPartitionRequest, partition: TopicPartition, before: LeaderAndIsr, after: LeaderAndIsr,
+        self,
+        request: AlterPartitionRequest,
+        partition: TopicPartition,
+        before: LeaderAndIsr,
+        after: LeaderAndIsr,
         reply: Reply,
     ) -> None:
         self._observe(request, partition, before, None, before is after)
@@ -134,32 +145,46 @@ class IsrEvents:
         self._parts.node.at_point("controller.alter-partition")
 
     def _refuse(
-        self, request: AlterPartitionRequest, partition: TopicPartition | None, current: LeaderAndIsr | None,
-        error: str, reply: Reply,
+        self,
+        request: AlterPartitionRequest,
+        partition: TopicPartition | None,
+        current: LeaderAndIsr | None,
+        error: str,
+        reply: Reply,
     ) -> None:
         if self._parts.is_active:
             self._observe(request, partition, current, error)
         reply.send(AlterPartitionResponse(error))
 
     def _observe(
-        self, request: AlterPartitionRequest, partition: TopicPartition | None, current: LeaderAndIsr | None,
-        error: str | None, unchanged: bool = False,
+        self,
+        request: AlterPartitionRequest,
+        partition: TopicPartition | None,
+        current: LeaderAndIsr | None,
+        error: str | None,
+        unchanged: bool = False,
     ) -> None:
         name = request.topic_id if partition is None else partition[0]
         value = {
-            "topic_id": request.topic_id, "broker": request.broker_id,
+            "topic_id": request.topic_id,
+            "broker": request.broker_id,
             "isr": [member for member, _ in request.new_isr],
             "broker_epochs": [epoch for _, epoch in request.new_isr],
         }
         if unchanged:
             value["unchanged"] = True
         self._parts.node.observe(
-            "alter-partition", key=f"{name}-{request.partition}", value=value, error=error,
-            leader_epoch=request.leader_epoch, partition_epoch=request.partition_epoch,
+            "alter-partition",
+            key=f"{name}-{request.partition}",
+            value=value,
+            error=error,
+            leader_epoch=request.leader_epoch,
+            partition_epoch=request.partition_epoch,
             broker_epoch=request.broker_epoch,
             current_leader_epoch=-1 if current is None else current.leader_epoch,
             current_partition_epoch=-1 if current is None else current.partition_epoch,
-            current_broker_epoch=self._context.live_brokers.get(request.broker_id, -1))
+            current_broker_epoch=self._context.live_brokers.get(request.broker_id, -1),
+        )
 
     # --- producer ids ------------------------------------------------------------------------------------------------
 
@@ -187,11 +212,16 @@ class IsrEvents:
         self._parts.zk.ask([write], self._on_block_written, block, reply)
 
     def _on_block_written(
-        self, outcomes: list[ZkOutcome], block: znodes.ProducerIdBlockZnode, reply: Reply,
+        self,
+        outcomes: list[ZkOutcome],
+        block: znodes.ProducerIdBlockZnode,
+        reply: Reply,
     ) -> None:
         if outcomes[0].result.error is None:
             reply.send(AllocateProducerIdsResponse(None, block.first_producer_id, block.block_size))
         else:
-            self._parts.events.do(partial(
-                self._parts.zk.ask, [zk.GetDataOp(znodes.PRODUCER_ID_BLOCK)], self._on_block_read), block.broker_id,
-                reply)
+            self._parts.events.do(
+                partial(self._parts.zk.ask, [zk.GetDataOp(znodes.PRODUCER_ID_BLOCK)], self._on_block_read),
+                block.broker_id,
+                reply,
+            )

@@ -41,7 +41,10 @@ class ZkIsrManager:
         self._client.request_all([zk.GetDataOp(path)], self._on_read, request, callback, context)
 
     def _on_read(
-        self, outcomes: list[ZkOutcome], request: AlterPartitionRequest, callback: Callable[..., None],
+        self,
+        outcomes: list[ZkOutcome],
+        request: AlterPartitionRequest,
+        callback: Callable[..., None],
         context: tuple[Any, ...],
     ) -> None:
         read, result = outcomes[-1].operation, outcomes[-1].result
@@ -58,8 +61,8 @@ class ZkIsrManager:
             callback(AlterPartitionResponse(errors.INVALID_UPDATE_VERSION), *context)
         else:
             wanted = result.value._replace(
-                isr=tuple(member for member, _ in request.new_isr),
-                leader_recovery_state=request.leader_recovery_state)
+                isr=tuple(member for member, _ in request.new_isr), leader_recovery_state=request.leader_recovery_state
+            )
             write = zk.SetDataOp(read.path, wanted, result.stat.version)
             self._client.request_all([write], self._on_written, request, wanted, callback, context)
 
@@ -68,8 +71,12 @@ class ZkIsrManager:
         return request.partition_epoch != version
 
     def _on_written(
-        self, outcomes: list[ZkOutcome], request: AlterPartitionRequest, wanted: znodes.PartitionStateZnode,
-        callback: Callable[..., None], context: tuple[Any, ...],
+        self,
+        outcomes: list[ZkOutcome],
+        request: AlterPartitionRequest,
+        wanted: znodes.PartitionStateZnode,
+        callback: Callable[..., None],
+        context: tuple[Any, ...],
     ) -> None:
         outcome = outcomes[0]
         if outcome.result.error is None:
@@ -77,15 +84,20 @@ class ZkIsrManager:
         elif outcome.result.error == zk.BADVERSION and outcome.resent:
             assert isinstance(outcome.operation, zk.SetDataOp)
             self._client.request_all(
-                [zk.GetDataOp(outcome.operation.path)], self._recognise, request, wanted, callback, context)
+                [zk.GetDataOp(outcome.operation.path)], self._recognise, request, wanted, callback, context
+            )
         elif outcome.result.error == zk.SESSIONEXPIRED:
             callback(None, *context)
         else:
             callback(AlterPartitionResponse(errors.INVALID_UPDATE_VERSION), *context)
 
     def _recognise(
-        self, outcomes: list[ZkOutcome], request: AlterPartitionRequest, wanted: znodes.PartitionStateZnode,
-        callback: Callable[..., None], context: tuple[Any, ...],
+        self,
+        outcomes: list[ZkOutcome],
+        request: AlterPartitionRequest,
+        wanted: znodes.PartitionStateZnode,
+        callback: Callable[..., None],
+        context: tuple[Any, ...],
     ) -> None:
         """Succeed if the state is the intended one, because the lost attempt wrote it (checkLeaderAndIsrZkData)."""
         result = outcomes[0].result
@@ -95,13 +107,17 @@ class ZkIsrManager:
             callback(AlterPartitionResponse(errors.INVALID_UPDATE_VERSION), *context)
 
     def _succeed(
-        self, request: AlterPartitionRequest, state: znodes.PartitionStateZnode, callback: Callable[..., None],
+        self,
+        request: AlterPartitionRequest,
+        state: znodes.PartitionStateZnode,
+        callback: Callable[..., None],
         context: tuple[Any, ...],
     ) -> None:
         self._changed[(topic_of(request.topic_id), request.partition)] = None
         self._last_change_us = self._node.now_us
         response = AlterPartitionResponse(
-            None, state.leader, state.leader_epoch, state.isr, request.partition_epoch + 1)
+            None, state.leader, state.leader_epoch, state.isr, request.partition_epoch + 1
+        )
         callback(response, *context)
 
     # --- notifying the controller -----------------------------------------------------------------------------------

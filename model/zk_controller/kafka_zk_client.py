@@ -38,8 +38,7 @@ class ZkSession(Protocol):
     def abandon(self) -> None:
         """Disconnect without closing, so that the session expires."""
 
-    def connect(self) -> None:
-        ...
+    def connect(self) -> None: ...
 
     def close(self) -> None:
         """End the session, which deletes its ephemeral znodes."""
@@ -133,9 +132,7 @@ class KafkaZkClient:
 
     # --- operations -----------------------------------------------------------------------------------------------
 
-    def request_all(
-        self, operations: Sequence[zk.Operation], callback: Callable[..., None], *context: Any
-    ) -> None:
+    def request_all(self, operations: Sequence[zk.Operation], callback: Callable[..., None], *context: Any) -> None:
         """Send the operations, and call `callback([an ZkOutcome for each], *context)` exactly once."""
         batch = ZkBatch(operations, callback, context)
         for index in range(batch.open):

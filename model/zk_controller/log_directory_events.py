@@ -57,9 +57,12 @@ class LogDirectoryEvents:
         context = self._parts.context
         if not self._parts.is_active or context.live_brokers.get(broker_id) != broker_epoch:
             return
-        new = [(partition, broker_id) for partition in partitions
-               if broker_id in context.assignment(partition).replicas
-               and partition not in context.on_offline_directories.get(broker_id, ())]
+        new = [
+            (partition, broker_id)
+            for partition in partitions
+            if broker_id in context.assignment(partition).replicas
+            and partition not in context.on_offline_directories.get(broker_id, ())
+        ]
         if new:
             context.on_offline_directories.setdefault(broker_id, {}).update((partition, None) for partition, _ in new)
             self._brokers.on_replicas_offline(new)

@@ -86,7 +86,12 @@ class MetadataRecords:
         return numbered
 
     def _note(
-        self, numbered: list[tuple[int, Any]], offset: int, zxid: int, change: ZnodeChange, czxid: int | None = None,
+        self,
+        numbered: list[tuple[int, Any]],
+        offset: int,
+        zxid: int,
+        change: ZnodeChange,
+        czxid: int | None = None,
     ) -> None:
         """Add the records of a change at `offset`, or after the existing records if those reach it."""
         path, data, version, deleted = change
@@ -114,7 +119,7 @@ class MetadataRecords:
     def _local(self, path: str) -> str | None:
         """The path below the chroot, or None for another cluster's."""
         if path.startswith(self._chroot + "/"):
-            return path[len(self._chroot):]
+            return path[len(self._chroot) :]
         return None
 
     def _records(self, zxid: int, path: str, data: Any, version: int, deleted: bool) -> list[Any]:
@@ -170,8 +175,17 @@ class MetadataRecords:
         state, version = self._states[partition]
         assignment = self._assignments[partition[0]].get(partition[1]) or ReplicaAssignment(state.isr)
         return PartitionRecord(
-            self._topic_ids[partition[0]], partition[1], assignment.replicas, state.isr, assignment.adding,
-            assignment.removing, state.leader, state.leader_epoch, version, state.leader_recovery_state)
+            self._topic_ids[partition[0]],
+            partition[1],
+            assignment.replicas,
+            state.isr,
+            assignment.adding,
+            assignment.removing,
+            state.leader,
+            state.leader_epoch,
+            version,
+            state.leader_recovery_state,
+        )
 
     def _on_config(self, zxid: int, path: str, data: Any, version: int) -> list[Any]:
         kind, name = path.split("/")[2:4] if path.count("/") == 3 else ("", "")
@@ -210,7 +224,9 @@ def _gone(path: str) -> ZnodeChange:
 _Handler = Callable[[MetadataRecords, int, str, Any, int], list[Any]]
 
 _HANDLERS: tuple[tuple[str, _Handler], ...] = (
-    (f"{znodes.TOPICS}/", MetadataRecords._on_topic), (f"{znodes.BROKER_IDS}/", MetadataRecords._on_broker),
-    (f"{znodes.CONFIG}/", MetadataRecords._on_config), (f"{znodes.ACLS}/", MetadataRecords._on_acl),
+    (f"{znodes.TOPICS}/", MetadataRecords._on_topic),
+    (f"{znodes.BROKER_IDS}/", MetadataRecords._on_broker),
+    (f"{znodes.CONFIG}/", MetadataRecords._on_config),
+    (f"{znodes.ACLS}/", MetadataRecords._on_acl),
     (znodes.PRODUCER_ID_BLOCK, MetadataRecords._on_producer_ids),
 )

@@ -46,7 +46,11 @@ class PartitionStateMachine:
     """Moves partitions between states, by planning steps of the running event."""
 
     def __init__(
-        self, config: KafkaConfig, context: ControllerContext, store: ControllerZk, events: ControllerEventManager,
+        self,
+        config: KafkaConfig,
+        context: ControllerContext,
+        store: ControllerZk,
+        events: ControllerEventManager,
         batch: ControllerBrokerRequestBatch,
     ) -> None:
         self._config = config
@@ -71,15 +75,21 @@ class PartitionStateMachine:
         """Try to bring every new and offline partition (of the topic) online."""
         context = self._context
         partitions = [
-            partition for partition, state in context.partition_states.items()
-            if state in (OFFLINE_PARTITION, NEW_PARTITION) and partition[0] not in context.topics_to_be_deleted
+            partition
+            for partition, state in context.partition_states.items()
+            if state in (OFFLINE_PARTITION, NEW_PARTITION)
+            and partition[0] not in context.topics_to_be_deleted
             and topic in (None, partition[0])
         ]
         self.change(partitions, ONLINE_PARTITION, elect_offline)
 
     def change(
-        self, partitions: Sequence[TopicPartition], target: str, election: Election | None = None,
-        elected: Elected | None = None, unclean: bool = False,
+        self,
+        partitions: Sequence[TopicPartition],
+        target: str,
+        election: Election | None = None,
+        elected: Elected | None = None,
+        unclean: bool = False,
     ) -> None:
         """Plan: move the partitions to a state (handleStateChanges). Elections store their results in `elected`.
 
@@ -89,13 +99,18 @@ class PartitionStateMachine:
             self._events.do(self._change, partitions, target, election, {} if elected is None else elected, unclean)
 
     def _change(
-        self, partitions: Sequence[TopicPartition], target: str, election: Election | None, elected: Elected,
+        self,
+        partitions: Sequence[TopicPartition],
+        target: str,
+        election: Election | None,
+        elected: Elected,
         unclean: bool,
     ) -> None:
         states = self._context.partition_states
         self._batch.begin()
         valid = [
-            partition for partition in dict.fromkeys(partitions)
+            partition
+            for partition in dict.fromkeys(partitions)
             if states.get(partition, NON_EXISTENT_PARTITION) in VALID_PREVIOUS[target]
         ]
         if target != ONLINE_PARTITION:
@@ -115,8 +130,9 @@ class PartitionStateMachine:
         """Make all live replicas the ISR, and the first of them the leader (initializeLeaderAndIsrForPartitions)."""
         states = {}
         for partition in partitions:
-            isr = tuple(replica for replica in self._context.assignment(partition).replicas
-                        if self._context.is_live(replica))
+            isr = tuple(
+                replica for replica in self._context.assignment(partition).replicas if self._context.is_live(replica)
+            )
             if isr:
                 states[partition] = LeaderAndIsr(isr[0], 0, isr, RECOVERED, -1, self._context.epoch)
         if states:
@@ -132,12 +148,20 @@ class PartitionStateMachine:
     # --- elections ---------------------------------------------------------------------------------------------------
 
     def _elect(
-        self, partitions: list[TopicPartition], election: Election, elected: Elected, unclean: bool,
+        self,
+        partitions: list[TopicPartition],
+        election: Election,
+        elected: Elected,
+        unclean: bool,
     ) -> None:
         self._zk.read_states(partitions, self._on_states_read, election, elected, unclean)
 
     def _on_states_read(
-        self, states: dict[TopicPartition, LeaderAndIsr | None], election: Election, elected: Elected, unclean: bool,
+        self,
+        states: dict[TopicPartition, LeaderAndIsr | None],
+        election: Election,
+        elected: Elected,
+        unclean: bool,
     ) -> None:
         readable = {}
         for partition, state in states.items():
@@ -149,8 +173,10 @@ class PartitionStateMachine:
             return
         context = self._context
         topics = dict.fromkeys(
-            partition[0] for partition, state in readable.items()
-            if not any(context.is_online(member, partition) for member in state.isr))
+            partition[0]
+            for partition, state in readable.items()
+            if not any(context.is_online(member, partition) for member in state.isr)
+        )
         reads = [zk.GetDataOp(znodes.config_path("topic", topic)) for topic in topics]
         reads.append(zk.GetDataOp(znodes.config_path("broker", "")))
         self._zk.ask(reads if topics else [], self._on_configs_read, tuple(topics), readable, elected)
@@ -160,7 +186,10 @@ class PartitionStateMachine:
         return state.controller_epoch > self._context.epoch
 
     def _on_configs_read(
-        self, outcomes: list[ZkOutcome], topics: tuple[str, ...], states: dict[TopicPartition, LeaderAndIsr],
+        self,
+        outcomes: list[ZkOutcome],
+        topics: tuple[str, ...],
+        states: dict[TopicPartition, LeaderAndIsr],
         elected: Elected,
     ) -> None:
         default = str(self._config.unclean_leader_election_enable).lower()
@@ -174,7 +203,11 @@ class PartitionStateMachine:
         self._choose(states, elect_offline, elected, False, allowed)
 
     def _choose(
-        self, states: dict[TopicPartition, LeaderAndIsr], election: Election, elected: Elected, unclean: bool,
+        self,
+        states: dict[TopicPartition, LeaderAndIsr],
+        election: Election,
+        elected: Elected,
+        unclean: bool,
         allowed: dict[str, bool],
     ) -> None:
         updates = {}
@@ -188,7 +221,11 @@ class PartitionStateMachine:
         self._zk.write_states(updates, self._on_elected, election, elected, unclean)
 
     def _on_elected(
-        self, writes: list[StateWrite], election: Election, elected: Elected, unclean: bool,
+        self,
+        writes: list[StateWrite],
+        election: Election,
+        elected: Elected,
+        unclean: bool,
     ) -> None:
         context, again = self._context, []
         for write in writes:
@@ -201,4 +238,3 @@ class PartitionStateMachine:
                 again.append(write.partition)
         if again:
             self._events.do(self._elect, again, election, elected, unclean)
-

@@ -29,8 +29,13 @@ class ControllerParts:
     """
 
     def __init__(
-        self, node: Node, config: KafkaConfig, client: KafkaZkClient, composer: Composer,
-        on_answer: Callable[[int, Any, Any], None], isr_watch: WatchHandler | None,
+        self,
+        node: Node,
+        config: KafkaConfig,
+        client: KafkaZkClient,
+        composer: Composer,
+        on_answer: Callable[[int, Any, Any], None],
+        isr_watch: WatchHandler | None,
     ) -> None:
         self.node = node
         self.config = config
@@ -44,10 +49,19 @@ class ControllerParts:
         self.partitions = composer(PartitionStateMachine)(config, self.context, self.zk, self.events, self.batch)
         self.replicas = composer(ReplicaStateMachine)(self.context, self.zk, self.events, self.batch)
         self.deletion = composer(TopicDeletionManager)(
-            node, self.context, client, self.zk, self.events, self.batch, self.partitions, self.replicas)
+            node, self.context, client, self.zk, self.events, self.batch, self.partitions, self.replicas
+        )
         self.reassignment = composer(PartitionReassignment)(
-            self.context, client, self.zk, self.events, self.batch, self.partitions, self.replicas, self.deletion,
-            isr_watch)
+            self.context,
+            client,
+            self.zk,
+            self.events,
+            self.batch,
+            self.partitions,
+            self.replicas,
+            self.deletion,
+            isr_watch,
+        )
 
     @property
     def is_active(self) -> bool:
@@ -63,4 +77,3 @@ class ControllerParts:
             self.batch.add_all_topics()
         self.batch.add_update_metadata(broker_ids, partitions)
         self.batch.send()
-

@@ -34,8 +34,12 @@ def _create(
 
 
 def _on_listed(
-    outcomes: list[ZkOutcome], parents: list[str], client: KafkaZkClient, paths: tuple[str, ...],
-    callback: Callable[..., None], context: tuple[Any, ...],
+    outcomes: list[ZkOutcome],
+    parents: list[str],
+    client: KafkaZkClient,
+    paths: tuple[str, ...],
+    callback: Callable[..., None],
+    context: tuple[Any, ...],
 ) -> None:
     errors = [outcome.result.error for outcome in outcomes if outcome.result.error not in (None, zk.NONODE)]
     children = {parent: outcome.result.value or () for parent, outcome in zip(parents, outcomes, strict=True)}
@@ -47,7 +51,10 @@ def _on_listed(
 
 
 def _on_created(
-    outcomes: list[ZkOutcome], client: KafkaZkClient, paths: tuple[str, ...], callback: Callable[..., None],
+    outcomes: list[ZkOutcome],
+    client: KafkaZkClient,
+    paths: tuple[str, ...],
+    callback: Callable[..., None],
     context: tuple[Any, ...],
 ) -> None:
     """List again if the lists were outdated: another process or a lost attempt was first, or a parent is missing."""

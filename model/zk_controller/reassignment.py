@@ -43,9 +43,16 @@ class PartitionReassignment:
     """
 
     def __init__(
-        self, context: ControllerContext, client: KafkaZkClient, store: ControllerZk, events: ControllerEventManager,
-        batch: ControllerBrokerRequestBatch, partitions: PartitionStateMachine, replicas: ReplicaStateMachine,
-        deletion: TopicDeletionManager, isr_watch: WatchHandler | None,
+        self,
+        context: ControllerContext,
+        client: KafkaZkClient,
+        store: ControllerZk,
+        events: ControllerEventManager,
+        batch: ControllerBrokerRequestBatch,
+        partitions: PartitionStateMachine,
+        replicas: ReplicaStateMachine,
+        deletion: TopicDeletionManager,
+        isr_watch: WatchHandler | None,
     ) -> None:
         self._context = context
         self._client = client
@@ -97,7 +104,9 @@ class PartitionReassignment:
             self._zk.read_states([partition], self._finish_if_complete, partition)
 
     def _finish_if_complete(
-        self, states: dict[TopicPartition, LeaderAndIsr | None], partition: TopicPartition,
+        self,
+        states: dict[TopicPartition, LeaderAndIsr | None],
+        partition: TopicPartition,
     ) -> None:
         assignment = self._context.assignment(partition)
         if _is_complete(states[partition], assignment):
@@ -125,7 +134,9 @@ class PartitionReassignment:
             self._partitions.change([partition], ONLINE_PARTITION, elect_offline)
 
     def _decide(
-        self, states: dict[TopicPartition, LeaderAndIsr | None], partition: TopicPartition,
+        self,
+        states: dict[TopicPartition, LeaderAndIsr | None],
+        partition: TopicPartition,
         assignment: ReplicaAssignment,
     ) -> None:
         if _is_complete(states[partition], assignment):
@@ -145,8 +156,11 @@ class PartitionReassignment:
 
     def _move_leader(self, partition: TopicPartition, completed: ReplicaAssignment) -> None:
         state = self._context.leadership.get(partition)
-        if state is not None and state.leader in completed.replicas and self._context.is_online(
-                state.leader, partition):
+        if (
+            state is not None
+            and state.leader in completed.replicas
+            and self._context.is_online(state.leader, partition)
+        ):
             self._raise_epoch_and_send(partition, completed.replicas)
         else:
             self._partitions.change([partition], ONLINE_PARTITION, elect_for_reassignment)
@@ -173,7 +187,10 @@ class PartitionReassignment:
         self._zk.read_states([partition], self._raise_epoch, partition, replicas)
 
     def _raise_epoch(
-        self, states: dict[TopicPartition, LeaderAndIsr | None], partition: TopicPartition, replicas: tuple[int, ...],
+        self,
+        states: dict[TopicPartition, LeaderAndIsr | None],
+        partition: TopicPartition,
+        replicas: tuple[int, ...],
     ) -> None:
         state = states[partition]
         if state is not None and not self._partitions.is_of_later_controller(state):
@@ -181,7 +198,10 @@ class PartitionReassignment:
             self._zk.write_states(raised, self._on_epoch_raised, partition, replicas)
 
     def _on_epoch_raised(
-        self, writes: list[StateWrite], partition: TopicPartition, replicas: tuple[int, ...],
+        self,
+        writes: list[StateWrite],
+        partition: TopicPartition,
+        replicas: tuple[int, ...],
     ) -> None:
         write = writes[0]
         if write.status == CONFLICT:

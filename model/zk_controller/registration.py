@@ -44,9 +44,7 @@ class BrokerRegistrar:
         operations = (zk.CreateOp(self._path, self._data, ephemeral=True), zk.SetDataOp(self._path, self._data, 0))
         self._client.request_all([zk.MultiOp(operations)], self._on_created, callback, context)
 
-    def _on_created(
-        self, outcomes: list[ZkOutcome], callback: Callable[..., None], context: tuple[Any, ...]
-    ) -> None:
+    def _on_created(self, outcomes: list[ZkOutcome], callback: Callable[..., None], context: tuple[Any, ...]) -> None:
         result = outcomes[0].result
         if result.error == zk.NODEEXISTS:
             self._client.request_all([zk.GetDataOp(self._path)], self._on_found, callback, context)
@@ -86,7 +84,8 @@ class BrokerRegistrar:
         self._registered_session = self._client.session_id
         self.broker_epoch = stat.czxid
         value = {
-            "incarnation_id": self._data.incarnation_id, "session": self._registered_session,
+            "incarnation_id": self._data.incarnation_id,
+            "session": self._registered_session,
             "owner": stat.ephemeral_owner,
         }
         self._node.observe("broker-registered", value=value, broker_epoch=self.broker_epoch)

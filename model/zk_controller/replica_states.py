@@ -43,7 +43,10 @@ class ReplicaStateMachine:
     """Moves replicas between states, by planning steps of the running event."""
 
     def __init__(
-        self, context: ControllerContext, store: ControllerZk, events: ControllerEventManager,
+        self,
+        context: ControllerContext,
+        store: ControllerZk,
+        events: ControllerEventManager,
         batch: ControllerBrokerRequestBatch,
     ) -> None:
         self._context = context
@@ -79,7 +82,8 @@ class ReplicaStateMachine:
     def _change(self, broker_id: int, partitions: list[TopicPartition], target: str) -> None:
         states = self._context.replica_states
         valid = [
-            partition for partition in partitions
+            partition
+            for partition in partitions
             if states.get((partition, broker_id), NON_EXISTENT_REPLICA) in VALID_PREVIOUS[target]
         ]
         if target == OFFLINE_REPLICA:

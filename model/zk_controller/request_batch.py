@@ -93,9 +93,21 @@ class ControllerBrokerRequestBatch:
             if not context.is_online(replica, partition):
                 offline += (replica,)
         return PartitionState(
-            partition[0], context.topics.get(partition[0], ""), partition[1], state.controller_epoch, leader,
-            state.leader_epoch, state.isr, state.partition_epoch, assignment.replicas, assignment.adding,
-            assignment.removing, state.leader_recovery_state, is_new, offline)
+            partition[0],
+            context.topics.get(partition[0], ""),
+            partition[1],
+            state.controller_epoch,
+            leader,
+            state.leader_epoch,
+            state.isr,
+            state.partition_epoch,
+            assignment.replicas,
+            assignment.adding,
+            assignment.removing,
+            state.leader_recovery_state,
+            is_new,
+            offline,
+        )
 
     # --- sending ----------------------------------------------------------------------------------------------------
 

@@ -12,8 +12,12 @@ def context_rows(context: ControllerContext) -> dict[str, Any]:
     replicas = (replica[0] for replica, state in context.replica_states.items() if state != NON_EXISTENT_REPLICA)
     partitions = (*context.leadership, *context.partition_states, *context.being_reassigned, *replicas)
     topics = (
-        *context.topics, *context.assignments, *(topic for topic, _ in partitions),
-        *context.topics_with_deletion_started, *context.topics_ineligible_for_deletion)
+        *context.topics,
+        *context.assignments,
+        *(topic for topic, _ in partitions),
+        *context.topics_with_deletion_started,
+        *context.topics_ineligible_for_deletion,
+    )
     rows.update((f"topic/{topic}", context.topics.get(topic, "")) for topic in dict.fromkeys(topics))
     for partition, state in context.leadership.items():
         name = f"{partition[0]}-{partition[1]}/{context.topics.get(partition[0])}"

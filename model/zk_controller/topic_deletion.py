@@ -37,8 +37,14 @@ class TopicDeletionManager:
     """Queues, retries and completes deletions, by planning steps of the running event."""
 
     def __init__(
-        self, node: Node, context: ControllerContext, client: KafkaZkClient, store: ControllerZk,
-        events: ControllerEventManager, batch: ControllerBrokerRequestBatch, partitions: PartitionStateMachine,
+        self,
+        node: Node,
+        context: ControllerContext,
+        client: KafkaZkClient,
+        store: ControllerZk,
+        events: ControllerEventManager,
+        batch: ControllerBrokerRequestBatch,
+        partitions: PartitionStateMachine,
         replicas: ReplicaStateMachine,
     ) -> None:
         self._node = node
@@ -57,7 +63,8 @@ class TopicDeletionManager:
         context = self._context
         context.topics_to_be_deleted = dict.fromkeys(topics)
         context.topics_ineligible_for_deletion = {
-            topic: None for topic in ineligible if topic in context.topics_to_be_deleted}
+            topic: None for topic in ineligible if topic in context.topics_to_be_deleted
+        }
 
     def enqueue(self, topics: Iterable[str]) -> None:
         """Delete these topics."""
@@ -68,7 +75,8 @@ class TopicDeletionManager:
         """Pause the deletion of these topics."""
         context = self._context
         context.topics_ineligible_for_deletion.update(
-            {topic: None for topic in topics if topic in context.topics_to_be_deleted})
+            {topic: None for topic in topics if topic in context.topics_to_be_deleted}
+        )
 
     def resume_for(self, topics: Collection[str]) -> None:
         """Resume the deletion of these topics."""
@@ -162,7 +170,9 @@ class TopicDeletionManager:
         for level in (
             [znodes.state_path(*partition) for partition in partitions],
             [znodes.partition_path(*partition) for partition in partitions],
-            [znodes.partitions_path(topic)], [znodes.topic_path(topic)], [znodes.config_path("topic", topic)],
+            [znodes.partitions_path(topic)],
+            [znodes.topic_path(topic)],
+            [znodes.config_path("topic", topic)],
             [znodes.delete_topic_path(topic)],
         ):
             self._zk.write([zk.DeleteOp(path) for path in level], self._on_deleted, topic)
@@ -178,5 +188,4 @@ class TopicDeletionManager:
 
     def delete_requests(self, topics: Iterable[str]) -> None:
         """Plan: remove the deletion requests for topics that do not exist."""
-        self._zk.write(
-            [zk.DeleteOp(znodes.delete_topic_path(topic)) for topic in topics], ignore_results)
+        self._zk.write([zk.DeleteOp(znodes.delete_topic_path(topic)) for topic in topics], ignore_results)

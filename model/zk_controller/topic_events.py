@@ -81,7 +81,8 @@ class TopicEvents:
             return
         known = self._context.assignments.get(topic, {})
         added = {
-            partition: assignment for partition, assignment in decode_assignments(znode).items()
+            partition: assignment
+            for partition, assignment in decode_assignments(znode).items()
             if partition not in known
         }
         for partition, assignment in added.items():
@@ -113,8 +114,10 @@ class TopicEvents:
         for partition in partitions:
             context.being_reassigned.pop(partition, None)
         waiting = dict.fromkeys(
-            partition[0] for partition in partitions
-            if any(not context.is_live(replica) for replica in context.assignment(partition).replicas))
+            partition[0]
+            for partition in partitions
+            if any(not context.is_live(replica) for replica in context.assignment(partition).replicas)
+        )
         self._parts.deletion.start(topics, waiting)
 
     def on_topic_deletion(self) -> None:
@@ -149,9 +152,14 @@ class TopicEvents:
         self._parts.zk.write([zk.DeleteOp(path) for path in paths], ignore_results)
 
     def _read_changed_states(self, outcomes: list[ZkOutcome]) -> None:
-        partitions = list(dict.fromkeys(
-            partition for outcome in outcomes if outcome.result.value is not None
-            for partition in outcome.result.value.partitions))
+        partitions = list(
+            dict.fromkeys(
+                partition
+                for outcome in outcomes
+                if outcome.result.value is not None
+                for partition in outcome.result.value.partitions
+            )
+        )
         reads = [zk.GetDataOp(znodes.state_path(*partition)) for partition in partitions]
         self._parts.zk.ask(reads, self.take_states, partitions)
         self._parts.events.do(self._send_state, partitions)

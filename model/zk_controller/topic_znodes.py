@@ -7,9 +7,11 @@ from fencepost.model.zk_controller.znodes import TopicZnode
 def encode_assignments(topic_id: str, assignments: dict[int, ReplicaAssignment]) -> TopicZnode:
     ordered = sorted(assignments.items())
     return TopicZnode(
-        topic_id, tuple((partition, each.replicas) for partition, each in ordered),
+        topic_id,
+        tuple((partition, each.replicas) for partition, each in ordered),
         tuple((partition, each.adding) for partition, each in ordered if each.adding),
-        tuple((partition, each.removing) for partition, each in ordered if each.removing))
+        tuple((partition, each.removing) for partition, each in ordered if each.removing),
+    )
 
 
 def decode_assignments(znode: TopicZnode) -> dict[int, ReplicaAssignment]:

@@ -23,7 +23,12 @@ class ZnodeUpdate:
     __slots__ = ("_arguments", "_change", "_client", "_context", "_done", "_path")
 
     def __init__(
-        self, client: KafkaZkClient, path: str, change: Change, arguments: tuple[Any, ...], done: Callable[..., None],
+        self,
+        client: KafkaZkClient,
+        path: str,
+        change: Change,
+        arguments: tuple[Any, ...],
+        done: Callable[..., None],
         context: tuple[Any, ...],
     ) -> None:
         self._client = client
@@ -51,8 +56,9 @@ class ZnodeUpdate:
     def _write(self, wanted: Any, stat: zk.Stat | None) -> zk.Operation:
         if stat is None:
             return zk.CreateOp(self._path, wanted)
-        return zk.DeleteOp(self._path, stat.version) if wanted is None else zk.SetDataOp(
-            self._path, wanted, stat.version)
+        return (
+            zk.DeleteOp(self._path, stat.version) if wanted is None else zk.SetDataOp(self._path, wanted, stat.version)
+        )
 
     def _on_written(self, outcomes: list[ZkOutcome]) -> None:
         result = outcomes[0].result

@@ -33,9 +33,28 @@ MIGRATION = "/migration"
 
 #: The paths that every broker creates at start-up (ZkData.PersistentZkPaths) and the authorizer's, parents first.
 PERSISTENT_PATHS = (
-    CONSUMERS, BROKERS, BROKER_IDS, TOPICS, CONFIG, CONFIG_CHANGES, "/admin", DELETE_TOPICS, BROKER_SEQUENCE,
-    ISR_CHANGES, PRODUCER_ID_BLOCK, LOG_DIR_EVENTS, TOPIC_CONFIGS, BROKER_CONFIGS, CLIENT_CONFIGS, USER_CONFIGS,
-    "/config/ips", ACLS, f"{ACLS}/topic", f"{ACLS}/group", f"{ACLS}/cluster", ACL_CHANGES,
+    CONSUMERS,
+    BROKERS,
+    BROKER_IDS,
+    TOPICS,
+    CONFIG,
+    CONFIG_CHANGES,
+    "/admin",
+    DELETE_TOPICS,
+    BROKER_SEQUENCE,
+    ISR_CHANGES,
+    PRODUCER_ID_BLOCK,
+    LOG_DIR_EVENTS,
+    TOPIC_CONFIGS,
+    BROKER_CONFIGS,
+    CLIENT_CONFIGS,
+    USER_CONFIGS,
+    "/config/ips",
+    ACLS,
+    f"{ACLS}/topic",
+    f"{ACLS}/group",
+    f"{ACLS}/cluster",
+    ACL_CHANGES,
 )
 
 #: The entity under /config/brokers that stands for all brokers' dynamic default.

@@ -44,8 +44,7 @@ def visible_acls(acls: Acls, identities: tuple[Identity, ...]) -> Acls | None:
         return None
     if is_allowed(acls, ADMIN, identities):
         return acls
-    return tuple(
-        acl._replace(id=f"{acl.id.partition(':')[0]}:x") if acl.scheme == "digest" else acl for acl in acls)
+    return tuple(acl._replace(id=f"{acl.id.partition(':')[0]}:x") if acl.scheme == "digest" else acl for acl in acls)
 
 
 def _is_valid_id(acl: Acl) -> bool:

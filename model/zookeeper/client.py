@@ -139,8 +139,14 @@ class ZooKeeperClient:
     """
 
     def __init__(
-        self, node: Node, timeouts: ClientTimeouts, servers: tuple[int, ...], chroot: str, listener: SessionListener,
-        identities: tuple[Identity, ...] = (), channel: str = CLIENT_CHANNEL,
+        self,
+        node: Node,
+        timeouts: ClientTimeouts,
+        servers: tuple[int, ...],
+        chroot: str,
+        listener: SessionListener,
+        identities: tuple[Identity, ...] = (),
+        channel: str = CLIENT_CHANNEL,
     ) -> None:
         self.node = node
         self.chroot = chroot.rstrip("/")
@@ -188,8 +194,14 @@ class ZooKeeperClient:
         return self._last_zxid
 
     def create(
-        self, path: str, data: Any, callback: Callback, *context: Any, ephemeral: bool = False,
-        sequential: bool = False, acl: Acls = OPEN_ACL,
+        self,
+        path: str,
+        data: Any,
+        callback: Callback,
+        *context: Any,
+        ephemeral: bool = False,
+        sequential: bool = False,
+        acl: Acls = OPEN_ACL,
     ) -> None:
         """Create a znode; the result has its path and stat."""
         self.submit(CreateOp(path, data, ephemeral, sequential, acl), callback, context)
@@ -261,8 +273,9 @@ class ZooKeeperClient:
         node = self.node
         self._heard_us = self._sent_us = node.now_us
         self._connection = node.network.open(node, server, self._channel, self._on_message, self._on_end)
-        self._connection.send(ConnectRequest(
-            self.session_id, self._timeouts.session_timeout_us, self._last_zxid, self._identities))
+        self._connection.send(
+            ConnectRequest(self.session_id, self._timeouts.session_timeout_us, self._last_zxid, self._identities)
+        )
         self._schedule_check()
 
     def _reconnect(self) -> None:
@@ -377,8 +390,12 @@ class ZooKeeperClient:
         operation: Any = packet.request.operation
         result, stat = reply.result, reply.result.stat
         value: dict[str, Any] = {
-            "session": self.session_id, "xid": reply.xid, "operation": type(operation).__name__[:-2],
-            "path": result.path or getattr(operation, "path", None), "zxid": reply.zxid}
+            "session": self.session_id,
+            "xid": reply.xid,
+            "operation": type(operation).__name__[:-2],
+            "path": result.path or getattr(operation, "path", None),
+            "zxid": reply.zxid,
+        }
         if getattr(operation, "watch", False):
             self._watches.answered(operation, result.error)
             value["watch"] = True

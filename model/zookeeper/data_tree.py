@@ -147,8 +147,16 @@ class DataTree:
         if node.stat is None:
             count = len(self._children.get(path, ()))
             node.stat = Stat(
-                node.czxid, node.mzxid, node.pzxid, node.version, 2 * node.cversion - count, node.aversion, node.owner,
-                node.data_length, count)
+                node.czxid,
+                node.mzxid,
+                node.pzxid,
+                node.version,
+                2 * node.cversion - count,
+                node.aversion,
+                node.owner,
+                node.data_length,
+                count,
+            )
         return node.stat
 
     @property
@@ -167,8 +175,7 @@ class DataTree:
 
     def index_rows(self) -> tuple[dict[str, Any], dict[str, Any]]:
         """Return the indexes and the digest as rows of plain data, and the same rows from a scan of the znodes."""
-        children = [
-            f"{parent.rstrip('/')}/{name}" for parent, names in self._children.items() for name in names]
+        children = [f"{parent.rstrip('/')}/{name}" for parent, names in self._children.items() for name in names]
         rows = {f"ephemerals/{owner}": sorted(paths) for owner, paths in self._ephemerals.items()}
         source: dict[str, Any] = {}
         for path in sorted(path for path, node in self._nodes.items() if node.owner):
@@ -176,15 +183,21 @@ class DataTree:
         digest = sum(node.digest for node in self._nodes.values()) & _DIGEST_MASK
         return (
             {**rows, "digest": self.digest, "paths": _checksum(["/", *children])},
-            {**source, "digest": f"{digest:016x}", "paths": _checksum(self._nodes)})
+            {**source, "digest": f"{digest:016x}", "paths": _checksum(self._nodes)},
+        )
 
     # --- snapshots ----------------------------------------------------------------------------------------------------
 
     def snapshot(self) -> Snapshot:
         """Return a copy of the whole tree at `last_zxid`."""
         return Snapshot(
-            self.last_zxid, dict(self._nodes), _copy(self._children), _copy(self._ephemerals), dict(self.sessions),
-            self._digest)
+            self.last_zxid,
+            dict(self._nodes),
+            _copy(self._children),
+            _copy(self._ephemerals),
+            dict(self.sessions),
+            self._digest,
+        )
 
     def restore(self, snapshot: Snapshot) -> None:
         """Replace the tree with the snapshot's content."""
@@ -257,7 +270,8 @@ class DataTree:
         path, data, version = body
         old = self._nodes[path]
         node = self._put(
-            path, data, old.acl, old.czxid, zxid, old.pzxid, version, old.cversion, old.aversion, old.owner)
+            path, data, old.acl, old.czxid, zxid, old.pzxid, version, old.cversion, old.aversion, old.owner
+        )
         events.append(WatchEvent(CHANGED, path))
         return ZkResult(None, None, self.stat(path, node))
 
@@ -265,7 +279,8 @@ class DataTree:
         path, acl, aversion = body
         old = self._nodes[path]
         node = self._put(
-            path, old.data, acl, old.czxid, old.mzxid, old.pzxid, old.version, old.cversion, aversion, old.owner)
+            path, old.data, acl, old.czxid, old.mzxid, old.pzxid, old.version, old.cversion, aversion, old.owner
+        )
         return ZkResult(None, None, self.stat(path, node))
 
     def _multi(self, zxid: int, session_id: int, body: MultiTxn, events: list[WatchEvent]) -> ZkResult:
@@ -277,14 +292,24 @@ class DataTree:
         return ZkResult(error, results=tuple(results))
 
     def _put(
-        self, path: str, data: Any, acl: Acls, czxid: int, mzxid: int, pzxid: int, version: int, cversion: int,
-        aversion: int, owner: int,
+        self,
+        path: str,
+        data: Any,
+        acl: Acls,
+        czxid: int,
+        mzxid: int,
+        pzxid: int,
+        version: int,
+        cversion: int,
+        aversion: int,
+        owner: int,
     ) -> Znode:
         """Create or replace a znode."""
         text = repr(data)
         material = (
             f"({path!r}, ({text}, {_text_of(acl)}, {czxid}, {mzxid}, {pzxid}, {version}, {cversion}, {aversion}, "
-            f"{owner}))")
+            f"{owner}))"
+        )
         digest = int.from_bytes(hashlib.blake2b(material.encode(), digest_size=8).digest(), "big")
         length = 0 if data is None else len(data) if isinstance(data, str) else len(text)
         node = Znode(data, acl, czxid, mzxid, pzxid, version, cversion, aversion, owner, digest, length)

@@ -26,7 +26,11 @@ class FastLeaderElection:
     """
 
     def __init__(
-        self, node: Node, config: ZooKeeperConfig, ensemble: tuple[int, ...], elected: Callable[[int], None],
+        self,
+        node: Node,
+        config: ZooKeeperConfig,
+        ensemble: tuple[int, ...],
+        elected: Callable[[int], None],
     ) -> None:
         self.state = LOOKING
         self.vote = Vote(0, 0, node.node_id)
@@ -166,8 +170,10 @@ class FastLeaderElection:
         """Return whether a quorum agrees on this leader and epoch."""
         settled = (vote.peer_epoch, vote.leader)
         agreeing = sum(
-            1 for other, _, state in heard.values()
-            if (other == vote if state == LOOKING else (other.peer_epoch, other.leader) == settled))
+            1
+            for other, _, state in heard.values()
+            if (other == vote if state == LOOKING else (other.peer_epoch, other.leader) == settled)
+        )
         return self.is_quorum(agreeing)
 
     def _leads(self, heard: dict[int, Heard], vote: Vote, sender_round: int) -> bool:

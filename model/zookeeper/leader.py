@@ -221,7 +221,8 @@ class Leader:
         peer.tree.last_zxid = zxid_of(self.epoch, 0)
         self._preparation = peer.composer(Preparation)(peer.tree)
         sessions = self.sessions = peer.composer(SessionTracker)(
-            peer.node, peer.config.tick_time_us, self._close_session)
+            peer.node, peer.config.tick_time_us, self._close_session
+        )
         for session_id, timeout_us in peer.tree.sessions.items():
             sessions.track(session_id, timeout_us)
         peer.begin_serving(self, self.epoch)

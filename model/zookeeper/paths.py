@@ -23,7 +23,7 @@ def parent_of(path: str) -> str:
 @lru_cache(maxsize=1024)
 def name_of(path: str) -> str:
     """Return the last component of the path."""
-    return path[path.rfind("/") + 1:]
+    return path[path.rfind("/") + 1 :]
 
 
 def in_chroot(chroot: str, path: str) -> str:
@@ -35,4 +35,4 @@ def in_chroot(chroot: str, path: str) -> str:
 
 def out_of_chroot(chroot: str, path: str) -> str:
     """Return the client's path for a server path."""
-    return path[len(chroot):] or "/"
+    return path[len(chroot) :] or "/"

@@ -96,8 +96,11 @@ class QuorumPeer:
     def _observe_state(self, state: str, leader: int | None) -> None:
         value = {"state": state, "leader": leader, "last_zxid": self.storage.last_zxid}
         self.node.observe(
-            "zk-state", value=value, current_epoch=self.storage.current_epoch,
-            accepted_epoch=self.storage.accepted_epoch)
+            "zk-state",
+            value=value,
+            current_epoch=self.storage.current_epoch,
+            accepted_epoch=self.storage.accepted_epoch,
+        )
 
     def observe_derived_state(self) -> None:
         """Record the tree's indexes and sessions, and on a leader also what it tracks beside the tree."""
@@ -107,8 +110,10 @@ class QuorumPeer:
         if tracked:
             rows |= tracked
             source |= {"tracked sessions": sessions, "outstanding changes": []}
-        self.node.observe("derived-state", value={
-            "what": "tree", "rows": rows, "source": source, "offset": self.tree.last_zxid, "sessions": sessions})
+        self.node.observe(
+            "derived-state",
+            value={"what": "tree", "rows": rows, "source": source, "offset": self.tree.last_zxid, "sessions": sessions},
+        )
 
     def fail(self, reason: str) -> None:
         """Record a fatal error and kill the process, as ZooKeeper does."""
@@ -145,8 +150,11 @@ class QuorumPeer:
         """Apply a committed transaction, notify watches and clients, and take a snapshot if one is due."""
         applied = self.tree.apply(transaction)
         self.node.observe(
-            "zk-apply", None, {"zxid": transaction.zxid, "digest": self.tree.digest},
-            current_epoch=self.storage.current_epoch)
+            "zk-apply",
+            None,
+            {"zxid": transaction.zxid, "digest": self.tree.digest},
+            current_epoch=self.storage.current_epoch,
+        )
         if type(transaction.body) in (CreateSessionTxn, CloseSessionTxn):
             self._observe_session(transaction)
         if self.on_committed is not None:
@@ -166,8 +174,12 @@ class QuorumPeer:
             if self.leader is not None:
                 self.leader.session_ended(session_id)
             value = {
-                "session": session_id, "what": "closed", "zxid": transaction.zxid, "removed": list(body.paths),
-                "left": list(self.tree.ephemerals(session_id))}
+                "session": session_id,
+                "what": "closed",
+                "zxid": transaction.zxid,
+                "removed": list(body.paths),
+                "left": list(self.tree.ephemerals(session_id)),
+            }
         else:
             return
         self.node.observe("zk-session", value=value)
@@ -185,8 +197,11 @@ class QuorumPeer:
         """Return the server's state as plain data."""
         role = self.leader or self.learner
         return {
-            "state": self.election.state, "current_epoch": self.storage.current_epoch,
-            "accepted_epoch": self.storage.accepted_epoch, "last_zxid": self.storage.last_zxid,
-            "clients": self.service.clients, "tree": self.tree.describe(),
+            "state": self.election.state,
+            "current_epoch": self.storage.current_epoch,
+            "accepted_epoch": self.storage.accepted_epoch,
+            "last_zxid": self.storage.last_zxid,
+            "clients": self.service.clients,
+            "tree": self.tree.describe(),
             "role": None if role is None else role.describe(),
         }

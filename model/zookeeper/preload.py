@@ -27,7 +27,9 @@ _SESSION_ID = 1
 
 
 def synthesise(
-    znodes: Iterable[tuple[str, Any]], ephemerals: Iterable[tuple[str, Any]] = (), session_timeout_us: int = 0,
+    znodes: Iterable[tuple[str, Any]],
+    ephemerals: Iterable[tuple[str, Any]] = (),
+    session_timeout_us: int = 0,
 ) -> Snapshot:
     """Return a snapshot with the persistent `znodes`, created in epoch 1. They are (path, data), parents first.
 
@@ -60,7 +62,9 @@ def write_to_disk(disk: Disk, snapshot: Snapshot) -> None:
     """Write a snapshot durably to the empty disk of a server before its first start. All servers need the same one."""
     epoch = epoch_of(snapshot.zxid)
     for name, content in (
-        (SNAPSHOT_FILE, snapshot), (LOG_BASE_FILE, snapshot.zxid), (ACCEPTED_EPOCH_FILE, epoch),
+        (SNAPSHOT_FILE, snapshot),
+        (LOG_BASE_FILE, snapshot.zxid),
+        (ACCEPTED_EPOCH_FILE, epoch),
         (CURRENT_EPOCH_FILE, epoch),
     ):
         cell: Cell[Any] = disk.cell(name, content)

@@ -91,7 +91,12 @@ class Preparation:
         return sorted(self._changed)
 
     def prepare(
-        self, zxid: int, session_id: int, operation: WriteOp, identities: Identities, session_error: str | None,
+        self,
+        zxid: int,
+        session_id: int,
+        operation: WriteOp,
+        identities: Identities,
+        session_error: str | None,
     ) -> Body:
         """Return the transaction for the operation. `session_error` is set if the session may not write."""
         if type(operation) is CreateSessionOp:
@@ -192,7 +197,12 @@ class Preparation:
     # --- multi and session close --------------------------------------------------------------------------------------
 
     def _multi(
-        self, zxid: int, session_id: int, operation: MultiOp, identities: Identities, session_error: str | None,
+        self,
+        zxid: int,
+        session_id: int,
+        operation: MultiOp,
+        identities: Identities,
+        session_error: str | None,
     ) -> MultiTxn:
         before = dict(self._changed)
         changes = len(self._changes)
@@ -205,9 +215,13 @@ class Preparation:
             except RefusedError as refused:
                 self._roll_back(before, changes)
                 left = len(operation.operations) - len(parts) - 1
-                return MultiTxn((
-                    *(ErrorTxn(None) for _ in parts), ErrorTxn(refused.error),
-                    *(ErrorTxn(RUNTIMEINCONSISTENCY) for _ in range(left))))
+                return MultiTxn(
+                    (
+                        *(ErrorTxn(None) for _ in parts),
+                        ErrorTxn(refused.error),
+                        *(ErrorTxn(RUNTIMEINCONSISTENCY) for _ in range(left)),
+                    )
+                )
         return MultiTxn(tuple(parts))
 
     def _roll_back(self, before: dict[str, tuple[int, ChangeRecord | None]], changes: int) -> None:
@@ -265,7 +279,8 @@ class Preparation:
         if node is None:
             return None
         return ChangeRecord(
-            node.version, node.cversion, node.aversion, node.owner, self._tree.child_count(path), node.acl)
+            node.version, node.cversion, node.aversion, node.owner, self._tree.child_count(path), node.acl
+        )
 
     def _change(self, zxid: int, path: str, record: ChangeRecord | None) -> None:
         self._changes.append((zxid, path))

@@ -21,7 +21,12 @@ class ZooKeeperServer(Node):
     """
 
     def __init__(
-        self, node_id: int, simulation: Simulation, network: Network, config: ZooKeeperConfig, composer: Composer,
+        self,
+        node_id: int,
+        simulation: Simulation,
+        network: Network,
+        config: ZooKeeperConfig,
+        composer: Composer,
         ensemble: tuple[int, ...],
     ) -> None:
         super().__init__(node_id, f"zookeeper {node_id}", simulation, network)
@@ -70,8 +75,12 @@ class ZooKeeperServer(Node):
     def expire_session(self, session_id: int) -> bool:
         """Inject a session expiry. Return False unless this server is the leader and the session is alive."""
         leader = None if self.peer is None or self.paused else self.peer.leader
-        return self.is_leading and leader is not None and leader.sessions is not None and leader.sessions.close_now(
-            session_id)
+        return (
+            self.is_leading
+            and leader is not None
+            and leader.sessions is not None
+            and leader.sessions.close_now(session_id)
+        )
 
     def delete(self, path: str) -> bool:
         """Delete a znode like an operator's shell (a fault). Return whether the request was sent, like `write`."""

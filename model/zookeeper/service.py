@@ -160,8 +160,11 @@ class ClientService:
         connection.session_id = session_id
         self._sessions[session_id] = connection
         value = {
-            "session": session_id, "new": request.session_id == 0, "zxid": self._tree.last_zxid,
-            "last_zxid_seen": request.last_zxid_seen}
+            "session": session_id,
+            "new": request.session_id == 0,
+            "zxid": self._tree.last_zxid,
+            "last_zxid_seen": request.last_zxid_seen,
+        }
         self._node.observe("zk-session-attached", value=value)
 
     def on_revalidated(self, session_id: int, valid: bool) -> None:

@@ -117,8 +117,10 @@ class SessionTracker:
             if session is not None and not session.closing and session.expires_us == expires_us:
                 session.closing = True
                 value = {
-                    "session": session_id, "timeout_us": session.timeout_us,
-                    "silent_us": self._node.now_us - session.touched_us}
+                    "session": session_id,
+                    "timeout_us": session.timeout_us,
+                    "silent_us": self._node.now_us - session.touched_us,
+                }
                 self._node.observe("zk-session-expired", value=value)
                 self._expire(session_id)
 

@@ -146,7 +146,8 @@ class Storage:
             keep -= 1
         self._log.truncate_to(self._log.start_offset + keep)
         self._node.observe(
-            "zk-truncate", value={"end_offset": self._log.end_offset, "old_end_offset": old_end_offset, "zxid": zxid})
+            "zk-truncate", value={"end_offset": self._log.end_offset, "old_end_offset": old_end_offset, "zxid": zxid}
+        )
 
     # --- snapshots ----------------------------------------------------------------------------------------------------
 
@@ -182,7 +183,8 @@ class Storage:
         former = self._snapshot.value
         self._snapshot.write(snapshot)
         self._node.disk.fsync(
-            self._snapshot, self._node.schedule, self._saved, snapshot, 0 if former is None else former.zxid)
+            self._snapshot, self._node.schedule, self._saved, snapshot, 0 if former is None else former.zxid
+        )
 
     def _saved(self, snapshot: Snapshot, former_zxid: int) -> None:
         self._saving = False
@@ -219,8 +221,12 @@ class Storage:
 
     def _observe_snapshot(self, snapshot: Snapshot, source: str) -> None:
         value = {
-            "zxid": snapshot.zxid, "digest": f"{snapshot.digest:016x}", "source": source,
-            "log_start_offset": self._log.start_offset, "base_zxid": self.base_zxid}
+            "zxid": snapshot.zxid,
+            "digest": f"{snapshot.digest:016x}",
+            "source": source,
+            "log_start_offset": self._log.start_offset,
+            "base_zxid": self.base_zxid,
+        }
         self._node.observe("zk-snapshot", value=value)
         durable = self._snapshot.durable_value
         self._node.observe_promise("snapshot zxid", snapshot.zxid, 0 if durable is None else durable.zxid)

@@ -22,24 +22,21 @@ class Cluster(Protocol):
         """The ids of the KRaft controllers. Empty in ZooKeeper mode, where any broker can be the controller."""
 
     @property
-    def brokers(self) -> Sequence[int]:
-        ...
+    def brokers(self) -> Sequence[int]: ...
 
     @property
     def zookeepers(self) -> Sequence[int]:
         """The ids of the ZooKeeper servers. Empty in KRaft mode."""
 
     @property
-    def client_ids(self) -> Sequence[int]:
-        ...
+    def client_ids(self) -> Sequence[int]: ...
 
     @property
     def racks(self) -> Mapping[int, str]:
         """The rack of each node that has one."""
 
     @property
-    def recorder(self) -> Recorder:
-        ...
+    def recorder(self) -> Recorder: ...
 
     @property
     def now_us(self) -> int:
@@ -63,8 +60,7 @@ class Cluster(Protocol):
     def leaders_of(self, partition: str) -> list[int]:
         """Return the brokers that believe they lead the partition."""
 
-    def replicas_of(self, partition: str) -> list[int]:
-        ...
+    def replicas_of(self, partition: str) -> list[int]: ...
 
     def is_running(self, node_id: int) -> bool:
         """Return whether the process exists. A paused process counts as running."""

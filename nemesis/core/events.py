@@ -37,12 +37,25 @@ def _with_responses(*apis: str) -> tuple[str, ...]:
 
 # The types of message, by the protocol that they belong to. The names are the classes of the model.
 RAFT_MESSAGES = (
-    *_with_responses("Vote", "RaftFetch", "FetchSnapshot"), "BeginQuorumEpochRequest", "EndQuorumEpochRequest",
-    "QuorumEpochResponse")
+    *_with_responses("Vote", "RaftFetch", "FetchSnapshot"),
+    "BeginQuorumEpochRequest",
+    "EndQuorumEpochRequest",
+    "QuorumEpochResponse",
+)
 VOTER_MESSAGES = (*_with_responses("ApiVersions"), "UpdateVoterRequest")
 ZAB_MESSAGES = (
-    "Notification", "FollowerInfo", "LeaderInfo", "AckEpoch", "SyncBegin", "NewLeader", "UpToDate", "Proposal", "Ack",
-    "Commit", "Forward")
+    "Notification",
+    "FollowerInfo",
+    "LeaderInfo",
+    "AckEpoch",
+    "SyncBegin",
+    "NewLeader",
+    "UpToDate",
+    "Proposal",
+    "Ack",
+    "Commit",
+    "Forward",
+)
 ZAB_HOUSEKEEPING = ("Ping", "PingReply", "SyncAnswer", "Revalidate", "Revalidated")
 SESSION_MESSAGES = (*_with_responses("Connect"), "ClientRequest", "ClientReply", "ClientPing", "WatchEvent")
 KRAFT_CONTROLLER_MESSAGES = _with_responses("BrokerRegistration", "BrokerHeartbeat")
@@ -52,27 +65,42 @@ REPLICATION_MESSAGES = _with_responses("AlterPartition", "FollowerFetch", "Offse
 RECORD_MESSAGES = _with_responses("Produce", "Fetch", "ListOffsets", "InitProducerId")
 GROUP_MESSAGES = (
     *_with_responses("FindCoordinator", "JoinGroup", "SyncGroup", "OffsetCommit", "OffsetFetch"),
-    "GroupHeartbeatRequest", "LeaveGroupRequest", "GroupResponse")
+    "GroupHeartbeatRequest",
+    "LeaveGroupRequest",
+    "GroupResponse",
+)
 CONSUMER_GROUP_MESSAGES = _with_responses("ConsumerGroupHeartbeat")
 #: What a transactional producer exchanges with coordinators, and what brokers exchange for it.
 TRANSACTION_MESSAGES = _with_responses("AddOffsetsToTxn", "TxnOffsetCommit", "EndTxn")
 MARKER_MESSAGES = _with_responses("AddPartitionsToTxn", "WriteTxnMarkers")
 
 _IN_EVERY_MODE = (
-    *ADMIN_MESSAGES, *REPLICATION_MESSAGES, *RECORD_MESSAGES, *GROUP_MESSAGES, *TRANSACTION_MESSAGES, *MARKER_MESSAGES)
+    *ADMIN_MESSAGES,
+    *REPLICATION_MESSAGES,
+    *RECORD_MESSAGES,
+    *GROUP_MESSAGES,
+    *TRANSACTION_MESSAGES,
+    *MARKER_MESSAGES,
+)
 _KRAFT = (*RAFT_MESSAGES, *VOTER_MESSAGES, *KRAFT_CONTROLLER_MESSAGES, *CONSUMER_GROUP_MESSAGES)
 _ZK = (*ZAB_MESSAGES, *ZAB_HOUSEKEEPING, *SESSION_MESSAGES, *ZK_CONTROLLER_MESSAGES)
 #: The types of message of each mode.
 MESSAGES = {
-    "kraft": (*_KRAFT, *_IN_EVERY_MODE), "zk": (*_ZK, *_IN_EVERY_MODE), "migration": (*_KRAFT, *_ZK, *_IN_EVERY_MODE)}
+    "kraft": (*_KRAFT, *_IN_EVERY_MODE),
+    "zk": (*_ZK, *_IN_EVERY_MODE),
+    "migration": (*_KRAFT, *_ZK, *_IN_EVERY_MODE),
+}
 
 
 def general_points(mode: str) -> tuple[str, ...]:
     """Return all general points of a mode."""
     return (
         *(family + message for message in MESSAGES[mode] for family in (SENT, RECEIVED)),
-        *(OBSERVED + name for name in OBSERVATIONS), *(family + file for file in FILES for family in (SYNCING, SYNCED)),
-        FAULT_BEGAN, FAULT_ENDED)
+        *(OBSERVED + name for name in OBSERVATIONS),
+        *(family + file for file in FILES for family in (SYNCING, SYNCED)),
+        FAULT_BEGAN,
+        FAULT_ENDED,
+    )
 
 
 def meaning_of(point: str) -> str:
@@ -80,9 +108,13 @@ def meaning_of(point: str) -> str:
     family, _, name = point.partition(":")
     file = {"log": "a log", "state": "a vote, an epoch, a snapshot or a checkpoint"}.get(name, "any file")
     return {
-        "sent": "a node has sent this message", "received": "a node has received this message",
-        "observed": "a node has recorded this observation", "syncing": f"a node has begun to sync {file}",
-        "synced": f"a node has synced {file}", "fault": f"the fault that `after` names {name}"}[family]
+        "sent": "a node has sent this message",
+        "received": "a node has received this message",
+        "observed": "a node has recorded this observation",
+        "syncing": f"a node has begun to sync {file}",
+        "synced": f"a node has synced {file}",
+        "fault": f"the fault that `after` names {name}",
+    }[family]
 
 
 def is_general(point: str) -> bool:

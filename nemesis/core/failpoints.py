@@ -33,26 +33,40 @@ _TABLE = (
     Point("raft.appended", "a follower of the quorum has written what it fetched, not yet synced", OFTEN, _KRAFT),
     Point("raft.leader-appended", "the quorum's leader has written to its log, not yet synced", OFTEN, _KRAFT),
     Point("raft.high-watermark", "the quorum's leader has advanced its high watermark", OFTEN, _KRAFT),
-    Point("raft.voters-changed", "a controller has written a new set of voters and uses it, not yet synced",
-          SELDOM, _KRAFT),
+    Point(
+        "raft.voters-changed",
+        "a controller has written a new set of voters and uses it, not yet synced",
+        SELDOM,
+        _KRAFT,
+    ),
     Point("raft.snapshot-created", "a node has a new snapshot of the metadata on its disk", SELDOM, _KRAFT),
     Point("controller.claimed", "a controller has become the active one"),
-    Point("controller.ready", "the new active controller has loaded the metadata and sent it to the brokers",
-          SELDOM, _ZK),
-    Point("controller.appended", "the active controller has written metadata: to its log (KRaft mode), or to znodes",
-          OFTEN),
+    Point(
+        "controller.ready", "the new active controller has loaded the metadata and sent it to the brokers", SELDOM, _ZK
+    ),
+    Point(
+        "controller.appended",
+        "the active controller has written metadata: to its log (KRaft mode), or to znodes",
+        OFTEN,
+    ),
     Point("controller.registered-broker", "the controller has registered a broker", SELDOM, _KRAFT),
     Point("controller.fenced-broker", "the controller has fenced a broker", SELDOM, _KRAFT),
     Point("controller.alter-partition", "the controller has accepted a leader's ISR proposal"),
-    Point("controller.topic-deletion", "the controller has begun to delete a topic and notified the brokers",
-          SELDOM, _ZK),
+    Point(
+        "controller.topic-deletion", "the controller has begun to delete a topic and notified the brokers", SELDOM, _ZK
+    ),
     Point("zookeeper.leading", "a ZooKeeper server leads, and a quorum follows it", SELDOM, _ZK),
     Point("zookeeper.following", "a ZooKeeper server follows a leader that a quorum follows", SELDOM, _ZK),
-    Point("zookeeper.new-leader-acknowledged", "a ZooKeeper server has acknowledged a new leader's history",
-          SELDOM, _ZK),
+    Point(
+        "zookeeper.new-leader-acknowledged", "a ZooKeeper server has acknowledged a new leader's history", SELDOM, _ZK
+    ),
     Point("zookeeper.proposed", "the ensemble's leader has proposed a transaction, not yet synced", OFTEN, _ZK),
-    Point("zookeeper.proposal-acknowledged", "a follower of the ensemble has synced and acknowledged a proposal", OFTEN,
-          _ZK),
+    Point(
+        "zookeeper.proposal-acknowledged",
+        "a follower of the ensemble has synced and acknowledged a proposal",
+        OFTEN,
+        _ZK,
+    ),
     Point("zookeeper.committed", "the ensemble's leader has committed a transaction", OFTEN, _ZK),
     Point("broker.registered", "a broker has registered in ZooKeeper", SELDOM, _ZK),
     Point("broker.became-leader", "a broker has begun to lead a partition"),
@@ -65,33 +79,57 @@ _TABLE = (
     Point("broker.high-watermark", "a partition's leader has advanced its high watermark", OFTEN),
     Point("coordinator.loading", "a group coordinator begins to load a partition of __consumer_offsets"),
     Point("coordinator.loaded", "a group coordinator has loaded a partition of __consumer_offsets"),
-    Point("coordinator.commit-appended", "a group coordinator has written committed offsets, not yet replicated",
-          OFTEN),
+    Point(
+        "coordinator.commit-appended", "a group coordinator has written committed offsets, not yet replicated", OFTEN
+    ),
     Point("coordinator.rebalanced", "a group has a new generation"),
     Point("transaction.loading", "a transaction coordinator begins to load a partition of __transaction_state"),
     Point("transaction.loaded", "a transaction coordinator has loaded its partition and sent its markers again"),
-    Point("transaction.prepare-appended", "a transaction coordinator has written a decision, not yet replicated",
-          OFTEN),
+    Point(
+        "transaction.prepare-appended", "a transaction coordinator has written a decision, not yet replicated", OFTEN
+    ),
     Point("transaction.decided", "a decision is replicated, and its markers are sent", OFTEN),
     Point("transaction.timed-out", "a transaction coordinator has begun to abort a transaction for its timeout"),
-    Point("consumer.commit-answered", "a dual-commit consumer has the broker's answer and commits to ZooKeeper next",
-          OFTEN, _ZK),
+    Point(
+        "consumer.commit-answered",
+        "a dual-commit consumer has the broker's answer and commits to ZooKeeper next",
+        OFTEN,
+        _ZK,
+    ),
     Point("migration.inactive", "a controller's migration driver has become inactive", SELDOM, _MIGRATION),
-    Point("migration.wait-for-controller-quorum", "the new leader of the quorum reads the state of the migration",
-          SELDOM, _MIGRATION),
-    Point("migration.wait-for-brokers", "the migration waits until all brokers are registered with the quorum", SELDOM,
-          _MIGRATION),
+    Point(
+        "migration.wait-for-controller-quorum",
+        "the new leader of the quorum reads the state of the migration",
+        SELDOM,
+        _MIGRATION,
+    ),
+    Point(
+        "migration.wait-for-brokers",
+        "the migration waits until all brokers are registered with the quorum",
+        SELDOM,
+        _MIGRATION,
+    ),
     Point("migration.become-controller", "the quorum's controller is about to claim /controller", SELDOM, _MIGRATION),
     Point("migration.claimed", "the quorum's controller has claimed /controller", SELDOM, _MIGRATION),
     Point("migration.zk-migration", "the metadata is about to be copied from ZooKeeper", SELDOM, _MIGRATION),
-    Point("migration.sync-kraft-to-zk", "ZooKeeper is about to be synchronised with the quorum's metadata", SELDOM,
-          _MIGRATION),
-    Point("migration.kraft-controller-to-broker-comm", "the brokers on ZooKeeper are about to learn of the quorum's "
-          "controller", SELDOM, _MIGRATION),
-    Point("migration.dual-write", "dual writes begin: committed metadata is also written to ZooKeeper",
-          SELDOM, _MIGRATION),
-    Point("migration.written", "the quorum's controller has written committed metadata to ZooKeeper", OFTEN,
-          _MIGRATION),
+    Point(
+        "migration.sync-kraft-to-zk",
+        "ZooKeeper is about to be synchronised with the quorum's metadata",
+        SELDOM,
+        _MIGRATION,
+    ),
+    Point(
+        "migration.kraft-controller-to-broker-comm",
+        "the brokers on ZooKeeper are about to learn of the quorum's controller",
+        SELDOM,
+        _MIGRATION,
+    ),
+    Point(
+        "migration.dual-write", "dual writes begin: committed metadata is also written to ZooKeeper", SELDOM, _MIGRATION
+    ),
+    Point(
+        "migration.written", "the quorum's controller has written committed metadata to ZooKeeper", OFTEN, _MIGRATION
+    ),
 )
 
 #: Every point by its name.
@@ -99,19 +137,43 @@ POINTS: dict[str, Point] = {point.name: point for point in _TABLE}
 
 #: The failpoints that the Hypothesis strategies use for single faults.
 QUORUM_POINTS = (
-    "raft.became-candidate", "raft.vote-granted", "raft.became-leader", "raft.appended", "raft.leader-appended",
-    "raft.high-watermark", "raft.snapshot-created", "controller.claimed", "controller.appended",
+    "raft.became-candidate",
+    "raft.vote-granted",
+    "raft.became-leader",
+    "raft.appended",
+    "raft.leader-appended",
+    "raft.high-watermark",
+    "raft.snapshot-created",
+    "controller.claimed",
+    "controller.appended",
 )
 ZK_QUORUM_POINTS = (
-    "zookeeper.leading", "zookeeper.following", "zookeeper.proposed", "zookeeper.committed", "controller.claimed",
-    "controller.ready", "controller.appended", "broker.registered",
+    "zookeeper.leading",
+    "zookeeper.following",
+    "zookeeper.proposed",
+    "zookeeper.committed",
+    "controller.claimed",
+    "controller.ready",
+    "controller.appended",
+    "broker.registered",
 )
 #: Used in both modes. ZooKeeper mode never reaches the first two, so a fault that waits for one is not injected.
 PARTITION_POINTS = (
-    "controller.registered-broker", "controller.fenced-broker", "controller.alter-partition", "broker.became-leader",
-    "broker.became-follower", "broker.isr-proposed", "broker.isr-committed", "broker.appended",
-    "broker.follower-appended", "broker.truncated", "broker.high-watermark", "coordinator.loading",
-    "coordinator.loaded", "coordinator.commit-appended", "coordinator.rebalanced",
+    "controller.registered-broker",
+    "controller.fenced-broker",
+    "controller.alter-partition",
+    "broker.became-leader",
+    "broker.became-follower",
+    "broker.isr-proposed",
+    "broker.isr-committed",
+    "broker.appended",
+    "broker.follower-appended",
+    "broker.truncated",
+    "broker.high-watermark",
+    "coordinator.loading",
+    "coordinator.loaded",
+    "coordinator.commit-appended",
+    "coordinator.rebalanced",
 )
 MIGRATION_POINTS = tuple(name for name in POINTS if name.startswith("migration."))
 

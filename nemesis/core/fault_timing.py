@@ -51,5 +51,8 @@ class FaultTiming:
         """
         session_us = max(self.session_timeout_us, 2 * _SHORTEST_US)
         return replace(
-            self, session_timeout_us=session_us, replica_lag_us=max(self.replica_lag_us, session_us),
-            fetch_timeout_us=max(_SHORTEST_US, min(self.fetch_timeout_us, session_us // 2)))
+            self,
+            session_timeout_us=session_us,
+            replica_lag_us=max(self.replica_lag_us, session_us),
+            fetch_timeout_us=max(_SHORTEST_US, min(self.fetch_timeout_us, session_us // 2)),
+        )

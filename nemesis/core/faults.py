@@ -43,8 +43,11 @@ class Trigger:
 
     def __repr__(self) -> str:
         """Return the constructor call, without `after` and `on` if they are not set."""
-        given = [f"{name}={getattr(self, name)!r}" for name in _TRIGGER
-                 if name not in ("after", "on") or getattr(self, name) is not None]
+        given = [
+            f"{name}={getattr(self, name)!r}"
+            for name in _TRIGGER
+            if name not in ("after", "on") or getattr(self, name) is not None
+        ]
         return f"Trigger({', '.join(given)})"
 
     def to_data(self) -> dict[str, Any]:
@@ -113,19 +116,28 @@ class Fault:
     until: Trigger | None = None
 
     def __post_init__(
-        self, at: str | None, duration: str | None, delay: str | None, latency: str | None, period: str | None,
+        self,
+        at: str | None,
+        duration: str | None,
+        delay: str | None,
+        latency: str | None,
+        period: str | None,
         offset: str | None,
     ) -> None:
         times = {"at": at, "duration": duration, "delay": delay, "latency": latency, "period": period, "offset": offset}
         written: dict[str, Any] = {name: text for name, text in times.items() if text is not None}
         written |= {f"{name}_us": value for name in written if (value := getattr(self, f"{name}_us")) is not None}
-        written |= {name: value for name in ("target", "other", *TRIGGER_FIELDS)
-                    if isinstance(value := getattr(self, name), dict if name in TRIGGER_FIELDS else str)}
+        written |= {
+            name: value
+            for name in ("target", "other", *TRIGGER_FIELDS)
+            if isinstance(value := getattr(self, name), dict if name in TRIGGER_FIELDS else str)
+        }
         where = f"Fault({self.kind!r})"
         for name, value in (stored_form(written, where) if written else {}).items():
             try:
                 object.__setattr__(
-                    self, name, trigger_from_data(value, where, name) if name in TRIGGER_FIELDS else value)
+                    self, name, trigger_from_data(value, where, name) if name in TRIGGER_FIELDS else value
+                )
             except FaultError as error:
                 raise InputError(str(error)) from None
         for name in TRIGGER_FIELDS:
@@ -156,8 +168,11 @@ class Fault:
 
     def __repr__(self) -> str:
         """Return the constructor call, without the fields that have their defaults."""
-        given = [f"{item.name}={value!r}" for item in fields(self)[2:]
-                 if (value := getattr(self, item.name)) not in (item.default, {})]
+        given = [
+            f"{item.name}={value!r}"
+            for item in fields(self)[2:]
+            if (value := getattr(self, item.name)) not in (item.default, {})
+        ]
         return f"Fault({', '.join([repr(self.kind), repr(self.duration_us), *given])})"
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
@@ -200,7 +215,7 @@ def trigger_from_data(data: Any, where: str, field_name: str = "at_point") -> Tr
     """Read the field `at_point` or `until`. Raises FaultError, with a message that begins with `where`."""
     inside = f"{where}: {field_name}"
     if not isinstance(data, dict) or not isinstance(data.get("point"), str):
-        raise FaultError(f"{inside} needs a point, such as {{\"point\": \"broker.appended\"}}")
+        raise FaultError(f'{inside} needs a point, such as {{"point": "broker.appended"}}')
     for name in data:
         if name not in _TRIGGER:
             raise FaultError(f"{inside}: unknown field {name!r}; {did_you_mean(name, _TRIGGER)}")
@@ -217,5 +232,12 @@ def trigger_from_data(data: Any, where: str, field_name: str = "at_point") -> Tr
         raise FaultError(f"{inside}: on: {wrong}")
     if on is not None and on["role"] in ("here", "peer"):
         raise FaultError(f"{inside}: on: {on['role']} is not known before the point is reached; use another target")
-    return Trigger(data["point"], count, AT.read(data.get("from_us", 0), "from_us", where),
-                   AT.read(data.get("delay_us", 0), "delay_us", where), data.get("by"), after=data.get("after"), on=on)
+    return Trigger(
+        data["point"],
+        count,
+        AT.read(data.get("from_us", 0), "from_us", where),
+        AT.read(data.get("delay_us", 0), "delay_us", where),
+        data.get("by"),
+        after=data.get("after"),
+        on=on,
+    )

@@ -39,7 +39,7 @@ class Field:
         return value
 
 
-def _whole(value: Any, low: int = -2**63, high: int = 2**63 - 1) -> bool:
+def _whole(value: Any, low: int = -(2**63), high: int = 2**63 - 1) -> bool:
     if not isinstance(value, int) or isinstance(value, bool):
         return False
     return low <= value <= high
@@ -55,8 +55,12 @@ def _is_target(value: Any) -> bool:
 
 
 def _are_brokers(value: Any) -> bool:
-    return isinstance(value, list) and bool(value) and all(_whole(one, 0) for one in value) and (
-        len(set(value)) == len(value))
+    return (
+        isinstance(value, list)
+        and bool(value)
+        and all(_whole(one, 0) for one in value)
+        and (len(set(value)) == len(value))
+    )
 
 
 def _is_setting(value: Any) -> bool:
@@ -74,48 +78,82 @@ _DELAYS_US = (5_000, 50_000, 500_000)
 
 #: The fields that kinds can take, in the order in which a stored schedule has them.
 FIELDS: dict[str, Field] = {
-    "other": Field("a target", _is_target, "the other end of the link",
-        tuple({"role": role} for role in ("broker", "active-controller")), recorded=False),
+    "other": Field(
+        "a target",
+        _is_target,
+        "the other end of the link",
+        tuple({"role": role} for role in ("broker", "active-controller")),
+        recorded=False,
+    ),
     "others": Field(
-        f"{', '.join(OTHERS[:-1])} or {OTHERS[-1]}", lambda value: value in OTHERS, "a type of node",
-        ("brokers", "controllers", "clients"), recorded=False),
+        f"{', '.join(OTHERS[:-1])} or {OTHERS[-1]}",
+        lambda value: value in OTHERS,
+        "a type of node",
+        ("brokers", "controllers", "clients"),
+        recorded=False,
+    ),
     "direction": Field(
-        "in or out", lambda value: value in ("in", "out"), "towards the target (in) or from it (out)", ("in", "out"),
-        recorded=False),
+        "in or out",
+        lambda value: value in ("in", "out"),
+        "towards the target (in) or from it (out)",
+        ("in", "out"),
+        recorded=False,
+    ),
     "delay_us": _microseconds("the added delay", _DELAYS_US),
     "file": Field(
-        "the name of a log", lambda value: isinstance(value, str) and bool(value),
+        "the name of a log",
+        lambda value: isinstance(value, str) and bool(value),
         "a topic-partition (`orders-0`), `__cluster_metadata-0` or `zookeeper-log`",
-        ("orders-0", "__cluster_metadata-0"), recorded=False),
+        ("orders-0", "__cluster_metadata-0"),
+        recorded=False,
+    ),
     "partition": Field(
-        "the name of a topic-partition", is_partition, "such as `orders-0`", ("orders-0", "__consumer_offsets-0")),
+        "the name of a topic-partition", is_partition, "such as `orders-0`", ("orders-0", "__consumer_offsets-0")
+    ),
     "directory": Field(
-        "a whole number from 0", lambda value: _whole(value, 0), "an index into `log.dirs`, from 0", (0,)),
+        "a whole number from 0", lambda value: _whole(value, 0), "an index into `log.dirs`, from 0", (0,)
+    ),
     "wiped": Field("true or false", lambda value: isinstance(value, bool), "the data is lost", (True,)),
     "replicas": Field(
-        "a list of different brokers' ids", _are_brokers, "such as `[2, 1]`; the first is the preferred leader",
-        ([1, 2], [2, 1])),
+        "a list of different brokers' ids",
+        _are_brokers,
+        "such as `[2, 1]`; the first is the preferred leader",
+        ([1, 2], [2, 1]),
+    ),
     "topic": Field(
-        "the name of a topic (letters, digits, `.`, `_` and `-`)", is_topic, "such as `orders`",
-        ("passing-a",)),
+        "the name of a topic (letters, digits, `.`, `_` and `-`)", is_topic, "such as `orders`", ("passing-a",)
+    ),
     "setting": Field(
-        "name=value", _is_setting, "a topic's setting, such as `min.insync.replicas=3`",
-        ("retention.ms=1000000", "min.insync.replicas=3")),
+        "name=value",
+        _is_setting,
+        "a topic's setting, such as `min.insync.replicas=3`",
+        ("retention.ms=1000000", "min.insync.replicas=3"),
+    ),
     "election": Field(
-        "preferred or unclean", lambda value: value in ("preferred", "unclean"), "which leader is elected",
-        ("preferred", "unclean")),
+        "preferred or unclean",
+        lambda value: value in ("preferred", "unclean"),
+        "which leader is elected",
+        ("preferred", "unclean"),
+    ),
     "latency_us": _microseconds("the added latency", _DELAYS_US),
     "period_us": _microseconds("the time between repetitions", (1_000_000, 300_000, 50_000), low=1_000),
     "loss_per_mille": Field(
-        "a whole number from 1 to 1000", lambda value: _whole(value, 1, 1000), "how many of 1,000 messages are lost",
-        (50, 300, 900)),
+        "a whole number from 1 to 1000",
+        lambda value: _whole(value, 1, 1000),
+        "how many of 1,000 messages are lost",
+        (50, 300, 900),
+    ),
     "offset_us": Field(
-        "a whole number of microseconds, not 0, negative for back", lambda value: _whole(value) and value != 0,
-        "how far the wall clock moves", (100_000, -100_000, 2_000_000, -2_000_000)),
+        "a whole number of microseconds, not 0, negative for back",
+        lambda value: _whole(value) and value != 0,
+        "how far the wall clock moves",
+        (100_000, -100_000, 2_000_000, -2_000_000),
+    ),
     "rate_ppm": Field(
         "a whole number from -900000 to 10000000, not 0",
         lambda value: _whole(value, -900_000, 10_000_000) and value != 0,
-        "the drift in parts per million; negative is slow", (500, -500, 500_000, -500_000)),
-    "remains": Field(
-        "true", lambda value: value is True, "the fault lasts to the end of the run", (True,)),
+        "the drift in parts per million; negative is slow",
+        (500, -500, 500_000, -500_000),
+    ),
+    "remains": Field("true", lambda value: value is True, "the fault lasts to the end of the run", (True,)),
 }

@@ -1,7 +1,7 @@
 """The short spellings of a fault, in schedule files and in Python: times with a unit, and targets as text.
 
-    {"at": "3s", "target": "leader orders-0"}
-    {"at_us": 3000000, "target": {"role": "leader", "partition": "orders-0"}}     the stored form
+{"at": "3s", "target": "leader orders-0"}
+{"at_us": 3000000, "target": {"role": "leader", "partition": "orders-0"}}     the stored form
 """
 
 from typing import Any
@@ -12,8 +12,7 @@ from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.core.targets import ROLE_NEEDS, ROLES
 
 #: The stored name of each time field, by its short name.
-_TIMES = {
-    name.removesuffix("_us"): name for name in ("at_us", "duration_us", *FIELDS) if name.endswith("_us")}
+_TIMES = {name.removesuffix("_us"): name for name in ("at_us", "duration_us", *FIELDS) if name.endswith("_us")}
 _TRIGGER_TIMES = {"from": "from_us", "delay": "delay_us"}
 #: The fields of a fault that hold a trigger.
 TRIGGER_FIELDS = ("at_point", "until")
@@ -52,7 +51,7 @@ def stored_times(data: dict[str, Any], names: dict[str, str], where: str) -> dic
         if stored in data:
             raise InputError(f"{where}: {name} and {stored} say the same; keep one of them")
         if not isinstance(value, str):
-            raise InputError(f"{where}: {name} must be a duration such as \"3s\" or \"20ms\", not {value!r:.60}")
+            raise InputError(f'{where}: {name} must be a duration such as "3s" or "20ms", not {value!r:.60}')
         try:
             if value[-1:].isdigit():
                 raise InputError(f"{value!r} has no unit; use a duration such as {value}s or {value}ms")
@@ -69,7 +68,7 @@ def _target(text: str, where: str) -> dict[str, Any]:
     needed = ROLE_NEEDS.get(role)
     target: dict[str, Any] = {"role": role}
     if argument and needed is None and role in ROLES:
-        raise InputError(f"{where}: {text!r}: nothing can follow {role}; write \"{role}\"")
+        raise InputError(f'{where}: {text!r}: nothing can follow {role}; write "{role}"')
     if argument and needed is not None:
         target[needed] = int(argument) if needed == "id" and argument.strip().isdecimal() else argument.strip()
     if spared:

@@ -40,8 +40,14 @@ ROLES = {
 }
 #: The additional field that some roles require.
 ROLE_NEEDS = {
-    "leader": "partition", "follower": "partition", "coordinator": "partition", "node": "id", "struck": "name",
-    "rack": "rack", "transaction-coordinator": "transactional_id"}
+    "leader": "partition",
+    "follower": "partition",
+    "coordinator": "partition",
+    "node": "id",
+    "struck": "name",
+    "rack": "rack",
+    "transaction-coordinator": "transactional_id",
+}
 #: The most partitions of __transaction_state that a target can count.
 _MAX_PARTITIONS = 10_000
 
@@ -49,22 +55,31 @@ _MAX_PARTITIONS = 10_000
 def check_target(data: Any) -> str | None:
     """Return what is wrong with a target in its stored form, or None."""
     if not isinstance(data, dict):
-        return f"a target must be a text such as \"broker\" or \"leader orders-0\", not {data!r:.60}"
+        return f'a target must be a text such as "broker" or "leader orders-0", not {data!r:.60}'
     role = data.get("role")
     if not isinstance(role, str) or role not in ROLES:
         return f"unknown role {role!r:.60}; " + did_you_mean(
-            role, ROLES, listed_by="fencepost faults targets", other_words=ROLE_ALIASES)
+            role, ROLES, listed_by="fencepost faults targets", other_words=ROLE_ALIASES
+        )
     needed = ROLE_NEEDS.get(role)
     for name in data:
         if name not in ("role", "but", needed):
             return f"the role {role} has no field {name!r}; take it out"
     if needed is not None and needed not in data:
-        example = {"partition": "orders-0", "id": "2", "name": "the name of a fault", "rack": "north",
-                   "transactional_id": "txn-0"}[needed]
-        return f"{role} needs {'an' if needed == 'id' else 'a'} {needed}, such as \"{role} {example}\""
+        example = {
+            "partition": "orders-0",
+            "id": "2",
+            "name": "the name of a fault",
+            "rack": "north",
+            "transactional_id": "txn-0",
+        }[needed]
+        return f'{role} needs {"an" if needed == "id" else "a"} {needed}, such as "{role} {example}"'
     for name, kind, what in (
-        ("partition", str, "a topic-partition, such as orders-0"), ("id", int, "a node id"),
-        ("name", str, "the name of a fault"), ("but", str, "the name of a fault"), ("rack", str, "a rack's name"),
+        ("partition", str, "a topic-partition, such as orders-0"),
+        ("id", int, "a node id"),
+        ("name", str, "the name of a fault"),
+        ("but", str, "the name of a fault"),
+        ("rack", str, "a rack's name"),
         ("transactional_id", str, "a text"),
     ):
         if name in data and (not isinstance(data[name], kind) or isinstance(data[name], bool)):
@@ -72,8 +87,10 @@ def check_target(data: Any) -> str | None:
     if needed == "partition" and not is_partition(data["partition"]):
         return f"partition must be a topic and a number, such as orders-0, not {data['partition']!r:.60}"
     if role == "coordinator" and data["partition"].rpartition("-")[0] != OFFSETS_TOPIC:
-        return (f"coordinator needs a partition of __consumer_offsets, such as __consumer_offsets-0, not "
-                f"{data['partition']!r:.60}; for other partitions use leader")
+        return (
+            f"coordinator needs a partition of __consumer_offsets, such as __consumer_offsets-0, not "
+            f"{data['partition']!r:.60}; for other partitions use leader"
+        )
     return None
 
 
@@ -85,8 +102,11 @@ def is_topic(name: Any) -> bool:
 
 def is_partition(name: Any) -> bool:
     """Return whether `name` has the form topic-index."""
-    return isinstance(name, str) and re.fullmatch(r"0|[1-9][0-9]{0,8}", name.rpartition("-")[2]) is not None and (
-        is_topic(name.rpartition("-")[0]))
+    return (
+        isinstance(name, str)
+        and re.fullmatch(r"0|[1-9][0-9]{0,8}", name.rpartition("-")[2]) is not None
+        and (is_topic(name.rpartition("-")[0]))
+    )
 
 
 class RandomSource(Protocol):
@@ -172,8 +192,11 @@ def _fitting(target: Mapping[str, Any], cluster: Cluster, bindings: TargetBindin
         leaders = cluster.leaders_of(target["partition"])
         return sorted(node for node in cluster.replicas_of(target["partition"]) if node not in leaders)
     by_kind = {
-        "controller": cluster.controllers or cluster.brokers, "broker": cluster.brokers,
-        "client": cluster.client_ids, "zookeeper": cluster.zookeepers}
+        "controller": cluster.controllers or cluster.brokers,
+        "broker": cluster.brokers,
+        "client": cluster.client_ids,
+        "zookeeper": cluster.zookeepers,
+    }
     return sorted(by_kind.get(str(role), ()))
 
 
@@ -185,7 +208,10 @@ def _transaction_coordinators(transactional_id: str, cluster: Cluster) -> list[i
 
 
 def resolve(
-    target: Mapping[str, Any], cluster: Cluster, rng: RandomSource, bindings: TargetBindings,
+    target: Mapping[str, Any],
+    cluster: Cluster,
+    rng: RandomSource,
+    bindings: TargetBindings,
     prefer_running: bool = False,
 ) -> int | None:
     """Return one node that fits the target now, or None. With `prefer_running`, a running node if one fits."""
@@ -196,7 +222,10 @@ def resolve(
 
 
 def resolve_all(
-    target: Mapping[str, Any], cluster: Cluster, rng: RandomSource, bindings: TargetBindings,
+    target: Mapping[str, Any],
+    cluster: Cluster,
+    rng: RandomSource,
+    bindings: TargetBindings,
     prefer_running: bool = False,
 ) -> list[int]:
     """Return the nodes that a fault hits: all of a rack, else the one that `resolve` chooses. Empty if none fits."""

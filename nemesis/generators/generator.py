@@ -57,11 +57,13 @@ Generator = Callable[[Context], list[Fault]]
 
 def chain(*steps: Generator) -> Generator:
     """Run the steps in order. Each sees the faults of those before it."""
+
     def generate(context: Context) -> list[Fault]:
         faults: list[Fault] = []
         for step in steps:
             faults += step(context.after(*faults))
         return faults
+
     return generate
 
 
@@ -77,9 +79,11 @@ def sometimes(step: Generator, times: int, out_of: int) -> Generator:
 
 def mix(*weighted: tuple[Generator, int]) -> Generator:
     """Run one of the generators, chosen by weight."""
+
     def generate(context: Context) -> list[Fault]:
         chosen: Generator = context.rng.weighted(weighted)
         return chosen(context)
+
     return generate
 
 
@@ -88,6 +92,7 @@ def during(background: Generator, episode: Generator, spares: bool = False) -> G
 
     spares: the episode's targets exclude the node of the background fault.
     """
+
     def generate(context: Context) -> list[Fault]:
         rng, [first] = context.rng, background(context)
         lead_us = rng.between(1, rng.choice((context.timeout_us // 10, rng.choice(context.group.timeouts_us))) * 3 // 2)
@@ -96,6 +101,7 @@ def during(background: Generator, episode: Generator, spares: bool = False) -> G
         # The group notices the episode's last fault up to a timeout later.
         span_us = length_us(later, faults) + context.timeout_us * 3 // 2
         return [replace(first, duration_us=lead_us + span_us * rng.between(40, 120) // 100), *faults]
+
     return generate
 
 

@@ -15,7 +15,11 @@ from fencepost.nemesis.sequences.kraft import ACTIVE, Target, follower_of, leade
 
 _BROKER: Target = {"role": "broker"}
 _TRANSACTION_TAKEOVER = (
-    "transaction.loading", "transaction.loaded", "transaction.prepare-appended", "transaction.decided")
+    "transaction.loading",
+    "transaction.loaded",
+    "transaction.prepare-appended",
+    "transaction.decided",
+)
 _CHANGES = ("create-topic", "delete-topic", "alter-config", "reassign-partition")
 
 
@@ -53,9 +57,14 @@ GroupOf = Callable[[FaultTiming, str], Group]
 
 def _steps(timing: FaultTiming, prefix: str, *observations: str) -> tuple[str, ...]:
     """Return the mode's failpoints with this prefix, and the points of these observations."""
-    return (*(name for name, point in POINTS.items()
-              if name.startswith(prefix) and supports_mode(point.modes, timing.side)),
-            *(events.OBSERVED + name for name in observations))
+    return (
+        *(
+            name
+            for name, point in POINTS.items()
+            if name.startswith(prefix) and supports_mode(point.modes, timing.side)
+        ),
+        *(events.OBSERVED + name for name in observations),
+    )
 
 
 def _home(timing: FaultTiming, partition: str, topic: str) -> str:
@@ -68,19 +77,33 @@ def quorum(timing: FaultTiming, partition: str) -> Group:
     """The nodes that store the metadata: the Raft quorum or the ZooKeeper ensemble."""
     if timing.side == "kraft":
         return Group(
-            partition, ACTIVE, {"role": "standby-controller"}, {"role": "controller"}, "controllers", "controllers",
+            partition,
+            ACTIVE,
+            {"role": "standby-controller"},
+            {"role": "controller"},
+            "controllers",
+            "controllers",
             (timing.fetch_timeout_us,),
             ("raft.became-candidate", "raft.vote-granted", "raft.became-leader"),
             ("raft.became-leader", "controller.claimed", "raft.leader-appended", "raft.high-watermark"),
             "raft.appended",
             tuple(step for step in _steps(timing, "raft.", "raft-state", "raft-truncate") if "voters" not in step),
-            events.RAFT_MESSAGES)
+            events.RAFT_MESSAGES,
+        )
     return Group(
-        partition, {"role": "zookeeper-leader"}, {"role": "zookeeper-follower"}, {"role": "zookeeper"}, "zookeepers",
-        "zookeepers", (timing.sync_limit_us, timing.sync_limit_us // 5),
+        partition,
+        {"role": "zookeeper-leader"},
+        {"role": "zookeeper-follower"},
+        {"role": "zookeeper"},
+        "zookeepers",
+        "zookeepers",
+        (timing.sync_limit_us, timing.sync_limit_us // 5),
         ("sent:LeaderInfo", "sent:AckEpoch", "received:SyncBegin", "zookeeper.new-leader-acknowledged"),
         ("sent:NewLeader", "zookeeper.leading", "zookeeper.proposed", "zookeeper.committed"),
-        "zookeeper.following", _steps(timing, "zookeeper.", "zk-state", "zk-snapshot"), events.ZAB_MESSAGES)
+        "zookeeper.following",
+        _steps(timing, "zookeeper.", "zk-state", "zk-snapshot"),
+        events.ZAB_MESSAGES,
+    )
 
 
 def controller(timing: FaultTiming, partition: str) -> Group:
@@ -88,43 +111,73 @@ def controller(timing: FaultTiming, partition: str) -> Group:
     timeouts_us = (timing.session_timeout_us, timing.session_timeout_us, timing.request_timeout_us)
     if timing.side == "kraft":
         return Group(
-            partition, ACTIVE, _BROKER, {"role": "controller"}, "brokers", "controllers", timeouts_us,
-            ("controller.claimed", "controller.registered-broker"), ("controller.claimed", "controller.appended"),
+            partition,
+            ACTIVE,
+            _BROKER,
+            {"role": "controller"},
+            "brokers",
+            "controllers",
+            timeouts_us,
+            ("controller.claimed", "controller.registered-broker"),
+            ("controller.claimed", "controller.appended"),
             "controller.registered-broker",
             _steps(timing, "controller.", "broker-state", "node-started", "controller-renounced"),
-            (*events.KRAFT_CONTROLLER_MESSAGES, *events.ADMIN_MESSAGES))
+            (*events.KRAFT_CONTROLLER_MESSAGES, *events.ADMIN_MESSAGES),
+        )
     return Group(
-        partition, ACTIVE, {"role": "standby-controller"}, _BROKER, "brokers", "zookeepers", timeouts_us,
+        partition,
+        ACTIVE,
+        {"role": "standby-controller"},
+        _BROKER,
+        "brokers",
+        "zookeepers",
+        timeouts_us,
         ("controller.claimed", "received:LeaderAndIsrRequest"),
-        ("controller.claimed", "controller.ready", "controller.appended"), "broker.registered",
+        ("controller.claimed", "controller.ready", "controller.appended"),
+        "broker.registered",
         (*_steps(timing, "controller.", "broker-list", "zk-session-expired"), "broker.registered"),
         (*events.ZK_CONTROLLER_MESSAGES, *events.SESSION_MESSAGES, "AdminRequest", "EnvelopeRequest"),
-        (*_CHANGES, "delete-controller"))
+        (*_CHANGES, "delete-controller"),
+    )
 
 
 def replicas(timing: FaultTiming, partition: str) -> Group:
     """The replicas of one partition."""
     return Group(
-        partition, leader_of(partition), follower_of(partition), _BROKER, "brokers", timing.quorum,
+        partition,
+        leader_of(partition),
+        follower_of(partition),
+        _BROKER,
+        "brokers",
+        timing.quorum,
         (timing.session_timeout_us, timing.session_timeout_us, timing.replica_lag_us),
         ("broker.became-leader", "broker.became-follower", "broker.truncated"),
         ("broker.became-leader", "broker.isr-proposed", "broker.appended", "broker.high-watermark"),
-        "broker.isr-committed", _steps(timing, "broker.", "broker-state"),
+        "broker.isr-committed",
+        _steps(timing, "broker.", "broker-state"),
         (*events.REPLICATION_MESSAGES, *events.REPLICATION_MESSAGES, *events.RECORD_MESSAGES),
-        ("elect-leader", "reassign-partition", "alter-config"))
+        ("elect-leader", "reassign-partition", "alter-config"),
+    )
 
 
 def consumers(timing: FaultTiming, partition: str) -> Group:
     """A group coordinator and its clients."""
     home = _home(timing, partition, OFFSETS_TOPIC)
     return Group(
-        home, leader_of(home), {"role": "client"}, _BROKER, "clients", timing.quorum,
+        home,
+        leader_of(home),
+        {"role": "client"},
+        _BROKER,
+        "clients",
+        timing.quorum,
         (timing.session_timeout_us, timing.client_session_us),
         ("coordinator.loading", "received:JoinGroupResponse", "received:SyncGroupRequest"),
         ("coordinator.loading", "coordinator.loaded", "coordinator.commit-appended", "coordinator.rebalanced"),
         "coordinator.rebalanced",
         _steps(timing, "coordinator.", "group-assignment", "group-member-removed", "offset-commit-accepted"),
-        events.GROUP_MESSAGES, ("elect-leader", "reassign-partition"))
+        events.GROUP_MESSAGES,
+        ("elect-leader", "reassign-partition"),
+    )
 
 
 def members(timing: FaultTiming, partition: str) -> Group:
@@ -134,44 +187,86 @@ def members(timing: FaultTiming, partition: str) -> Group:
     group = replace(consumers(timing, partition), timeouts_us=timeouts_us)
     if timing.group_protocol != "consumer":
         return replace(
-            group, steps=(*steps, "observed:group-generation"),
-            messages=tuple(one for one in group.messages if one.startswith(("Join", "Sync", "OffsetCommit"))))
+            group,
+            steps=(*steps, "observed:group-generation"),
+            messages=tuple(one for one in group.messages if one.startswith(("Join", "Sync", "OffsetCommit"))),
+        )
     return replace(
-        group, election=("coordinator.loading", "observed:consumer-state", "observed:consumer-group-changed"),
+        group,
+        election=("coordinator.loading", "observed:consumer-state", "observed:consumer-group-changed"),
         steps=(*steps, "observed:consumer-group-changed", "observed:member-epoch-sent"),
-        messages=(*events.CONSUMER_GROUP_MESSAGES * 3, "OffsetCommitRequest", "OffsetCommitResponse"))
+        messages=(*events.CONSUMER_GROUP_MESSAGES * 3, "OffsetCommitRequest", "OffsetCommitResponse"),
+    )
 
 
 def producers(timing: FaultTiming, partition: str) -> Group:
     """A transaction coordinator and its clients."""
     home = _home(timing, partition, TRANSACTIONS_TOPIC)
     return Group(
-        home, leader_of(home), {"role": "client"}, _BROKER, "clients", timing.quorum,
+        home,
+        leader_of(home),
+        {"role": "client"},
+        _BROKER,
+        "clients",
+        timing.quorum,
         (timing.session_timeout_us, timing.client_session_us),
-        ("transaction.loading", "received:InitProducerIdRequest", "received:EndTxnRequest"), _TRANSACTION_TAKEOVER,
+        ("transaction.loading", "received:InitProducerIdRequest", "received:EndTxnRequest"),
+        _TRANSACTION_TAKEOVER,
         "received:InitProducerIdResponse",
         _steps(timing, "transaction.", "txn-state-written", "txn-offsets-accepted"),
-        (*events.TRANSACTION_MESSAGES, *["EndTxnRequest"] * 4, "InitProducerIdRequest", "InitProducerIdResponse",
-         "ProduceRequest"), ("elect-leader", "reassign-partition"))
+        (
+            *events.TRANSACTION_MESSAGES,
+            *["EndTxnRequest"] * 4,
+            "InitProducerIdRequest",
+            "InitProducerIdResponse",
+            "ProduceRequest",
+        ),
+        ("elect-leader", "reassign-partition"),
+    )
 
 
 def markers(timing: FaultTiming, partition: str) -> Group:
     """A transaction coordinator, the replicas of its log, and the leaders of the partitions in its transactions."""
     home = _home(timing, partition, TRANSACTIONS_TOPIC)
     return Group(
-        home, leader_of(home), follower_of(home), _BROKER, "brokers", timing.quorum,
+        home,
+        leader_of(home),
+        follower_of(home),
+        _BROKER,
+        "brokers",
+        timing.quorum,
         (timing.session_timeout_us, timing.session_timeout_us, timing.replica_lag_us),
-        ("transaction.loading", "transaction.loaded", "received:WriteTxnMarkersRequest"), _TRANSACTION_TAKEOVER,
-        "broker.isr-committed", _steps(timing, "transaction.", "txn-state-written"), events.MARKER_MESSAGES,
-        ("elect-leader", "reassign-partition"))
+        ("transaction.loading", "transaction.loaded", "received:WriteTxnMarkersRequest"),
+        _TRANSACTION_TAKEOVER,
+        "broker.isr-committed",
+        _steps(timing, "transaction.", "txn-state-written"),
+        events.MARKER_MESSAGES,
+        ("elect-leader", "reassign-partition"),
+    )
 
 
 def migration(timing: FaultTiming, partition: str) -> Group:
     """The controller that drives a migration, with the brokers and the ensemble."""
     return Group(
-        partition, ACTIVE, _BROKER, {"role": "controller"}, "controllers", "zookeepers",
-        (timing.session_timeout_us, timing.fetch_timeout_us), MIGRATION_POINTS[1:5], MIGRATION_POINTS[1:],
-        "controller.registered-broker", (*MIGRATION_POINTS, "observed:migration-step"),
+        partition,
+        ACTIVE,
+        _BROKER,
+        {"role": "controller"},
+        "controllers",
+        "zookeepers",
+        (timing.session_timeout_us, timing.fetch_timeout_us),
+        MIGRATION_POINTS[1:5],
+        MIGRATION_POINTS[1:],
+        "controller.registered-broker",
+        (*MIGRATION_POINTS, "observed:migration-step"),
         (*events.ZK_CONTROLLER_MESSAGES, "ClientRequest", "ClientReply", "BrokerRegistrationRequest"),
-        (*_CHANGES, "delay-migration", "forget-broker", "rush-broker", "finalise-early", "roll-back",
-         "hasty-roll-back"))
+        (
+            *_CHANGES,
+            "delay-migration",
+            "forget-broker",
+            "rush-broker",
+            "finalise-early",
+            "roll-back",
+            "hasty-roll-back",
+        ),
+    )

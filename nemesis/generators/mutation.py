@@ -36,7 +36,10 @@ class Mutation:
             self._add_episode()
             return
         changes: list[tuple[Callable[[], None], int]] = [
-            (self._remove_faults, 2), (self._move_fault, 3), (self._scale_duration, 2)]
+            (self._remove_faults, 2),
+            (self._move_fault, 3),
+            (self._scale_duration, 2),
+        ]
         if len(self.faults) < _MOST_FAULTS:
             changes += [(self._add_episode, 3), (self._repeat_group, 2), (self._cross_over, 2)]
         self._rng.weighted(changes)()
@@ -71,15 +74,15 @@ class Mutation:
         """Keep this schedule up to a random time, and continue with the other schedule."""
         moment_us = self._moment_us()
         self.faults = [fault for fault in self.faults if fault.begin_us < moment_us] + [
-            fault for fault in self._other if fault.begin_us >= moment_us]
+            fault for fault in self._other if fault.begin_us >= moment_us
+        ]
 
     def _moment_us(self) -> int:
         return self._rng.between(self._timing.begin_us, self._timing.end_us)
 
     def _shift_us(self) -> int:
         timing = self._timing
-        scale_us = self._rng.choice((
-            5_000, timing.fetch_timeout_us, timing.session_timeout_us, timing.replica_lag_us))
+        scale_us = self._rng.choice((5_000, timing.fetch_timeout_us, timing.session_timeout_us, timing.replica_lag_us))
         return self._rng.between(-scale_us, scale_us)
 
     def _shifted(self, fault: Fault, shift_us: int) -> Fault:
@@ -91,8 +94,9 @@ class Mutation:
             return replace(fault, at_us=within(fault.at_us + shift_us))
         happens_once = fault.at_point.point in (FAULT_BEGAN, FAULT_ENDED)
         count = 1 if happens_once else max(1, fault.at_point.count + self._rng.between(-2, 2))
-        return replace(fault, at_point=replace(
-            fault.at_point, from_us=within(fault.at_point.from_us + shift_us), count=count))
+        return replace(
+            fault, at_point=replace(fault.at_point, from_us=within(fault.at_point.from_us + shift_us), count=count)
+        )
 
 
 def joined(*schedules: Sequence[Fault]) -> list[Fault]:

@@ -88,14 +88,19 @@ _BEGINNING = mix((disturb, 4), (request, 1))
 #: Episodes without triggers. Real clusters can run them too.
 TIMED = _general("timed-faults", 2, 4, repeat(timed_fault, 1, 3))
 CAUSAL_CHAIN = _general(
-    "causal-chain", 3, 4, _under_stress(chain(_BEGINNING, repeat(mix((react, 2), (follow_up, 1)), 1, 4))))
+    "causal-chain", 3, 4, _under_stress(chain(_BEGINNING, repeat(mix((react, 2), (follow_up, 1)), 1, 4)))
+)
 
 #: The episodes that know no particular bug, with their weights in the quorum and in the other groups.
 GENERAL: tuple[Entry, ...] = (
     TIMED,
     CAUSAL_CHAIN,
-    _general("crash-at-write", 5, 2, _under_stress(
-        chain(sometimes(_BEGINNING, 3, 4), repeat(crash_at_write, 1, 2), sometimes(follow_up, 1, 2)))),
+    _general(
+        "crash-at-write",
+        5,
+        2,
+        _under_stress(chain(sometimes(_BEGINNING, 3, 4), repeat(crash_at_write, 1, 2), sometimes(follow_up, 1, 2))),
+    ),
     _general("late-message", 3, 5, chain(sometimes(_BEGINNING, 3, 4), hold_message, repeat(follow_up, 0, 3))),
     _general("successive-leaders", 6, 2, _under_stress(repeat(depose, 2, 5))),
     _general("contested-election", 8, 1, _under_stress(chain(depose, contest))),
@@ -119,7 +124,8 @@ WITH_TRANSACTIONS = (
 )
 #: The episode that hits the quorum while the cluster starts, and one in how many general seeds has it.
 FIRST_START = Entry(
-    "first-start", 1, mix((repeat(depose, 3, 6), 4), (repeat(mix((react, 1), (crash_at_write, 1)), 1, 3), 1)))
+    "first-start", 1, mix((repeat(depose, 3, 6), 4), (repeat(mix((react, 1), (crash_at_write, 1)), 1, 3), 1))
+)
 FIRST_START_ONE_IN = {"kraft": 2, "zk": 8}
 #: One in this many seeds loses a node permanently. A migration needs every node.
 PERMANENT_LOSS_ONE_IN = 5
@@ -133,7 +139,10 @@ def _sequences(*rows: tuple[FaultSequence, int, int, int, int]) -> tuple[Entry, 
     """Return the entries for rows of a sequence, its weight and turns in KRaft mode, and those in ZooKeeper mode."""
     return tuple(
         Entry(_name(row[0]), weight, scripted(row[0]), (mode,), turns)
-        for row in rows for mode, weight, turns in (("kraft", row[1], row[2]), ("zk", row[3], row[4])) if weight != _NO)
+        for row in rows
+        for mode, weight, turns in (("kraft", row[1], row[2]), ("zk", row[3], row[4]))
+        if weight != _NO
+    )
 
 
 #: In a row of sequences: it does not apply to this mode.
@@ -180,24 +189,61 @@ SEQUENCES = _sequences(
     (interrupted_changes.change_while_leaderless, 1, 1, _NO, 0),  # ELR-CLEARED
     (stale_state.missed_change, 1, 1, _NO, 0),  # KAFKA-14616
     (zookeeper.half_synchronised, _NO, 0, 2, 1),  # ZOOKEEPER-3911
-    *((example, 0, 0, 0, 0) for example in (
-        kraft.successive_leaders, kraft.moved_leadership, kraft.last_replica_standing, kraft.deaf_leader,
-        kraft.zombie_consumer, interrupted_changes.cut_coordinator, stale_senders.dead_leader,
-        stale_senders.slow_client, stale_senders.left_behind_member, stale_senders.late_fencing)),
-    *((example, 0, 0, _NO, 0) for example in (
-        kraft.slow_learner, kraft.three_leaders, kraft.late_request, kraft.unsynced, kraft.thin_majority,
-        stale_state.uncommitted_change, stale_state.busy_controller)),
-    *((example, _NO, 0, 0, 0) for example in (
-        zookeeper.zombie_requests, zookeeper.unseen_bounce, zookeeper.late_requests, zookeeper.lost_answers,
-        zookeeper.quick_restart, zookeeper.lost_sessions, zombies.replaced_receiver,
-        handovers.slow_follower_disk)),
+    *(
+        (example, 0, 0, 0, 0)
+        for example in (
+            kraft.successive_leaders,
+            kraft.moved_leadership,
+            kraft.last_replica_standing,
+            kraft.deaf_leader,
+            kraft.zombie_consumer,
+            interrupted_changes.cut_coordinator,
+            stale_senders.dead_leader,
+            stale_senders.slow_client,
+            stale_senders.left_behind_member,
+            stale_senders.late_fencing,
+        )
+    ),
+    *(
+        (example, 0, 0, _NO, 0)
+        for example in (
+            kraft.slow_learner,
+            kraft.three_leaders,
+            kraft.late_request,
+            kraft.unsynced,
+            kraft.thin_majority,
+            stale_state.uncommitted_change,
+            stale_state.busy_controller,
+        )
+    ),
+    *(
+        (example, _NO, 0, 0, 0)
+        for example in (
+            zookeeper.zombie_requests,
+            zookeeper.unseen_bounce,
+            zookeeper.late_requests,
+            zookeeper.lost_answers,
+            zookeeper.quick_restart,
+            zookeeper.lost_sessions,
+            zombies.replaced_receiver,
+            handovers.slow_follower_disk,
+        )
+    ),
 )
 #: The hand-written sequences of a migration. A seed with sequences has each with the probability `weight` / 6.
 MIGRATION_SEQUENCES = tuple(
-    Entry(_name(sequence), weight, scripted(sequence)) for sequence, weight in (
-        (migration.faults_at_states, 5), (migration.slow_operator, 3), (migration.rollback, 1),
-        (migration.between_two_steps, 2), (migration.too_early, 2), (migration.unreachable_zookeeper, 2),
-        (migration.last_write, 2), (migration.long_dual_write, 2)))
+    Entry(_name(sequence), weight, scripted(sequence))
+    for sequence, weight in (
+        (migration.faults_at_states, 5),
+        (migration.slow_operator, 3),
+        (migration.rollback, 1),
+        (migration.between_two_steps, 2),
+        (migration.too_early, 2),
+        (migration.unreachable_zookeeper, 2),
+        (migration.last_write, 2),
+        (migration.long_dual_write, 2),
+    )
+)
 
 #: What consecutive seeds of the default campaign use: general episodes, several sequences, or one sequence repeatedly.
 GENERAL_SEED, SEQUENCES_SEED, SINGLE_SEED = "general", "sequences", "single"
@@ -205,10 +251,17 @@ ROUND = (GENERAL_SEED, SEQUENCES_SEED, GENERAL_SEED, SINGLE_SEED, GENERAL_SEED)
 
 #: The weight of each group.
 GROUPS: tuple[tuple[GroupOf, int], ...] = (
-    (groups.quorum, 5), (groups.controller, 3), (groups.replicas, 4), (groups.consumers, 2))
+    (groups.quorum, 5),
+    (groups.controller, 3),
+    (groups.replicas, 4),
+    (groups.consumers, 2),
+)
 #: The additional groups of a run with transactions.
 TRANSACTION_GROUPS: tuple[tuple[GroupOf, int], ...] = (
-    (groups.producers, 9), (groups.markers, 10), (groups.consumers, 5))
+    (groups.producers, 9),
+    (groups.markers, 10),
+    (groups.consumers, 5),
+)
 #: The additional group of a run that sets how its consumers rebalance or commit.
 MEMBER_GROUPS: tuple[tuple[GroupOf, int], ...] = ((groups.members, 7),)
 MIGRATION_GROUPS: tuple[tuple[GroupOf, int], ...] = (*GROUPS, (groups.migration, 13))
@@ -220,7 +273,17 @@ KIND_WEIGHTS: dict[str, dict[str, int]] = {
     LAG: {"slow": 6, "hold": 3, "slow-controller": 6, "slow-fsync": 2, "slow-node": 1, "stalled-disk": 1},
     DISCONNECT: {"reset": 3},
     REQUEST: {
-        "reassign-partition": 4, "elect-leader": 4, "create-topic": 3, "delete-topic": 3, "alter-config": 6,
-        "delete-controller": 4, "delay-migration": 4, "forget-broker": 3, "rush-broker": 2, "finalise-early": 2,
-        "roll-back": 1, "hasty-roll-back": 1},
+        "reassign-partition": 4,
+        "elect-leader": 4,
+        "create-topic": 3,
+        "delete-topic": 3,
+        "alter-config": 6,
+        "delete-controller": 4,
+        "delay-migration": 4,
+        "forget-broker": 3,
+        "rush-broker": 2,
+        "finalise-early": 2,
+        "roll-back": 1,
+        "hasty-roll-back": 1,
+    },
 }

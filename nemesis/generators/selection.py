@@ -26,8 +26,18 @@ CORE, ALL, GENERAL = "core", "all", "general"
 #: The selections that are not a list of kinds.
 MIXES = (CORE, ALL, GENERAL)
 CORE_KINDS = (
-    "isolate", "one-way", "cut-roles", "link", "slow", "halves", "majorities-ring", "bridge",
-    "pause", "kill", "power-loss", "shutdown",
+    "isolate",
+    "one-way",
+    "cut-roles",
+    "link",
+    "slow",
+    "halves",
+    "majorities-ring",
+    "bridge",
+    "pause",
+    "kill",
+    "power-loss",
+    "shutdown",
 )
 #: The additional core kinds in ZooKeeper mode.
 CORE_ZOOKEEPER_KINDS = ("expire-session", "slow-controller", "delete-controller")
@@ -180,6 +190,13 @@ def _generate_remaining(rng: RandomSource, timing: FaultTiming) -> list[Fault]:
     roles = rng.choice((("broker",), ("quorum",), ("broker", "quorum")))
     names = {"broker": "broker", "quorum": timing.quorum.removesuffix("s")}
     return [
-        Fault(rng.choice(REMAINING), 0, rng.between(timing.begin_us, timing.end_us - 1), None,
-              {"role": names[role]}, remains=True)
-        for role in roles]
+        Fault(
+            rng.choice(REMAINING),
+            0,
+            rng.between(timing.begin_us, timing.end_us - 1),
+            None,
+            {"role": names[role]},
+            remains=True,
+        )
+        for role in roles
+    ]

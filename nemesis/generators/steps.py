@@ -44,9 +44,14 @@ def _any_us(context: Context) -> int:
     """Return a time from a millisecond to the whole fault period."""
     rng, end_us = context.rng, context.timing.end_us
     timeout_us = rng.choice(context.group.timeouts_us)
-    low_us, high_us = rng.weighted((
-        ((_MILLISECOND_US, timeout_us // 2), 6), ((timeout_us // 2, timeout_us * 3), 10), ((timeout_us, end_us), 2),
-        ((end_us, end_us), 1)))
+    low_us, high_us = rng.weighted(
+        (
+            ((_MILLISECOND_US, timeout_us // 2), 6),
+            ((timeout_us // 2, timeout_us * 3), 10),
+            ((timeout_us, end_us), 2),
+            ((end_us, end_us), 1),
+        )
+    )
     return log_uniform(rng, low_us, high_us)
 
 
@@ -70,9 +75,14 @@ def _requests(context: Context) -> list[str]:
 def _at_event(context: Context, on: Target | None = None) -> Trigger:
     """Return a trigger for any event of the group: a step, a message or an fsync."""
     rng, group = context.rng, context.group
-    families, names = rng.weighted((
-        ((("",), group.takeover), 2), ((("",), group.steps), 4), (((SENT, RECEIVED), group.messages), 3),
-        (((SYNCING, SYNCED), FILES), 1)))
+    families, names = rng.weighted(
+        (
+            ((("",), group.takeover), 2),
+            ((("",), group.steps), 4),
+            (((SENT, RECEIVED), group.messages), 3),
+            (((SYNCING, SYNCED), FILES), 1),
+        )
+    )
     point = rng.choice(families) + rng.choice(names)
     if on is None and point.startswith((SYNCING, SYNCED, OBSERVED)):
         on = _member(context)
@@ -123,8 +133,12 @@ def _kind(context: Context, effects: Sequence[str]) -> str:
     """Choose an enabled kind with one of these effects, or any enabled kind if there is none."""
     requests = context.group.requests
     for allowed in (effects, _ANY):
-        fitting = [(name, weight) for effect in allowed for name, weight in context.kinds.get(effect, ())
-                   if effect != REQUEST or name in requests]
+        fitting = [
+            (name, weight)
+            for effect in allowed
+            for name, weight in context.kinds.get(effect, ())
+            if effect != REQUEST or name in requests
+        ]
         if fitting:
             break
     name: str = context.rng.weighted(fitting or context.kinds[REQUEST])
@@ -157,8 +171,9 @@ def _fault(context: Context, name: str, trigger: Trigger | None, target: Target,
     if context.spared is not None and target["role"] not in ("here", "peer", "struck"):
         target = {"but": context.spared, **target}
     fields = {"target": dict(target) if kind.has_target else {}, "duration_us": duration_us * kind.lasts, **fields}
-    return Fault(name, at_us=context.at_us if trigger is None else None, at_point=trigger, name=context.next_name,
-                 **fields)
+    return Fault(
+        name, at_us=context.at_us if trigger is None else None, at_point=trigger, name=context.next_name, **fields
+    )
 
 
 def _any_fault(context: Context, effects: Sequence[str], trigger: Trigger | None, target: Target) -> list[Fault]:
@@ -209,11 +224,19 @@ def restart(context: Context) -> list[Fault]:
 def hinder(context: Context) -> list[Fault]:
     """Slow down the node that the last fault hit as it returns, so that it takes long to catch up with its peers."""
     rng, group = context.rng, context.group
-    own = [(name, weight) for name, weight in context.kinds.get(LAG, ())
-           if not has_trait(name, Trait.HITS_CONTROLLER | Trait.HOLDS_MESSAGES)]
+    own = [
+        (name, weight)
+        for name, weight in context.kinds.get(LAG, ())
+        if not has_trait(name, Trait.HITS_CONTROLLER | Trait.HOLDS_MESSAGES)
+    ]
     name = rng.weighted(own) if own else _kind(context, (SILENCE,))
-    fault = _fault(context, name, _at(context, FAULT_ENDED), (group.follower, *_victims(context))[-1],
-                   rng.between(context.timeout_us * 3 // 2, context.timeout_us * 3))
+    fault = _fault(
+        context,
+        name,
+        _at(context, FAULT_ENDED),
+        (group.follower, *_victims(context))[-1],
+        rng.between(context.timeout_us * 3 // 2, context.timeout_us * 3),
+    )
     if fault.latency_us is None:
         return [fault]
     latency_us = log_uniform(rng, context.timeout_us // 32, context.timeout_us // 4)
@@ -252,8 +275,11 @@ def interrupt(context: Context) -> list[Fault]:
 def hit_again(context: Context) -> list[Fault]:
     """Hit the episode's first node again while it recovers, or soon afterwards."""
     rng, victim = context.rng, (*_victims(context), context.group.follower)[0]
-    trigger = _at_event(context, victim) if rng.chance(1, 2) else _at(
-        context, FAULT_ENDED, delay_us=log_uniform(rng, context.timeout_us // 16, context.timeout_us * 3))
+    trigger = (
+        _at_event(context, victim)
+        if rng.chance(1, 2)
+        else _at(context, FAULT_ENDED, delay_us=log_uniform(rng, context.timeout_us // 16, context.timeout_us * 3))
+    )
     name = context.earlier[0].kind if rng.chance(1, 2) else _kind(context, (CRASH, SILENCE))
     return [_fault(context, name, trigger, victim, rng.choice((_brief_us, _any_us))(context))]
 
@@ -274,17 +300,36 @@ def hold_message(context: Context) -> list[Fault]:
     trigger = _at(context, SENT + rng.choice(group.messages), _count(rng))
     retried_us = rng.choice((*group.timeouts_us, min(context.timing.request_timeout_us, 4 * max(group.timeouts_us))))
     until = Trigger(
-        rng.choice((*group.takeover, *group.steps, "observed:node-started")), _count(rng),
-        delay_us=rng.choice((0, _brief_us(context), retried_us)))
-    return [Fault(HoldMessage.name, log_uniform(rng, retried_us // 2, retried_us * 3), None, trigger, dict(HERE),
-                  name=context.next_name, until=until if rng.chance(1, 2) else None)]
+        rng.choice((*group.takeover, *group.steps, "observed:node-started")),
+        _count(rng),
+        delay_us=rng.choice((0, _brief_us(context), retried_us)),
+    )
+    return [
+        Fault(
+            HoldMessage.name,
+            log_uniform(rng, retried_us // 2, retried_us * 3),
+            None,
+            trigger,
+            dict(HERE),
+            name=context.next_name,
+            until=until if rng.chance(1, 2) else None,
+        )
+    ]
 
 
 def hold_request(context: Context) -> list[Fault]:
     """Hold a request until its sender gives it up."""
     trigger = _at(context, SENT + context.rng.choice(_requests(context)), _count(context.rng))
-    return [Fault(HoldMessage.name, context.timing.broker_request_timeout_us, None, trigger, dict(HERE),
-                  name=context.next_name)]
+    return [
+        Fault(
+            HoldMessage.name,
+            context.timing.broker_request_timeout_us,
+            None,
+            trigger,
+            dict(HERE),
+            name=context.next_name,
+        )
+    ]
 
 
 def overtake_request(context: Context) -> list[Fault]:
@@ -303,8 +348,14 @@ def overtake_request(context: Context) -> list[Fault]:
     if context.group.peers != "brokers":
         return [replace(hold, until=until)]
     timeout_us = context.timing.broker_request_timeout_us
-    pause = Fault("pause", 100, None, Trigger(FAULT_BEGAN, delay_us=timeout_us, after=name), hit_by(name),
-                  name=context.after(hold).next_name)
+    pause = Fault(
+        "pause",
+        100,
+        None,
+        Trigger(FAULT_BEGAN, delay_us=timeout_us, after=name),
+        hit_by(name),
+        name=context.after(hold).next_name,
+    )
     return [replace(hold, duration_us=2 * timeout_us, until=replace(until, after=pause.name)), pause]
 
 
@@ -349,8 +400,17 @@ def move_back(context: Context) -> list[Fault]:
     if "elect-leader" not in context.group.requests:
         return depose(context)
     trigger = _at(context, FAULT_ENDED, delay_us=context.rng.between(0, context.timeout_us * 2))
-    return [Fault("elect-leader", 0, None, trigger, name=context.next_name, partition=context.group.partition,
-                  election="preferred")]
+    return [
+        Fault(
+            "elect-leader",
+            0,
+            None,
+            trigger,
+            name=context.next_name,
+            partition=context.group.partition,
+            election="preferred",
+        )
+    ]
 
 
 def stop_all(context: Context) -> list[Fault]:
@@ -375,8 +435,17 @@ def remove_follower(context: Context) -> list[Fault]:
 def cut_controller(context: Context) -> list[Fault]:
     """Cut the active controller off from the quorum. It still receives requests, but can commit none."""
     duration_us = context.rng.between(context.timing.fetch_timeout_us, context.timing.session_timeout_us * 2)
-    return [Fault("cut-roles", duration_us, context.at_us, None, dict(ACTIVE), others=context.timing.quorum,
-                  name=context.next_name)]
+    return [
+        Fault(
+            "cut-roles",
+            duration_us,
+            context.at_us,
+            None,
+            dict(ACTIVE),
+            others=context.timing.quorum,
+            name=context.next_name,
+        )
+    ]
 
 
 def lag(context: Context) -> list[Fault]:
@@ -389,8 +458,17 @@ def impair_leader(context: Context) -> list[Fault]:
     """Slow the leader down, or cut it off from its followers only. It keeps its role, and its work piles up."""
     rng, group = context.rng, context.group
     if rng.chance(1, 2):
-        return [Fault("cut-roles", _outlasting_us(context), context.at_us, None, dict(group.leader), others=group.peers,
-                      name=context.next_name)]
+        return [
+            Fault(
+                "cut-roles",
+                _outlasting_us(context),
+                context.at_us,
+                None,
+                dict(group.leader),
+                others=group.peers,
+                name=context.next_name,
+            )
+        ]
     return [_fault(context, _kind(context, (LAG,)), None, group.leader, _outlasting_us(context))]
 
 
@@ -426,23 +504,50 @@ def change_again(context: Context) -> list[Fault]:
 
 def cut_followers(context: Context) -> list[Fault]:
     """Cut the leader off from the other brokers. It keeps its role and its clients, and its writes fail."""
-    return [Fault("cut-roles", _outlasting_us(context), context.at_us, None, dict(context.group.leader),
-                  others="brokers", name=context.next_name)]
+    return [
+        Fault(
+            "cut-roles",
+            _outlasting_us(context),
+            context.at_us,
+            None,
+            dict(context.group.leader),
+            others="brokers",
+            name=context.next_name,
+        )
+    ]
 
 
 def cut_upstream(context: Context) -> list[Fault]:
     """Also cut the last fault's node off from those that elect it. It is replaced, and does not know."""
     last = context.earlier[-1]
-    return [Fault("cut-roles", last.duration_us, None, _at(context, FAULT_BEGAN), hit_by(str(last.name)),
-                  others=context.group.upstream, name=context.next_name)]
+    return [
+        Fault(
+            "cut-roles",
+            last.duration_us,
+            None,
+            _at(context, FAULT_BEGAN),
+            hit_by(str(last.name)),
+            others=context.group.upstream,
+            name=context.next_name,
+        )
+    ]
 
 
 def reconnect_clients(context: Context) -> list[Fault]:
     """Break the connections between a broker and the clients, so that they look for their servers again."""
     delay_us = context.rng.between(context.timeout_us, context.timeout_us + context.earlier[0].duration_us)
     trigger = Trigger(FAULT_BEGAN, 1, context.at_us, delay_us, after=context.earlier[0].name)
-    return [Fault("reset", 0, None, trigger, {"role": "broker", "but": context.earlier[0].name}, others="clients",
-                  name=context.next_name)]
+    return [
+        Fault(
+            "reset",
+            0,
+            None,
+            trigger,
+            {"role": "broker", "but": context.earlier[0].name},
+            others="clients",
+            name=context.next_name,
+        )
+    ]
 
 
 def fail_write(context: Context) -> list[Fault]:

@@ -60,8 +60,13 @@ class Swarm:
         if timing.group_protocol:
             chosen += MEMBER_GROUPS
         return cls(
-            rng, timing.normalized(), [(entry, entry.weight or 1) for entry in entries if timing.side in entry.modes],
-            chosen, by_effect(kinds), rng.choice(timing.partitions))
+            rng,
+            timing.normalized(),
+            [(entry, entry.weight or 1) for entry in entries if timing.side in entry.modes],
+            chosen,
+            by_effect(kinds),
+            rng.choice(timing.partitions),
+        )
 
     def narrowed(self) -> "Swarm":
         """Return a random subset. Most have a single group."""
@@ -70,8 +75,11 @@ class Swarm:
         is_quorum = chosen == [(groups.quorum, 1)]
         entries = [(entry, (is_quorum and entry.quorum_weight) or weight) for entry, weight in self.entries]
         return replace(
-            self, entries=_subset(rng, entries), groups=chosen,
-            kinds={effect: _subset(rng, weighted) for effect, weighted in self.kinds.items()})
+            self,
+            entries=_subset(rng, entries),
+            groups=chosen,
+            kinds={effect: _subset(rng, weighted) for effect, weighted in self.kinds.items()},
+        )
 
     def episode(self, at_us: int) -> tuple[list[Fault], int]:
         """Return an episode that starts at `at_us`, and the time by which the cluster has probably recovered."""
@@ -87,8 +95,11 @@ class Swarm:
     def scattered(self, count: int) -> list[Fault]:
         """Return this many episodes at random times. They may overlap."""
         timing = self.timing
-        return [fault for _ in range(count)
-                for fault in self.episode(self.rng.between(timing.begin_us, timing.end_us - 1))[0]]
+        return [
+            fault
+            for _ in range(count)
+            for fault in self.episode(self.rng.between(timing.begin_us, timing.end_us - 1))[0]
+        ]
 
     def back_to_back(self, from_us: int = 0) -> list[Fault]:
         """Return episodes that follow each other until the heal. The first starts at `from_us` or later."""

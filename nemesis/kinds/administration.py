@@ -83,8 +83,10 @@ class ElectLeader(AdministrationKind):
     description = "operators asked for an election ({election}) of the leader of {partition}"
 
     def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
-        return {"partition": rng.choice(timing.partitions),
-                "election": rng.weighted((("preferred", 2), ("unclean", 1)))}
+        return {
+            "partition": rng.choice(timing.partitions),
+            "election": rng.weighted((("preferred", 2), ("unclean", 1))),
+        }
 
     def operation(self, injection: Injection) -> dict[str, Any] | str:
         return {"f": "elect-leader", "key": injection.fault.partition, "election_type": injection.fault.election}
@@ -105,8 +107,13 @@ class CreateTopic(AdministrationKind):
         return {"topic": rng.choice(OPERATORS_TOPICS)}
 
     def operation(self, injection: Injection) -> dict[str, Any] | str:
-        return {"f": "create-topic", "key": injection.fault.topic, "partitions": CREATED_PARTITIONS,
-                "replication_factor": min(3, len(injection.cluster.brokers)), "configs": {}}
+        return {
+            "f": "create-topic",
+            "key": injection.fault.topic,
+            "partitions": CREATED_PARTITIONS,
+            "replication_factor": min(3, len(injection.cluster.brokers)),
+            "configs": {},
+        }
 
 
 @kind
@@ -157,7 +164,8 @@ class AlterConfig(AdministrationKind):
         """Delete the override. An earlier override is not restored, because its value is not known."""
         name = str(injection.fault.setting).partition("=")[0]
         injection.cluster.administer(
-            {"f": "alter-config", "key": injection.fault.topic, "name": name, "value": None, "retry": True})
+            {"f": "alter-config", "key": injection.fault.topic, "name": name, "value": None, "retry": True}
+        )
 
 
 @kind
@@ -191,7 +199,7 @@ class AddBroker(Kind):
         partition = str(injection.fault.partition)
         former = injection.cluster.replicas_of(partition)
         if former:
-            replicas = [injection.state, *(broker for broker in former if broker != injection.state)][:len(former)]
+            replicas = [injection.state, *(broker for broker in former if broker != injection.state)][: len(former)]
             injection.cluster.administer({"f": "reassign", "key": partition, "replicas": replicas})
 
 

@@ -51,11 +51,29 @@ class Injection:
     """
 
     __slots__ = (
-        "_bindings", "_holds", "cluster", "fault", "index", "is_injected", "is_over", "links", "node", "nodes",
-        "occurrence", "remaining", "rng", "state")
+        "_bindings",
+        "_holds",
+        "cluster",
+        "fault",
+        "index",
+        "is_injected",
+        "is_over",
+        "links",
+        "node",
+        "nodes",
+        "occurrence",
+        "remaining",
+        "rng",
+        "state",
+    )
 
     def __init__(
-        self, cluster: Cluster, index: int, fault: Fault, rng: RandomSource, bindings: TargetBindings,
+        self,
+        cluster: Cluster,
+        index: int,
+        fault: Fault,
+        rng: RandomSource,
+        bindings: TargetBindings,
         holds: dict[tuple[str, int], int],
     ) -> None:
         self.cluster = cluster
@@ -115,7 +133,11 @@ class Injection:
             if fault.name is not None:
                 self._bindings.named[fault.name] = self.node
         value: dict[str, Any] = {
-            "fault": self.index, "nodes": list(nodes), "duration_us": fault.duration_us, "target": dict(fault.target)}
+            "fault": self.index,
+            "nodes": list(nodes),
+            "duration_us": fault.duration_us,
+            "target": dict(fault.target),
+        }
         if fault.at_point is not None:
             value["point"] = fault.at_point.point
         if links is not None:
@@ -219,8 +241,10 @@ def kind(cls: K) -> K:
     """Register a kind. Raises LookupError if it has no row in the table of traits."""
     assert cls.name not in DEFINED, cls.name
     if cls.name not in TRAITS:
-        raise LookupError(f'the kind {cls.name} has no traits; add the row `"{cls.name}": Trait.NONE,` to TRAITS in '
-                          "histories/fault_traits.py, with the traits that apply in place of NONE")
+        raise LookupError(
+            f'the kind {cls.name} has no traits; add the row `"{cls.name}": Trait.NONE,` to TRAITS in '
+            "histories/fault_traits.py, with the traits that apply in place of NONE"
+        )
     DEFINED[cls.name] = cls()
     return cls
 

@@ -40,8 +40,11 @@ class LogDirectoryFailure(Kind):
     def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
         """Choose the directory of a partition on its leader or a follower, wiped or not."""
         partition = rng.choice(timing.partitions)
-        return {"target": {"role": rng.choice(("leader", "follower")), "partition": partition},
-                "partition": partition, **({"wiped": True} if rng.chance(1, 2) else {})}
+        return {
+            "target": {"role": rng.choice(("leader", "follower")), "partition": partition},
+            "partition": partition,
+            **({"wiped": True} if rng.chance(1, 2) else {}),
+        }
 
     def refusal(self, fields: Mapping[str, Any]) -> str | None:
         both = "directory" in fields and "partition" in fields
@@ -74,8 +77,11 @@ class LogDirectoryFailure(Kind):
             return f"node {node} is no broker"
         if not cluster.is_running(node):
             return f"node {node} is down already"
-        fitting = [index for index, partitions in cluster.log_directories(node).items()
-                   if fault.directory in (None, index) and fault.partition in (None, *partitions)]
+        fitting = [
+            index
+            for index, partitions in cluster.log_directories(node).items()
+            if fault.directory in (None, index) and fault.partition in (None, *partitions)
+        ]
         if not fitting:
             return f"node {node} has no such log directory that works"
         danger = injection.why_not_destroy(None) if fault.wiped else None

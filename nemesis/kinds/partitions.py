@@ -182,7 +182,8 @@ class MajoritiesRing(WholeClusterKind):
         seen = {*range(1, reach + 1), *([count // 2] if count % 4 == 2 else [])}
         return [
             (nodes[one], nodes[two])
-            for one in range(count) for two in range(count)
+            for one in range(count)
+            for two in range(count)
             if one != two and min((one - two) % count, (two - one) % count) not in seen
         ]
 
@@ -210,8 +211,11 @@ def everyone(cluster: Cluster) -> list[int]:
 def nodes_of(cluster: Cluster, others: str) -> Sequence[int]:
     """Return the nodes that a value of `others` names. In ZooKeeper mode, "controllers" means the brokers."""
     return {
-        "controllers": cluster.controllers or cluster.brokers, "brokers": cluster.brokers,
-        "clients": cluster.client_ids, "zookeepers": cluster.zookeepers}[others]
+        "controllers": cluster.controllers or cluster.brokers,
+        "brokers": cluster.brokers,
+        "clients": cluster.client_ids,
+        "zookeepers": cluster.zookeepers,
+    }[others]
 
 
 def links_between(nodes: Sequence[int], others: Sequence[int], inward: bool, outward: bool) -> list[Link]:

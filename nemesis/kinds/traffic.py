@@ -71,8 +71,11 @@ class LatencySpikes(OthersKind):
         self._fall(injection)
 
     def random_fields(self, rng: RandomSource, timing: FaultTiming) -> dict[str, Any]:
-        return {**super().random_fields(rng, timing), "latency_us": rng.between(1_000, timing.session_timeout_us),
-                "period_us": random_period(rng, timing)}
+        return {
+            **super().random_fields(rng, timing),
+            "latency_us": rng.between(1_000, timing.session_timeout_us),
+            "period_us": random_period(rng, timing),
+        }
 
     def _rise(self, injection: Injection) -> None:
         period_us = period(injection)

@@ -91,8 +91,9 @@ class Injector:
 
     def outside(self) -> list[int]:
         """Return the nodes that an active fault with `remains` has removed permanently."""
-        return sorted({
-            node for injection in self._active_injections() if injection.fault.remains for node in injection.nodes})
+        return sorted(
+            {node for injection in self._active_injections() if injection.fault.remains for node in injection.nodes}
+        )
 
     def _active_injections(self) -> list[Injection]:
         return [injection for injections in self._active.values() for injection in injections]

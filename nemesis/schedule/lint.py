@@ -36,8 +36,13 @@ def check_hand_written(
     for index, fault in enumerate(faults):
         if fault.draws is not None:
             continue
-        wrong = (_too_late(fault, end_us) or _unresolved_reference(index, faults) or _wrong_node_type(fault, topology)
-                 or _unknown_log(fault, known, topology.mode) or _target_is_down(index, faults))
+        wrong = (
+            _too_late(fault, end_us)
+            or _unresolved_reference(index, faults)
+            or _wrong_node_type(fault, topology)
+            or _unknown_log(fault, known, topology.mode)
+            or _target_is_down(index, faults)
+        )
         if wrong is not None:
             raise FaultError(f"{where}: fault {index}: {wrong}")
 
@@ -51,8 +56,10 @@ def _too_late(fault: Fault, end_us: int) -> str | None:
     if _earliest_us(fault) <= end_us:
         return None
     name = "at" if fault.at_point is None else "at_point: from"
-    return (f"{name}: the fault would begin at {duration(_earliest_us(fault))}, but all faults end at "
-            f"{duration(end_us)}; begin it earlier, or give a longer --duration")
+    return (
+        f"{name}: the fault would begin at {duration(_earliest_us(fault))}, but all faults end at "
+        f"{duration(end_us)}; begin it earlier, or give a longer --duration"
+    )
 
 
 def _unresolved_reference(index: int, faults: Sequence[Fault]) -> str | None:
@@ -60,11 +67,13 @@ def _unresolved_reference(index: int, faults: Sequence[Fault]) -> str | None:
     fault = faults[index]
     places = {other.name: place for place, other in enumerate(faults) if other.name is not None}
     for name, target in targets_of(fault):
-        if target["role"] == "previous" and not any(
-                _may_precede(place, index, faults) for place in range(len(faults))):
+        if target["role"] == "previous" and not any(_may_precede(place, index, faults) for place in range(len(faults))):
             return f"{name}: previous is the node that the last fault hit, but no fault before this one has a target"
-        if target["role"] == "struck" and name != "until: on" and not _may_precede(
-                places[target["name"]], index, faults):
+        if (
+            target["role"] == "struck"
+            and name != "until: on"
+            and not _may_precede(places[target["name"]], index, faults)
+        ):
             return f"{name}: struck is {target['name']!r}, but {_why_not(places[target['name']], index, faults)}"
     by = None if fault.at_point is None else fault.at_point.by
     if by is not None and (places[by] == index or not KINDS[faults[places[by]].kind].has_target):
@@ -112,8 +121,11 @@ def _groups_of(fault: Fault, topology: Topology) -> set[str]:
     role = str(fault.target["role"])
     if role in ("node", "rack"):
         nodes = {fault.target["id"]} if role == "node" else set(topology.racks[fault.target["rack"]])
-        return {name for name in ("controllers", "brokers", "zookeepers", "clients")
-                if nodes.intersection(getattr(topology, name))}
+        return {
+            name
+            for name in ("controllers", "brokers", "zookeepers", "clients")
+            if nodes.intersection(getattr(topology, name))
+        }
     if role.startswith("zookeeper"):
         return {"zookeepers"}
     if role in ("controller", "active-controller", "standby-controller"):
@@ -145,7 +157,8 @@ def _unknown_log(fault: Fault, partitions: Mapping[str, int], mode: str) -> str 
 
 def _topics(partitions: Mapping[str, int]) -> str:
     return "there are " + ", ".join(
-        f"{topic}-0" + (f" to {topic}-{count - 1}" if count > 1 else "") for topic, count in partitions.items())
+        f"{topic}-0" + (f" to {topic}-{count - 1}" if count > 1 else "") for topic, count in partitions.items()
+    )
 
 
 def _target_is_down(index: int, faults: Sequence[Fault]) -> str | None:
@@ -155,13 +168,16 @@ def _target_is_down(index: int, faults: Sequence[Fault]) -> str | None:
         return None
     for place, other in enumerate(faults):
         is_certain = has_trait(other.kind, Trait.KILLS_PROCESS) and (
-            other.asked or not has_trait(other.kind, Trait.WIPES_DISK))
+            other.asked or not has_trait(other.kind, Trait.WIPES_DISK)
+        )
         if not is_certain or other.at_us is None or other.target != fault.target or place == index:
             continue
         ends_us = None if other.remains else other.at_us + other.duration_us
         begun = (other.at_us, place) < (fault.at_us, index)
         if begun and (ends_us is None or fault.at_us < ends_us or fault.at_us == other.at_us):
             until = "permanently" if ends_us is None else f"until {duration(ends_us)}"
-            return (f"{fault.kind} of node {fault.target['id']} at {duration(fault.at_us)} contradicts fault {place}, "
-                    f"{other.kind} at {duration(other.at_us)}, which keeps it down {until}")
+            return (
+                f"{fault.kind} of node {fault.target['id']} at {duration(fault.at_us)} contradicts fault {place}, "
+                f"{other.kind} at {duration(other.at_us)}, which keeps it down {until}"
+            )
     return None

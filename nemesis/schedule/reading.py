@@ -24,9 +24,10 @@ def kinds_of(mode: str) -> tuple[str, ...]:
 def unknown_kind(name: Any, known: Iterable[str]) -> str:
     """Return the error message for a kind that is not among `known`."""
     if name is None:
-        return "the fault has no kind, such as \"kind\": \"pause\""
+        return 'the fault has no kind, such as "kind": "pause"'
     return f"unknown kind of fault {name!r:.60}; " + did_you_mean(
-        name, known, listed_by="fencepost faults", other_words=KIND_ALIASES)
+        name, known, listed_by="fencepost faults", other_words=KIND_ALIASES
+    )
 
 
 def _field_hint(kind: Any, name: str) -> str:
@@ -59,13 +60,18 @@ def fault_from_data(data: Any, where: str) -> Fault:
     if "until" in data and needs_none:
         raise FaultError(f"{where}: until ends a fault early, but this one has no duration; take it out")
     fault = Fault(
-        data["kind"], DURATION.read(data.get("duration_us", 0 if needs_none else None), "duration_us", where),
+        data["kind"],
+        DURATION.read(data.get("duration_us", 0 if needs_none else None), "duration_us", where),
         AT.read(data["at_us"], "at_us", where) if "at_us" in data else None,
-        trigger_from_data(data["at_point"], where) if "at_point" in data else None, _target(data, where), name=name,
+        trigger_from_data(data["at_point"], where) if "at_point" in data else None,
+        _target(data, where),
+        name=name,
         draws=DRAWS.read(data["draws"], "draws", where) if "draws" in data else None,
         asked=ASKED.read(data["asked"], "asked", where) if "asked" in data else NOT_GIVEN,
         beyond=BEYOND.read(data.get("beyond", False), "beyond", where),
-        until=trigger_from_data(data["until"], where, "until") if "until" in data else None, **_own_fields(data, where))
+        until=trigger_from_data(data["until"], where, "until") if "until" in data else None,
+        **_own_fields(data, where),
+    )
     refusal = KINDS[fault.kind].trigger_refusal(fault.at_point)
     if refusal is not None:
         raise FaultError(f"{where}: {refusal}")
@@ -78,21 +84,29 @@ def schedule_from_data(data: Sequence[Any], where: str) -> list[Fault]:
     names: dict[str, int] = {}
     for index, fault in enumerate(faults):
         if fault.name is not None and names.setdefault(fault.name, index) != index:
-            raise FaultError(f"{where}: fault {index}: fault {names[fault.name]} has the name {fault.name!r} too; "
-                             "give each fault another name")
+            raise FaultError(
+                f"{where}: fault {index}: fault {names[fault.name]} has the name {fault.name!r} too; "
+                "give each fault another name"
+            )
     for index, fault in enumerate(faults):
         for field_name, name in references(fault):
             if name not in names:
-                raise FaultError(f"{where}: fault {index}: {field_name} is {name!r:.60}, but no fault has that name; "
-                                 + (did_you_mean(name, names) if names else 'give one a "name"'))
+                raise FaultError(
+                    f"{where}: fault {index}: {field_name} is {name!r:.60}, but no fault has that name; "
+                    + (did_you_mean(name, names) if names else 'give one a "name"')
+                )
     return faults
 
 
 def references(fault: Fault) -> list[tuple[str, str]]:
     """Return (field, name) for each other fault that this fault refers to."""
     triggers = fault.triggers.values()
-    found = [(name, value) for trigger in triggers for name in ("by", "after")
-             if (value := getattr(trigger, name)) is not None]
+    found = [
+        (name, value)
+        for trigger in triggers
+        for name in ("by", "after")
+        if (value := getattr(trigger, name)) is not None
+    ]
     for target in (fault.target, fault.other or {}, *(trigger.on or {} for trigger in triggers)):
         found += [(name, target[name]) for name in ("name", "but") if name in target]
     return found
@@ -103,9 +117,14 @@ def renamed(faults: Sequence[Fault], suffix: str) -> list[Fault]:
     names = [fault.name for fault in faults]
 
     def changed(data: dict[str, Any]) -> dict[str, Any]:
-        return {field: changed(value) if isinstance(value, dict)
-                else value + suffix if field in ("name", "but", "by", "after") and value in names else value
-                for field, value in data.items()}
+        return {
+            field: changed(value)
+            if isinstance(value, dict)
+            else value + suffix
+            if field in ("name", "but", "by", "after") and value in names
+            else value
+            for field, value in data.items()
+        }
 
     return [fault_from_data(changed(fault.to_data()), "renaming") for fault in faults]
 
@@ -131,8 +150,10 @@ def without_dangling(faults: Iterable[Fault]) -> list[Fault]:
 def _has_targets(fault: Fault, names: Container[str | None]) -> bool:
     """Return whether the fault's targets can still be resolved if only the faults with these names exist."""
     has_occurrence = fault.at_point is None or _can_fire(fault.at_point, names)
-    return all(target.get("name") in names and (has_occurrence or target.get("role") not in ("here", "peer"))
-               for target in (fault.target, fault.other or {}))
+    return all(
+        target.get("name") in names and (has_occurrence or target.get("role") not in ("here", "peer"))
+        for target in (fault.target, fault.other or {})
+    )
 
 
 def _can_fire(trigger: Trigger, names: Container[str | None]) -> bool:
@@ -141,6 +162,7 @@ def _can_fire(trigger: Trigger, names: Container[str | None]) -> bool:
 
 def _without_missing_names(fault: Fault, names: Container[str | None]) -> Fault:
     """Return the fault without its references to faults that are not among `names`."""
+
     def without_missing_but(target: Mapping[str, Any]) -> dict[str, Any]:
         return {name: value for name, value in target.items() if name != "but" or value in names}
 
@@ -148,15 +170,24 @@ def _without_missing_names(fault: Fault, names: Container[str | None]) -> Fault:
         if trigger is None or not _can_fire(trigger, names):
             return None
         on = without_missing_but(trigger.on) if trigger.on and trigger.on.get("name") in names else None
-        return replace(trigger, by=trigger.by if trigger.by in names else None,
-                       after=trigger.after if trigger.after in names else None, on=on)
+        return replace(
+            trigger,
+            by=trigger.by if trigger.by in names else None,
+            after=trigger.after if trigger.after in names else None,
+            on=on,
+        )
 
     at_us, at_point = fault.at_us, repaired(fault.at_point)
     if fault.at_point is not None and at_point is None:
         at_us = fault.at_point.from_us + fault.at_point.delay_us
     return replace(
-        fault, target=without_missing_but(fault.target), at_us=at_us, at_point=at_point, until=repaired(fault.until),
-        other=None if fault.other is None else without_missing_but(fault.other))
+        fault,
+        target=without_missing_but(fault.target),
+        at_us=at_us,
+        at_point=at_point,
+        until=repaired(fault.until),
+        other=None if fault.other is None else without_missing_but(fault.other),
+    )
 
 
 def _target(data: dict[str, Any], where: str) -> dict[str, Any]:
@@ -185,8 +216,9 @@ def _own_fields(data: dict[str, Any], where: str) -> dict[str, Any]:
             continue
         if name not in (*kind.needs, *kind.may, *kind.ignores):
             takes = ", ".join((*kind.needs, *kind.may))
-            raise FaultError(f"{where}: {kind.name} has no field {name}; " + (
-                f"it can have {takes}" if takes else "take it out"))
+            raise FaultError(
+                f"{where}: {kind.name} has no field {name}; " + (f"it can have {takes}" if takes else "take it out")
+            )
         own[name] = FIELDS[name].read(data[name], name, where)
     refusal = kind.refusal(own)
     if refusal is not None:

@@ -86,8 +86,12 @@ class Triggers:
     def _can_be_hit(self, node: int | None) -> bool:
         """Return False for the operator's client, which must undo the faults that it has requested."""
         cluster = self._cluster
-        return (node in cluster.brokers or node in cluster.controllers or node in cluster.zookeepers
-                or node in cluster.client_ids)
+        return (
+            node in cluster.brokers
+            or node in cluster.controllers
+            or node in cluster.zookeepers
+            or node in cluster.client_ids
+        )
 
     def _reach(self, key: str, occurrence: Occurrence) -> None:
         waiting = self._waiting.get(key, [])
@@ -100,6 +104,8 @@ class Triggers:
                     self._cluster.schedule(wait.trigger.delay_us, wait.on_fire, wait.index, occurrence)
 
     def _counts(self, trigger: Trigger, node: int | None) -> bool:
-        return (self._cluster.now_us >= trigger.from_us
-                and (trigger.by is None or self._bindings.named.get(trigger.by) == node)
-                and (trigger.on is None or node in candidates(trigger.on, self._cluster, self._bindings)))
+        return (
+            self._cluster.now_us >= trigger.from_us
+            and (trigger.by is None or self._bindings.named.get(trigger.by) == node)
+            and (trigger.on is None or node in candidates(trigger.on, self._cluster, self._bindings))
+        )

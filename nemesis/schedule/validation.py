@@ -46,8 +46,11 @@ class Topology:
         groups = {
             "brokers": _grown(self.brokers, sum(fault.kind == "add-broker" for fault in faults), MOST_BROKERS),
             "controllers": _grown(
-                self.controllers, sum(fault.kind == "add-controller" for fault in faults), MOST_CONTROLLERS),
-            "zookeepers": self.zookeepers, "clients": self.clients}
+                self.controllers, sum(fault.kind == "add-controller" for fault in faults), MOST_CONTROLLERS
+            ),
+            "zookeepers": self.zookeepers,
+            "clients": self.clients,
+        }
         return {name: ids for name, ids in groups.items() if ids}
 
 
@@ -72,11 +75,17 @@ def check_schedule(faults: Sequence[Fault], topology: Topology, where: str) -> N
     """Raise FaultError for the first fault that is impossible in this cluster."""
     nodes = topology.nodes_with(faults)
     for index, fault in enumerate(faults):
-        wrong = (_wrong_mode(fault, topology.mode) or _unknown_node(fault, nodes) or _unknown_rack(fault, topology)
-                 or _impossible_target(fault))
+        wrong = (
+            _wrong_mode(fault, topology.mode)
+            or _unknown_node(fault, nodes)
+            or _unknown_rack(fault, topology)
+            or _impossible_target(fault)
+        )
         if wrong is None and (fault.directory or 0) >= topology.log_directories:
-            wrong = (f"directory: there is no log directory {fault.directory}; they count from 0, and log.dirs has "
-                     f"{topology.log_directories}")
+            wrong = (
+                f"directory: there is no log directory {fault.directory}; they count from 0, and log.dirs has "
+                f"{topology.log_directories}"
+            )
         if wrong is not None:
             raise FaultError(f"{where}: fault {index}: {wrong}")
 
@@ -93,8 +102,11 @@ def _wrong_mode(fault: Fault, mode: str) -> str | None:
                 known = [APPLICATION + name for name in APPLICATION_POINTS]
                 return f"{name}: point {trigger.point!r:.60} is not known; {did_you_mean(trigger.point, known)}"
         elif trigger.point not in points(mode):
-            what = f"is never reached in {_modes((mode,))} mode" if trigger.point in points("migration") else (
-                "is not known")
+            what = (
+                f"is never reached in {_modes((mode,))} mode"
+                if trigger.point in points("migration")
+                else ("is not known")
+            )
             hint = did_you_mean(trigger.point, points(mode), listed_by=f"fencepost faults points --mode {mode}")
             return f"{name}: point {trigger.point!r:.60} {what}; {hint}"
     if mode == "kraft":
@@ -122,8 +134,10 @@ def _unknown_rack(fault: Fault, topology: Topology) -> str | None:
     """Return the problem if the fault names a rack that does not exist."""
     for name, target in targets_of(fault):
         if target["role"] == "rack" and not topology.racks:
-            return (f"{name}: the cluster has no racks; set broker.rack in the file of each broker "
-                    "(--server-properties), or use another target: `fencepost faults targets` lists them")
+            return (
+                f"{name}: the cluster has no racks; set broker.rack in the file of each broker "
+                "(--server-properties), or use another target: `fencepost faults targets` lists them"
+            )
         if target["role"] == "rack" and target["rack"] not in topology.racks:
             return f"{name}: there is no rack {target['rack']!r:.60}; {did_you_mean(target['rack'], topology.racks)}"
     return None

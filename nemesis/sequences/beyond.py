@@ -20,9 +20,7 @@ _MOST_FOLLOWERS = 3
 _DAY_US = 86_400_000_000
 
 
-def _at_once(
-    rng: RandomSource, timing: FaultTiming, kind: str, targets: Sequence[Target], at_us: int
-) -> list[Fault]:
+def _at_once(rng: RandomSource, timing: FaultTiming, kind: str, targets: Sequence[Target], at_us: int) -> list[Fault]:
     """Return faults that hit all targets at the same moment and end at different times."""
     session_us = timing.session_timeout_us
     return [Fault(kind, rng.between(session_us // 10, session_us * 2), at_us, None, target) for target in targets]
@@ -60,7 +58,13 @@ def wrong_date(rng: RandomSource, timing: FaultTiming, partition: str, at_us: in
 
 BEYOND_KINDS = ("wiped-disk", "power-loss", "corrupted-record", "clock-jump")
 BEYOND_SEQUENCES: tuple[FaultSequence, ...] = (
-    lost_quorum, quorum_power_loss, lost_replicas, lost_replicas, damaged_log, wrong_date)
+    lost_quorum,
+    quorum_power_loss,
+    lost_replicas,
+    lost_replicas,
+    damaged_log,
+    wrong_date,
+)
 
 
 def generate_beyond(rng: RandomSource, timing: FaultTiming) -> list[Fault]:

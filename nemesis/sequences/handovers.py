@@ -39,12 +39,19 @@ def brief_leadership(rng: RandomSource, timing: FaultTiming, partition: str, at_
     goes_us = leads_us + timing.fetch_timeout_us // 2 + rng.below(latency_us * 2)
     return [
         Fault("shutdown", rng.between(500, session_us // 8), at_us, None, leader_of(partition), name=name),
-        Fault("slow", session_us * 3, leads_us - latency_us, None, {**follower_of(partition), "but": name},
-              others=timing.quorum, direction="in", latency_us=latency_us),
+        Fault(
+            "slow",
+            session_us * 3,
+            leads_us - latency_us,
+            None,
+            {**follower_of(partition), "but": name},
+            others=timing.quorum,
+            direction="in",
+            latency_us=latency_us,
+        ),
         *_preferred_elections(timing, leads_us),
         Fault("shutdown", session_us * 3, goes_us, None, hit_by(name)),
-        Fault("cut-roles", session_us * 2, goes_us + rng.between(400, 3_000), None, hit_by(name),
-              others=timing.quorum),
+        Fault("cut-roles", session_us * 2, goes_us + rng.between(400, 3_000), None, hit_by(name), others=timing.quorum),
     ]
 
 
@@ -57,7 +64,8 @@ def deposed_by_election(rng: RandomSource, timing: FaultTiming, partition: str, 
     return [
         Fault("cut-roles", turn_us * 2, at_us, None, leader_of(partition), others="brokers"),
         *(Fault("reassign-partition", 0, at_us, None, {}, partition=each) for each in timing.partitions),
-        *_preferred_elections(timing, at_us + turn_us)]
+        *_preferred_elections(timing, at_us + turn_us),
+    ]
 
 
 def isolated_commit(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
@@ -71,7 +79,8 @@ def isolated_commit(rng: RandomSource, timing: FaultTiming, partition: str, at_u
     return [
         Fault("cut-roles", cut_us, None, taken, HERE, others=timing.quorum),
         Fault("cut-roles", session_us * 4 // 3, None, taken, HERE, others="brokers"),
-        *(Fault("reset", 0, None, replaced, {"role": "client"}, others="brokers") for _ in range(2))]
+        *(Fault("reset", 0, None, replaced, {"role": "client"}, others="brokers") for _ in range(2)),
+    ]
 
 
 def slow_follower_disk(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
@@ -83,8 +92,15 @@ def slow_follower_disk(rng: RandomSource, timing: FaultTiming, partition: str, a
     committed = Trigger("zookeeper.committed", rng.between(1, 3), at_us + session_us // 8)
     return [
         Fault("kill", session_us, at_us, None, {"role": "zookeeper-follower"}, name=down),
-        Fault("slow-fsync", session_us, at_us, None, {"role": "zookeeper-follower", "but": down}, name=slow,
-              delay_us=rng.between(session_us // 100, session_us // 10)),
+        Fault(
+            "slow-fsync",
+            session_us,
+            at_us,
+            None,
+            {"role": "zookeeper-follower", "but": down},
+            name=slow,
+            delay_us=rng.between(session_us // 100, session_us // 10),
+        ),
         Fault("reassign-partition", 0, committed.from_us, None, {}, partition=partition),
         Fault("power-loss", session_us // 4, None, committed, hit_by(slow)),
         Fault("kill", session_us * 2, None, committed, HERE),
@@ -92,5 +108,7 @@ def slow_follower_disk(rng: RandomSource, timing: FaultTiming, partition: str, a
 
 
 def _preferred_elections(timing: FaultTiming, at_us: int) -> list[Fault]:
-    return [Fault("elect-leader", 0, at_us, None, {}, partition=partition, election="preferred")
-            for partition in timing.partitions]
+    return [
+        Fault("elect-leader", 0, at_us, None, {}, partition=partition, election="preferred")
+        for partition in timing.partitions
+    ]

@@ -16,10 +16,13 @@ from fencepost.nemesis.sequences.kraft import ACTIVE, HERE, follower_of, hit_by,
 def unanswered_change(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
     """The operator requests a change, and the controller loses a connection while it writes the change."""
     topic = rng.choice(OPERATORS_TOPICS)
-    asked = rng.weighted((
-        (Fault("create-topic", 0, at_us, None, {}, topic=topic), 2),
-        (Fault("delete-topic", 0, at_us, None, {}, topic=topic), 1),
-        (Fault("reassign-partition", 0, at_us, None, {}, partition=partition), 1)))
+    asked = rng.weighted(
+        (
+            (Fault("create-topic", 0, at_us, None, {}, topic=topic), 2),
+            (Fault("delete-topic", 0, at_us, None, {}, topic=topic), 1),
+            (Fault("reassign-partition", 0, at_us, None, {}, partition=partition), 1),
+        )
+    )
     if timing.quorum == "zookeepers":
         # Most of these changes take five to eight consecutive writes.
         written = Trigger("zookeeper.committed", rng.between(3, 8), at_us)
@@ -41,8 +44,14 @@ def repeated_deletion(rng: RandomSource, timing: FaultTiming, partition: str, at
         Fault("create-topic", 0, at_us, None, {}, topic=topic),
         Fault("hold", unread_us, deleted_us, None, deaf, others="brokers", direction="in"),
         Fault("delete-topic", 0, deleted_us + rng.between(0, timing.session_timeout_us // 4), None, {}, topic=topic),
-        Fault("create-topic", 0, deleted_us + timing.request_timeout_us + timing.session_timeout_us // 2, None, {},
-              topic=topic),
+        Fault(
+            "create-topic",
+            0,
+            deleted_us + timing.request_timeout_us + timing.session_timeout_us // 2,
+            None,
+            {},
+            topic=topic,
+        ),
     ]
 
 
@@ -55,9 +64,13 @@ def unread_requests(rng: RandomSource, timing: FaultTiming, partition: str, at_u
     name = f"unread {at_us}"
     return [
         Fault("hold", unread_us, at_us, None, follower_of(partition), others="brokers", direction="in", name=name),
-        *(Fault("reassign-partition", 0, at_us + moved_us, None, {}, partition=partition)
-          for moved_us in (rng.between(0, timing.request_timeout_us // 2),
-                           timing.request_timeout_us + rng.between(0, timing.session_timeout_us // 2))),
+        *(
+            Fault("reassign-partition", 0, at_us + moved_us, None, {}, partition=partition)
+            for moved_us in (
+                rng.between(0, timing.request_timeout_us // 2),
+                timing.request_timeout_us + rng.between(0, timing.session_timeout_us // 2),
+            )
+        ),
     ]
 
 
@@ -91,8 +104,14 @@ def deaf_follower(rng: RandomSource, timing: FaultTiming, partition: str, at_us:
     heard_us = back_us + rng.between(session_us // 3, session_us * 2)
     return [
         Fault("cut-roles", heard_us - at_us, at_us, None, follower_of(partition), others=timing.quorum, name=name),
-        Fault("link", goes_us - parted_us + session_us // 10, parted_us, None,
-              {"role": "follower", "partition": partition, "but": name}, leader_of(partition)),
+        Fault(
+            "link",
+            goes_us - parted_us + session_us // 10,
+            parted_us,
+            None,
+            {"role": "follower", "partition": partition, "but": name},
+            leader_of(partition),
+        ),
         Fault("shutdown", rng.between(500, session_us // 4), goes_us, None, leader_of(partition)),
         Fault("elect-leader", 0, back_us, None, {}, partition=partition, election="preferred"),
     ]
@@ -104,8 +123,15 @@ def cut_coordinator(rng: RandomSource, timing: FaultTiming, partition: str, at_u
     cut_us = timing.session_timeout_us * 2 + rng.between(0, timing.session_timeout_us * 2)
     name = f"cut {at_us}"
     return [
-        Fault("cut-roles", cut_us, at_us, None, leader_of(rng.choice(homes or [partition])), others=timing.quorum,
-              name=name),
+        Fault(
+            "cut-roles",
+            cut_us,
+            at_us,
+            None,
+            leader_of(rng.choice(homes or [partition])),
+            others=timing.quorum,
+            name=name,
+        ),
         Fault("cut-roles", cut_us, at_us, None, hit_by(name), others="brokers"),
     ]
 
@@ -119,10 +145,19 @@ def change_while_leaderless(rng: RandomSource, timing: FaultTiming, partition: s
     kind = rng.choice(("shutdown", "kill"))
     partition = rng.choice([each for each in timing.partitions if not each.startswith("__")] or [partition])
     return [
-        *(Fault(kind, step_us * steps, at_us + place * step_us, None, leader_of(partition))
-          for place, steps in enumerate((3, 4, 3))),
-        Fault("alter-config", step_us * 2, at_us + step_us * 7 // 2, None, {}, topic=partition.rpartition("-")[0],
-              setting="min.insync.replicas=3"),
+        *(
+            Fault(kind, step_us * steps, at_us + place * step_us, None, leader_of(partition))
+            for place, steps in enumerate((3, 4, 3))
+        ),
+        Fault(
+            "alter-config",
+            step_us * 2,
+            at_us + step_us * 7 // 2,
+            None,
+            {},
+            topic=partition.rpartition("-")[0],
+            setting="min.insync.replicas=3",
+        ),
     ]
 
 
@@ -131,8 +166,12 @@ def changed_reassignment(rng: RandomSource, timing: FaultTiming, partition: str,
     step_us = rng.between(timing.session_timeout_us // 6, timing.session_timeout_us // 2)
     return [
         Fault("shutdown", step_us * 8, at_us, None, follower_of(partition)),
-        *(Fault("reassign-partition", 0, at_us + steps * step_us, None, {}, partition=partition)
-          for steps in (1, 3, 5, 7)),
-        *(Fault("elect-leader", 0, at_us + steps * step_us, None, {}, partition=partition, election="preferred")
-          for steps in (2, 4, 6)),
+        *(
+            Fault("reassign-partition", 0, at_us + steps * step_us, None, {}, partition=partition)
+            for steps in (1, 3, 5, 7)
+        ),
+        *(
+            Fault("elect-leader", 0, at_us + steps * step_us, None, {}, partition=partition, election="preferred")
+            for steps in (2, 4, 6)
+        ),
     ]

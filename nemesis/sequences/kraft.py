@@ -57,7 +57,8 @@ def moved_leadership(rng: RandomSource, timing: FaultTiming, partition: str, at_
     first = Fault("cut-roles", long_us, at_us, None, leader_of(partition), others=timing.quorum, name=name)
     dies_us = at_us + timing.session_timeout_us + rng.between(0, timing.session_timeout_us // 2)
     return [
-        first, Fault("kill", long_us, dies_us, None, hit_by(name)),
+        first,
+        Fault("kill", long_us, dies_us, None, hit_by(name)),
         *_at_point(rng, "broker.became-leader", at_us, HERE, long_us, gap_us),
     ]
 
@@ -96,8 +97,14 @@ def returning_follower(rng: RandomSource, timing: FaultTiming, partition: str, a
     late_us = rng.between(session_us * (3 if loses_power else 6) // 10, session_us * 9 // 10)
     faults = [
         Fault("cut-roles", behind_us, at_us, None, follower_of(partition), others="brokers", name=name),
-        Fault("cut-roles", silent_us + (restart_us if loses_power else session_us), back_us - silent_us, None,
-              hit_by(name), others=timing.quorum),
+        Fault(
+            "cut-roles",
+            silent_us + (restart_us if loses_power else session_us),
+            back_us - silent_us,
+            None,
+            hit_by(name),
+            others=timing.quorum,
+        ),
         Fault("cut-roles", late_us, None, asked, HERE, others=timing.quorum),
     ]
     if loses_power:
@@ -152,12 +159,21 @@ def slow_learner(rng: RandomSource, timing: FaultTiming, partition: str, at_us: 
     goes_us = latency_us + rng.between(0, latency_us // 4)
     goes, unheard = (
         Trigger("broker.became-leader", 1, back_us + session_us * 2, delay_us, name)
-        for delay_us in (goes_us, goes_us + rng.between(400, 4_000)))
+        for delay_us in (goes_us, goes_us + rng.between(400, 4_000))
+    )
     slow: Target = {"role": "follower", "partition": partition, "but": name}
     return [
         Fault("shutdown", restart_us, at_us, None, leader_of(partition), name=name),
-        Fault("slow", timing.replica_lag_us * 3, back_us + session_us // 2, None, slow, others=timing.quorum,
-              direction="in", latency_us=latency_us),
+        Fault(
+            "slow",
+            timing.replica_lag_us * 3,
+            back_us + session_us // 2,
+            None,
+            slow,
+            others=timing.quorum,
+            direction="in",
+            latency_us=latency_us,
+        ),
         Fault("shutdown", session_us * 3, None, goes, hit_by(name)),
         Fault("cut-roles", session_us * 2, None, unheard, hit_by(name), others=timing.quorum),
         *([_failed(rng, back_us + session_us * 4, leader_of(partition), session_us)] if rng.chance(1, 3) else []),
@@ -177,8 +193,15 @@ def lagging_metadata(rng: RandomSource, timing: FaultTiming, partition: str, at_
     down_us = rng.between(session_us // 4 if kind != "isolate" else session_us, session_us * 5 // 4)
     returned = Trigger("broker.isr-committed", rng.between(1, 3), gone_us + session_us)
     return [
-        Fault("slow", slow_us, at_us, None, follower_of(partition), others=timing.quorum,
-              latency_us=rng.between(timing.fetch_timeout_us // 4, session_us // 5)),
+        Fault(
+            "slow",
+            slow_us,
+            at_us,
+            None,
+            follower_of(partition),
+            others=timing.quorum,
+            latency_us=rng.between(timing.fetch_timeout_us // 4, session_us // 5),
+        ),
         Fault(kind, down_us, gone_us, None, leader_of(partition)),
         Fault("cut-roles", rng.between(session_us * 2, session_us * 5), None, returned, HERE, others=timing.quorum),
     ]
@@ -186,9 +209,18 @@ def lagging_metadata(rng: RandomSource, timing: FaultTiming, partition: str, at_
 
 def unsynced(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
     """A controller loses power between a write and its fsync, and the quorum loses its leader at the same moment."""
-    point = rng.choice((
-        "raft.appended", "raft.appended", "raft.leader-appended", "raft.vote-granted", "raft.became-leader",
-        "raft.became-candidate", "raft.high-watermark", "controller.appended"))
+    point = rng.choice(
+        (
+            "raft.appended",
+            "raft.appended",
+            "raft.leader-appended",
+            "raft.vote-granted",
+            "raft.became-leader",
+            "raft.became-candidate",
+            "raft.high-watermark",
+            "controller.appended",
+        )
+    )
     trigger = Trigger(point, rng.between(1, 12), at_us)
     restart_us = rng.between(500, timing.fetch_timeout_us)
     faults = [Fault(rng.choice(("power-loss", "power-loss", "kill")), restart_us, None, trigger, HERE)]
@@ -200,16 +232,26 @@ def unsynced(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int)
 
 def contested_elections(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
     """Each winner of a quorum election fails as it wins, and returns while other candidates still request votes."""
-    faults = [Fault(rng.choice(("kill", "power-loss", "shutdown")), rng.between(500, timing.fetch_timeout_us),
-                    at_us, None, ACTIVE)]
+    faults = [
+        Fault(
+            rng.choice(("kill", "power-loss", "shutdown")),
+            rng.between(500, timing.fetch_timeout_us),
+            at_us,
+            None,
+            ACTIVE,
+        )
+    ]
     for _ in range(rng.between(1, 4)):
         trigger = Trigger(
             rng.weighted((("raft.became-leader", 3), ("raft.became-candidate", 1), ("raft.leader-appended", 2))),
-            rng.between(1, 2), at_us)
+            rng.between(1, 2),
+            at_us,
+        )
         restart_us = rng.between(500, rng.choice((3_000, 20_000, timing.fetch_timeout_us)))
         kind = rng.choice(("kill", "power-loss", "isolate", "pause"))
-        faults.append(Fault(kind, restart_us if kind in ("kill", "power-loss") else restart_us * 4, None, trigger,
-                            HERE))
+        faults.append(
+            Fault(kind, restart_us if kind in ("kill", "power-loss") else restart_us * 4, None, trigger, HERE)
+        )
         at_us += rng.between(timing.fetch_timeout_us // 2, timing.fetch_timeout_us * 2)
     return faults
 
@@ -278,8 +320,16 @@ def forgetful_winner(rng: RandomSource, timing: FaultTiming, partition: str, at_
     down_us = heard_us + timeout_us * rng.between(80, 98) // 100
     wins = Trigger("raft.became-leader", 1, at_us)
     return [
-        Fault("slow", timeout_us * 3, at_us, None, {"role": "standby-controller"}, others="controllers",
-              direction="out", latency_us=heard_us),
+        Fault(
+            "slow",
+            timeout_us * 3,
+            at_us,
+            None,
+            {"role": "standby-controller"},
+            others="controllers",
+            direction="out",
+            latency_us=heard_us,
+        ),
         Fault("pause", down_us, at_us, None, ACTIVE),
         Fault("power-loss", rng.between(200, heard_us // 2), None, wins, HERE),
     ]
@@ -307,8 +357,13 @@ def late_request(rng: RandomSource, timing: FaultTiming, partition: str, at_us: 
         Fault("kill", restart_us, at_us, None, follower_of(partition), name=name),
         Fault("cut-roles", silent_us, cut_us, None, hit_by(name), others=timing.quorum),
         Fault("kill", restart_us, cut_us + rng.between(session_us // 2, session_us), None, hit_by(name)),
-        Fault(rng.choice(("pause", "pause", "isolate")), rng.between(session_us * 2, session_us * 4),
-              cut_us + silent_us + rng.between(session_us // 2, session_us * 3 // 2), None, hit_by(name)),
+        Fault(
+            rng.choice(("pause", "pause", "isolate")),
+            rng.between(session_us * 2, session_us * 4),
+            cut_us + silent_us + rng.between(session_us // 2, session_us * 3 // 2),
+            None,
+            hit_by(name),
+        ),
     ]
 
 

@@ -51,17 +51,23 @@ def too_early(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int
 
 def long_dual_write(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
     """The cluster stays in dual-write mode and gets a new topic. No restart repairs an update that a broker missed."""
-    taken_over, settled = (Trigger("migration.dual-write", 1, timing.begin_us, delay_us)
-                           for delay_us in (0, rng.between(0, timing.end_us // 6)))
-    return [Fault("delay-migration", timing.end_us, None, taken_over),
-            Fault("create-topic", 0, None, settled, topic=rng.choice(OPERATORS_TOPICS))]
+    taken_over, settled = (
+        Trigger("migration.dual-write", 1, timing.begin_us, delay_us)
+        for delay_us in (0, rng.between(0, timing.end_us // 6))
+    )
+    return [
+        Fault("delay-migration", timing.end_us, None, taken_over),
+        Fault("create-topic", 0, None, settled, topic=rng.choice(OPERATORS_TOPICS)),
+    ]
 
 
 def unreachable_zookeeper(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
     """The controllers start before they can reach ZooKeeper."""
     closed_us = timing.begin_us + rng.between(timing.session_timeout_us, timing.session_timeout_us * 3)
-    return [Fault("cut-roles", closed_us, timing.begin_us // 2, None, target, others="controllers", name=name)
-            for name, target in _three("closed", {"role": "zookeeper-leader"}, "zookeeper-follower")]
+    return [
+        Fault("cut-roles", closed_us, timing.begin_us // 2, None, target, others="controllers", name=name)
+        for name, target in _three("closed", {"role": "zookeeper-leader"}, "zookeeper-follower")
+    ]
 
 
 def last_write(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
@@ -73,16 +79,31 @@ def last_write(rng: RandomSource, timing: FaultTiming, partition: str, at_us: in
     latency_us = rng.between(timing.fetch_timeout_us // 2, timing.fetch_timeout_us * 2)
     begun, deposed = (Trigger(point, 1, timing.begin_us, delay_us) for delay_us in (0, rng.below(latency_us * 2)))
     return [
-        *(Fault("slow", latency_us * 12, None, begun, target, others="controllers", direction="in",
-                latency_us=latency_us, name=name)
-          for name, target in _three("far", {"role": "zookeeper-leader"}, "zookeeper-follower")),
-        Fault("cut-roles", latency_us * 8, None, deposed, HERE, others="controllers")]
+        *(
+            Fault(
+                "slow",
+                latency_us * 12,
+                None,
+                begun,
+                target,
+                others="controllers",
+                direction="in",
+                latency_us=latency_us,
+                name=name,
+            )
+            for name, target in _three("far", {"role": "zookeeper-leader"}, "zookeeper-follower")
+        ),
+        Fault("cut-roles", latency_us * 8, None, deposed, HERE, others="controllers"),
+    ]
 
 
 def _three(name: str, leader: Target, follower: str) -> list[tuple[str, Target]]:
     """Return (fault name, target) for a leader and two different followers."""
-    return [(f"{name} 1", leader), (f"{name} 2", {"role": follower}),
-            (f"{name} 3", {"role": follower, "but": f"{name} 2"})]
+    return [
+        (f"{name} 1", leader),
+        (f"{name} 2", {"role": follower}),
+        (f"{name} 3", {"role": follower, "but": f"{name} 2"}),
+    ]
 
 
 def between_two_steps(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
@@ -102,8 +123,14 @@ def between_two_steps(rng: RandomSource, timing: FaultTiming, partition: str, at
         Fault("delay-migration", timing.end_us // 2, None, later(0)),
         Fault("kill", 2 * session_us, None, later(down_us), {"role": "broker"}),
         Fault("delete-topic", 0, None, later(gone_us), topic=topic),
-        Fault("reassign-partition", 0, None, later(rng.between(0, 4 * session_us)),
-              partition=rng.choice(timing.partitions))]
+        Fault(
+            "reassign-partition",
+            0,
+            None,
+            later(rng.between(0, 4 * session_us)),
+            partition=rng.choice(timing.partitions),
+        ),
+    ]
     if rng.chance(1, 2):
         faults.append(Fault("create-topic", 0, None, later(gone_us + session_us // 2), topic=topic))
     return faults

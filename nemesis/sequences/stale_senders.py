@@ -21,10 +21,23 @@ def dead_broker(rng: RandomSource, timing: FaultTiming, partition: str, at_us: i
     session_us = timing.session_timeout_us
     name = f"stuck broker {at_us}"
     return [
-        Fault("hold", session_us * 2 + rng.between(0, session_us * 2), at_us, None, follower_of(partition),
-              others=_controller_nodes(timing), direction="out", name=name),
-        Fault("kill", rng.between(500, session_us // 2), at_us + rng.between(session_us // 4, session_us // 2),
-              None, hit_by(name)),
+        Fault(
+            "hold",
+            session_us * 2 + rng.between(0, session_us * 2),
+            at_us,
+            None,
+            follower_of(partition),
+            others=_controller_nodes(timing),
+            direction="out",
+            name=name,
+        ),
+        Fault(
+            "kill",
+            rng.between(500, session_us // 2),
+            at_us + rng.between(session_us // 4, session_us // 2),
+            None,
+            hit_by(name),
+        ),
     ]
 
 
@@ -34,8 +47,15 @@ def dead_leader(rng: RandomSource, timing: FaultTiming, partition: str, at_us: i
     asked = Trigger("broker.isr-proposed", rng.between(1, 3), at_us)
     return [
         Fault("kill", rng.between(500, session_us), at_us, None, follower_of(partition)),
-        Fault("hold", session_us * 2 + rng.between(0, session_us * 2), None, asked, HERE,
-              others=_controller_nodes(timing), direction="out"),
+        Fault(
+            "hold",
+            session_us * 2 + rng.between(0, session_us * 2),
+            None,
+            asked,
+            HERE,
+            others=_controller_nodes(timing),
+            direction="out",
+        ),
         Fault("kill", rng.between(500, session_us // 2), None, asked, HERE),
     ]
 
@@ -43,9 +63,17 @@ def dead_leader(rng: RandomSource, timing: FaultTiming, partition: str, at_us: i
 def slow_client(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
     """A client's requests are held until it has timed out and rejoined its group."""
     session_us = timing.client_session_us
-    return [Fault(
-        "hold", session_us + rng.between(session_us // 4, session_us * 2), at_us, None, {"role": "client"},
-        others="brokers", direction="out")]
+    return [
+        Fault(
+            "hold",
+            session_us + rng.between(session_us // 4, session_us * 2),
+            at_us,
+            None,
+            {"role": "client"},
+            others="brokers",
+            direction="out",
+        )
+    ]
 
 
 def left_behind_member(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
@@ -59,10 +87,19 @@ def dead_follower(rng: RandomSource, timing: FaultTiming, partition: str, at_us:
     session_us = timing.session_timeout_us
     name = f"stuck follower {at_us}"
     return [
-        Fault("hold", session_us * 2 + rng.between(0, session_us * 2), at_us, None, follower_of(partition),
-              others="brokers", direction="out", name=name),
-        Fault("power-loss", rng.between(500, session_us // 4), at_us + rng.between(0, session_us // 4), None,
-              hit_by(name)),
+        Fault(
+            "hold",
+            session_us * 2 + rng.between(0, session_us * 2),
+            at_us,
+            None,
+            follower_of(partition),
+            others="brokers",
+            direction="out",
+            name=name,
+        ),
+        Fault(
+            "power-loss", rng.between(500, session_us // 4), at_us + rng.between(0, session_us // 4), None, hit_by(name)
+        ),
     ]
 
 
@@ -79,8 +116,15 @@ def replaced_process(rng: RandomSource, timing: FaultTiming, partition: str, at_
     silent_us = again_us + restart_us + rng.between(session_us // 4, session_us)
     return [
         Fault("kill", restart_us, at_us, None, follower_of(partition), name=name),
-        Fault("hold", session_us * 2 + rng.between(0, session_us), unread_us, None, ACTIVE, others="brokers",
-              direction="in"),
+        Fault(
+            "hold",
+            session_us * 2 + rng.between(0, session_us),
+            unread_us,
+            None,
+            ACTIVE,
+            others="brokers",
+            direction="in",
+        ),
         Fault("kill", restart_us, again_us, None, hit_by(name)),
         Fault("pause", session_us + rng.between(session_us // 4, session_us), silent_us, None, hit_by(name)),
     ]
@@ -108,8 +152,16 @@ def late_fencing(rng: RandomSource, timing: FaultTiming, partition: str, at_us: 
     return [
         Fault("link", behind_us, at_us, None, follower_of(partition), leader_of(partition), name=name),
         Fault("cut-roles", session_us * 2, silent_us, None, hit_by(name), others=timing.quorum),
-        Fault("slow", session_us * 2, silent_us, None, leader_of(partition), others=timing.quorum, direction="in",
-              latency_us=latency_us),
+        Fault(
+            "slow",
+            session_us * 2,
+            silent_us,
+            None,
+            leader_of(partition),
+            others=timing.quorum,
+            direction="in",
+            latency_us=latency_us,
+        ),
     ]
 
 

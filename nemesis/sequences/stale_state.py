@@ -32,8 +32,16 @@ def emptied_follower(rng: RandomSource, timing: FaultTiming, partition: str, at_
         Fault("power-loss", restart_us, at_us, None, follower_of(partition), name=name),
         Fault("power-loss", restart_us, None, joined, hit_by(name)),
         Fault("cut-roles", apart_us, None, joined, hit_by(name), others="brokers"),
-        Fault("slow", apart_us + session_us, None, joined, hit_by(name), others="brokers", direction="in",
-              latency_us=rng.between(session_us // 20, session_us // 3)),
+        Fault(
+            "slow",
+            apart_us + session_us,
+            None,
+            joined,
+            hit_by(name),
+            others="brokers",
+            direction="in",
+            latency_us=rng.between(session_us // 20, session_us // 3),
+        ),
     ]
 
 
@@ -45,11 +53,24 @@ def uncommitted_change(rng: RandomSource, timing: FaultTiming, partition: str, a
     asked_us = at_us + rng.between(0, timing.fetch_timeout_us // 4)
     written = Trigger("controller.appended", 1, asked_us)
     return [
-        Fault("cut-roles", timing.fetch_timeout_us * 3 + rng.between(0, timing.session_timeout_us), at_us, None,
-              ACTIVE, others=timing.quorum),
+        Fault(
+            "cut-roles",
+            timing.fetch_timeout_us * 3 + rng.between(0, timing.session_timeout_us),
+            at_us,
+            None,
+            ACTIVE,
+            others=timing.quorum,
+        ),
         # No other request uses this value.
-        Fault("alter-config", timing.session_timeout_us * 3, asked_us, None, {}, topic=_TOPIC,
-              setting=f"retention.ms={at_us}"),
+        Fault(
+            "alter-config",
+            timing.session_timeout_us * 3,
+            asked_us,
+            None,
+            {},
+            topic=_TOPIC,
+            setting=f"retention.ms={at_us}",
+        ),
         Fault("reset", 0, None, written, HERE, others="brokers"),
     ]
 
@@ -57,8 +78,16 @@ def uncommitted_change(rng: RandomSource, timing: FaultTiming, partition: str, a
 def busy_controller(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
     """The active controller cannot keep up, so requests become stale in its queue."""
     session_us = timing.session_timeout_us
-    return [Fault("slow-controller", session_us * 2 + rng.between(0, session_us * 2), at_us, None, ACTIVE,
-                  delay_us=rng.between(session_us // 100, session_us // 5))]
+    return [
+        Fault(
+            "slow-controller",
+            session_us * 2 + rng.between(0, session_us * 2),
+            at_us,
+            None,
+            ACTIVE,
+            delay_us=rng.between(session_us // 100, session_us // 5),
+        )
+    ]
 
 
 def last_deletion(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
@@ -69,8 +98,7 @@ def last_deletion(rng: RandomSource, timing: FaultTiming, partition: str, at_us:
 
 
 def long_absence(rng: RandomSource, timing: FaultTiming, partition: str, at_us: int) -> list[Fault]:
-    """A broker is cut off from the other brokers until the heal, so nothing that waits for it is saved by its return.
-    """
+    """A broker is cut off from the other brokers until the heal, so nothing that waits for it is saved by its return."""
     return [Fault("cut-roles", timing.end_us, at_us, None, follower_of(partition), others="brokers")]
 
 

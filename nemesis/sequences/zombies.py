@@ -22,8 +22,15 @@ def replaced_controller(rng: RandomSource, timing: FaultTiming, partition: str, 
     return [
         Fault("slow-controller", delay_us * 6, at_us, None, ACTIVE, delay_us=delay_us, name=deposed),
         Fault("expire-session", 0, at_us + 1, None, {"role": "broker", "but": deposed}),
-        Fault("hold", delay_us * 4, rng.between(at_us + 1, deleted_us), None, hit_by(deposed), others="brokers",
-              direction="out"),
+        Fault(
+            "hold",
+            delay_us * 4,
+            rng.between(at_us + 1, deleted_us),
+            None,
+            hit_by(deposed),
+            others="brokers",
+            direction="out",
+        ),
         Fault("delete-controller", 0, deleted_us),
     ]
 

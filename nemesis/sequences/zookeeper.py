@@ -47,8 +47,14 @@ def zombie_requests(rng: RandomSource, timing: FaultTiming, partition: str, at_u
     deaf = rng.choice((follower_of(partition), leader_of(partition), {"role": "standby-controller"}))
     faults = [
         Fault("link", unheard_us, at_us, None, deaf, other=ACTIVE),
-        Fault("cut-roles", cut_us, at_us + rng.between(session_us * 3 // 10, session_us), None, ACTIVE,
-              others=timing.quorum),
+        Fault(
+            "cut-roles",
+            cut_us,
+            at_us + rng.between(session_us * 3 // 10, session_us),
+            None,
+            ACTIVE,
+            others=timing.quorum,
+        ),
     ]
     if rng.chance(1, 3):
         faults.append(_broker_fault(rng, timing, partition, at_us + rng.between(0, session_us * 3)))
@@ -67,14 +73,16 @@ def unseen_bounce(rng: RandomSource, timing: FaultTiming, partition: str, at_us:
     target = rng.choice((follower_of(partition), follower_of(partition), leader_of(partition)))
     faults = [
         Fault("slow-controller", slow_us, at_us, None, ACTIVE, delay_us=delay_us),
-        Fault("power-loss", rng.between(500, session_us), at_us + rng.between(0, session_us // 4), None, target,
-              name=name),
+        Fault(
+            "power-loss", rng.between(500, session_us), at_us + rng.between(0, session_us // 4), None, target, name=name
+        ),
     ]
     if rng.chance(2, 3):
         faults.append(Fault("cut-roles", session_us * 2, at_us + session_us, None, hit_by(name), others="brokers"))
     dies_us = at_us + slow_us + rng.between(0, session_us)
-    faults.append(Fault(rng.choice(("kill", "isolate", "shutdown")), session_us * 2, dies_us, None,
-                        leader_of(partition)))
+    faults.append(
+        Fault(rng.choice(("kill", "isolate", "shutdown")), session_us * 2, dies_us, None, leader_of(partition))
+    )
     return faults
 
 
@@ -109,8 +117,16 @@ def late_requests(rng: RandomSource, timing: FaultTiming, partition: str, at_us:
     faults.append(_broker_fault(rng, timing, partition, at_us))
     second = rng.choice((ACTIVE, hit_by(name)))
     kind = rng.choice(("power-loss", "expire-session", "pause", "cut-roles"))
-    faults.append(Fault(kind, rng.between(500, session_us * 2), at_us + rng.between(0, session_us), None, second,
-                        others=timing.quorum))
+    faults.append(
+        Fault(
+            kind,
+            rng.between(500, session_us * 2),
+            at_us + rng.between(0, session_us),
+            None,
+            second,
+            others=timing.quorum,
+        )
+    )
     return faults
 
 
@@ -134,16 +150,30 @@ def deleted_controller(rng: RandomSource, timing: FaultTiming, partition: str, a
     if rng.chance(1, 4):
         down_us = rng.between(500, session_us)
     later_us = rng.between(0, delay_us)
-    point = rng.choice((
-        "broker.registered", "broker.registered", "broker.registered", "broker.isr-proposed", "broker.isr-proposed",
-        "controller.alter-partition", "controller.appended"))
+    point = rng.choice(
+        (
+            "broker.registered",
+            "broker.registered",
+            "broker.registered",
+            "broker.isr-proposed",
+            "broker.isr-proposed",
+            "controller.alter-partition",
+            "controller.appended",
+        )
+    )
     moment = Trigger(point, rng.between(1, 2), at_us + 1_000, later_us)
     if point == "broker.registered":
         moment = Trigger(point, 1, at_us + 1_000, later_us, back)
     faults = [
         Fault("slow-controller", session_us * 4, at_us, None, ACTIVE, delay_us=delay_us, name=deposed),
-        Fault(rng.choice(("kill", "power-loss", "shutdown")), down_us, at_us + rng.between(0, delay_us), None,
-              {"role": "broker", "but": deposed}, name=back),
+        Fault(
+            rng.choice(("kill", "power-loss", "shutdown")),
+            down_us,
+            at_us + rng.between(0, delay_us),
+            None,
+            {"role": "broker", "but": deposed},
+            name=back,
+        ),
         Fault("delete-controller", 0, None, moment),
     ]
     if rng.chance(1, 3):
@@ -159,12 +189,12 @@ def delayed_deletion(rng: RandomSource, timing: FaultTiming, partition: str, at_
     session_us = timing.session_timeout_us
     begins, later = (
         Trigger("controller.topic-deletion", 1, at_us, delay_us)
-        for delay_us in (0, rng.between(session_us * 3 // 10, session_us)))
+        for delay_us in (0, rng.between(session_us * 3 // 10, session_us))
+    )
     unheard_us = session_us * 2 + rng.between(session_us // 5, session_us)
     return [
         Fault("link", unheard_us, None, begins, {"role": "standby-controller"}, other=HERE),
-        Fault("cut-roles", session_us * 5 // 2 + rng.between(0, session_us), None, later, HERE,
-              others=timing.quorum),
+        Fault("cut-roles", session_us * 5 // 2 + rng.between(0, session_us), None, later, HERE, others=timing.quorum),
     ]
 
 

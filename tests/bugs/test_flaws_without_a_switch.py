@@ -13,8 +13,11 @@ def test_a_topic_is_deleted_by_its_name() -> None:
     world.create_topic()
 
     def removals() -> int:
-        return sum(kind == "RemoveTopicRecord" for event in world.observed("metadata-applied")
-                   for _, kind, _ in event.value["records"])
+        return sum(
+            kind == "RemoveTopicRecord"
+            for event in world.observed("metadata-applied")
+            for _, kind, _ in event.value["records"]
+        )
 
     world.hand.request(1, "deletion", AdminRequest("delete-topic", {"name": "orders"}), SECOND, lambda _: None)
     while not removals():
@@ -41,9 +44,19 @@ def test_a_change_of_the_voters_is_sent_to_a_former_controller() -> None:
 
 
 def test_combined_nodes_block_each_other() -> None:
-    faults = [{"kind": "kill", "at_us": (2 + 3 * node) * SECOND, "duration_us": SECOND,
-               "target": {"role": "node", "id": node}} for node in (1, 2, 3)]
+    faults = [
+        {
+            "kind": "kill",
+            "at_us": (2 + 3 * node) * SECOND,
+            "duration_us": SECOND,
+            "target": {"role": "node", "id": node},
+        }
+        for node in (1, 2, 3)
+    ]
     times = {"broker.session.timeout.ms": "4000", "initial.broker.registration.timeout.ms": "6000"}
-    result = run(RunSpec(
-        seed=1, shape=Shape(combined=True), properties=times, duration_us=15 * SECOND, faults=faults, workload=[]))
+    result = run(
+        RunSpec(
+            seed=1, shape=Shape(combined=True), properties=times, duration_us=15 * SECOND, faults=faults, workload=[]
+        )
+    )
     assert "EventuallyUnfenced" in {violation.rule for each in result.results for violation in each.violations}

@@ -45,11 +45,16 @@ def replaced_instance(patches: tuple[type, ...]) -> bool:
     return is_accepted(broker, members[0], 1, "i1")
 
 
-@pytest.mark.parametrize(("bug_id", "accepted"), [
-    (None, ()), ("OFFSET-COMMIT-FENCING", (old_generation, removed_member, replaced_instance)),
-    ("OFFSET-COMMIT-FENCING-GENERATION", (old_generation,)),
-    ("OFFSET-COMMIT-FENCING-MEMBER", (old_generation, removed_member)),
-    ("OFFSET-COMMIT-FENCING-INSTANCE", (replaced_instance,))])
+@pytest.mark.parametrize(
+    ("bug_id", "accepted"),
+    [
+        (None, ()),
+        ("OFFSET-COMMIT-FENCING", (old_generation, removed_member, replaced_instance)),
+        ("OFFSET-COMMIT-FENCING-GENERATION", (old_generation,)),
+        ("OFFSET-COMMIT-FENCING-MEMBER", (old_generation, removed_member)),
+        ("OFFSET-COMMIT-FENCING-INSTANCE", (replaced_instance,)),
+    ],
+)
 def test_commits_of_zombies(bug_id: str | None, accepted: tuple[object, ...]) -> None:
     patches = PATCHES[bug_id] if bug_id else ()
     for script in (old_generation, removed_member, replaced_instance):

@@ -42,9 +42,13 @@ def test_a_late_deletion_hits_a_new_topic_of_that_name_with_the_bug_only(bugs: t
     assert ("orders-0" in live.broker(1).replica_manager.partitions) is is_there
 
 
-@pytest.mark.parametrize(("bugs", "broken"), [
-    ((), set()), (("LATE-CONTROL-REQUEST",), {"EpochFencing", "LeaderEpochMonotone"}),
-])
+@pytest.mark.parametrize(
+    ("bugs", "broken"),
+    [
+        ((), set()),
+        (("LATE-CONTROL-REQUEST",), {"EpochFencing", "LeaderEpochMonotone"}),
+    ],
+)
 def test_a_deleted_replica_is_started_again_only_with_the_bug(bugs: tuple[str, ...], broken: set[str]) -> None:
     result = run(example_spec("late-control-request", bugs))
     assert {violation.rule for one in result.results for violation in one.violations} == broken

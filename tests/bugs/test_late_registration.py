@@ -22,8 +22,14 @@ def run_schedule(*bugs: str) -> RunResult:
 
 def registrations(result: RunResult) -> list[Event]:
     """Return the registrations of broker 1 that were accepted after its pause."""
-    return [event for event in result.events if event.f == "broker-registration" and event.value["broker"] == 1
-            and event.error is None and event.time_us > PAUSED_US]
+    return [
+        event
+        for event in result.events
+        if event.f == "broker-registration"
+        and event.value["broker"] == 1
+        and event.error is None
+        and event.time_us > PAUSED_US
+    ]
 
 
 def test_without_the_guard_the_living_broker_is_refused_until_it_is_restarted() -> None:

@@ -11,7 +11,8 @@ BUG = ("ZK-MISSED-DELETION",)
 
 def create(live: LiveZkCluster, name: str, partitions: int = 1) -> None:
     response = live.administer(
-        "create-topic", live.controller_id, name=name, partitions=partitions, replication_factor=1, configs={})
+        "create-topic", live.controller_id, name=name, partitions=partitions, replication_factor=1, configs={}
+    )
     assert response.error is None
 
 
@@ -21,8 +22,11 @@ def missed_deletion(bugs: tuple[str, ...]) -> tuple[LiveZkCluster, int]:
     live.create_topic()
     create(live, "gone", partitions=2)
     live.run(SECOND)
-    away = next(broker for broker in live.others if not any(
-        name.startswith("gone") for name in live.broker(broker).replica_manager.partitions))
+    away = next(
+        broker
+        for broker in live.others
+        if not any(name.startswith("gone") for name in live.broker(broker).replica_manager.partitions)
+    )
     live.cluster.pause(away)
     live.run(4 * SECOND)
     assert live.administer("delete-topic", live.controller_id, name="gone").error is None

@@ -28,8 +28,9 @@ def test_every_bug_has_a_reproduction() -> None:
     assert sorted(path.stem for path in FOLDER.glob("*.json")) == sorted(all_bugs())
 
 
-@pytest.mark.parametrize("bug_id", [
-    pytest.param(bug_id, marks=[pytest.mark.soak] if bug_id in _LONG else []) for bug_id in all_bugs()])
+@pytest.mark.parametrize(
+    "bug_id", [pytest.param(bug_id, marks=[pytest.mark.soak] if bug_id in _LONG else []) for bug_id in all_bugs()]
+)
 def test_the_rule_breaks_with_the_bug_and_nothing_without(bug_id: str) -> None:
     reproduction = bug_reproduction(bug_id)
     assert all((reproduction.trigger, reproduction.versions, reproduction.fix))
@@ -56,8 +57,11 @@ def test_every_public_method_of_a_patch_overrides_a_method_of_the_model() -> Non
     """After a method of the model is renamed, its old override would silently switch nothing on."""
     patches = {base for bug in all_bugs().values() for patch in bug.patches for base in patch.__mro__ if is_patch(base)}
     stale = [
-        f"{patch.__name__}.{name}" for patch in patches for name in vars(patch)
-        if not name.startswith("_") and not any(name in vars(base) for base in patch.__mro__ if not is_patch(base))]
+        f"{patch.__name__}.{name}"
+        for patch in patches
+        for name in vars(patch)
+        if not name.startswith("_") and not any(name in vars(base) for base in patch.__mro__ if not is_patch(base))
+    ]
     assert patches
     assert stale == []
 
@@ -70,8 +74,14 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
 def test_bugs_show_prints_text_and_json(fencepost: Command) -> None:
     code, out, _ = fencepost("bugs", "show", "kafka-7128")
     assert code == 0
-    for words in ("KAFKA-7128", "2.1.0", "PartitionIsr.is_in_sync in model/broker/partition_isr.py",
-                  "OnlyInSyncReplicasJoin", "70c51633f2f", "bugs replay KAFKA-7128"):
+    for words in (
+        "KAFKA-7128",
+        "2.1.0",
+        "PartitionIsr.is_in_sync in model/broker/partition_isr.py",
+        "OnlyInSyncReplicasJoin",
+        "70c51633f2f",
+        "bugs replay KAFKA-7128",
+    ):
         assert words in out
     code, out, _ = fencepost("bugs", "show", "KAFKA-7128", "--json")
     data = json.loads(out)

@@ -192,5 +192,15 @@ def test_a_znode_of_an_earlier_session_makes_a_broker_active_without_an_election
 
 def test_every_bug_of_the_file_has_a_test_here():
     assert sorted(PATCHES) == [
-        "KAFKA-1096", "KAFKA-2729", "KAFKA-6082", "KAFKA-7165", "KAFKA-928", "KIP-380-A", "KIP-380-B",
-        "ZK-EMPTY-CONTROLLER", "ZK-LOST-ALTER-PARTITION", "ZK-LOST-NEW-PARTITION", "ZK-REASSIGNMENT-CHANGED"]
+        "KAFKA-1096",
+        "KAFKA-2729",
+        "KAFKA-6082",
+        "KAFKA-7165",
+        "KAFKA-928",
+        "KIP-380-A",
+        "KIP-380-B",
+        "ZK-EMPTY-CONTROLLER",
+        "ZK-LOST-ALTER-PARTITION",
+        "ZK-LOST-NEW-PARTITION",
+        "ZK-REASSIGNMENT-CHANGED",
+    ]

@@ -27,8 +27,11 @@ def test_the_page_lists_exactly_the_anomalies_that_can_be_reported() -> None:
     page = anomalies_page.render()
     for name, model in ANOMALY_MODELS.items():
         section = page.split(f"\n## {name}\n")[1].split("\n## ")[0]
-        variants = [base + variant for variant, bases in re.findall(r"^- `(-\w+)` variants: (.+)\.$", section, re.M)
-                    for base in bases.split(", ")]
+        variants = [
+            base + variant
+            for variant, bases in re.findall(r"^- `(-\w+)` variants: (.+)\.$", section, re.M)
+            for base in bases.split(", ")
+        ]
         assert sorted([*re.findall(r"\*\*(.+?)\*\*", section), *variants]) == sorted(model.kinds)
         assert sorted(re.findall(r"`--(?:option )?(\w+)`", section)) == sorted(model.options)
 
@@ -71,12 +74,17 @@ def test_every_command_of_the_how_to_names_a_model_and_its_options() -> None:
 JSON = st.recursive(
     st.none() | st.booleans() | st.integers(-2, 9) | st.sampled_from(["send", "poll", "append", "r", "w", "x", "7"]),
     lambda inner: st.lists(inner, max_size=4) | st.dictionaries(st.sampled_from(["x", "keys", "7"]), inner, max_size=2),
-    max_leaves=12)
+    max_leaves=12,
+)
 
 
 @settings(max_examples=examples(400), deadline=None)
-@given(st.sampled_from(["kafka", "list-append", "rw-register"]), st.sampled_from(["send", "poll", "txn", "assign"]),
-       st.lists(st.tuples(st.sampled_from(["ok", "info", "fail"]), JSON, JSON), max_size=3), JSON)
+@given(
+    st.sampled_from(["kafka", "list-append", "rw-register"]),
+    st.sampled_from(["send", "poll", "txn", "assign"]),
+    st.lists(st.tuples(st.sampled_from(["ok", "info", "fail"]), JSON, JSON), max_size=3),
+    JSON,
+)
 def test_whatever_a_history_holds_it_is_checked_or_rejected(
     model: str, f: str, values: list[tuple[str, Any, Any]], extra: Any
 ) -> None:
@@ -93,10 +101,15 @@ class TestOptions:
     def test_names_and_yes_or_no(self) -> None:
         given = ["consistency-models=serializable, PL-2", "linearizable_keys", "wfr_keys=no"]
         assert ANOMALY_MODELS["rw-register"].read_options(given) == {
-            "consistency_models": ("serializable", "PL-2"), "linearizable_keys": True, "wfr_keys": False}
+            "consistency_models": ("serializable", "PL-2"),
+            "linearizable_keys": True,
+            "wfr_keys": False,
+        }
 
-    @pytest.mark.parametrize(("text", "words"), [
-        ("speed=9", "must be one of consistency_models"), ("wfr_keys=maybe", "must be wfr_keys=yes")])
+    @pytest.mark.parametrize(
+        ("text", "words"),
+        [("speed=9", "must be one of consistency_models"), ("wfr_keys=maybe", "must be wfr_keys=yes")],
+    )
     def test_others_are_refused(self, text: str, words: str) -> None:
         with pytest.raises(InputError, match=words):
             ANOMALY_MODELS["rw-register"].read_options([text])
@@ -132,9 +145,14 @@ class TestCommandLine:
         assert (code, data["violations"], data["weakest_impossible"]) == (0, [], ["repeatable-read"])
         assert [anomaly["kind"] for anomaly in data["allowed"]] == ["G2-item"]
 
-    @pytest.mark.parametrize(("model", "option", "words"), [
-        ("list-append", "consistency_models=eventual", "'eventual' is not a known consistency model"),
-        ("kafka", "final_polls=never", "must be final_polls=yes"), ("register", "speed=9", "has no options")])
+    @pytest.mark.parametrize(
+        ("model", "option", "words"),
+        [
+            ("list-append", "consistency_models=eventual", "'eventual' is not a known consistency model"),
+            ("kafka", "final_polls=never", "must be final_polls=yes"),
+            ("register", "speed=9", "has no options"),
+        ],
+    )
     def test_bad_options_get_one_line(
         self, fencepost: Command, write_skew: Path, model: str, option: str, words: str
     ) -> None:
@@ -154,7 +172,8 @@ class TestCommandLine:
             {"process": 0, "type": "invoke", "f": "send", "value": [["send", 7, 1], ["send", 7, 2]]},
             {"process": 0, "type": "ok", "f": "send", "value": [["send", 7, [0, 1]], ["send", 7, [1, 2]]]},
             {"process": 1, "type": "invoke", "f": "poll", "value": [["poll"]]},
-            {"process": 1, "type": "ok", "f": "poll", "value": [["poll", {"7": [[1, 2]]}]]}]
+            {"process": 1, "type": "ok", "f": "poll", "value": [["poll", {"7": [[1, 2]]}]]},
+        ]
         path.write_text("".join(json.dumps(line) + "\n" for line in lines))
         code, out, _ = fencepost("check", path, "--model", "kafka", "--json")
         assert (code, json.loads(out)["counts"]) == (1, {"lost-write": 1, "unseen": 1})

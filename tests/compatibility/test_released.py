@@ -63,7 +63,9 @@ def test_a_schedule_opens(command: Command) -> None:
 def test_a_soak_log_can_be_resumed() -> None:
     ledger = soaks.read_ledger(FORMAT_1 / "soak.jsonl")
     assert [(batch.mode, batch.first, batch.seeds) for batch in ledger.batches] == [
-        ("kraft", 100_000, 1), ("zk", 100_000, 1)]
+        ("kraft", 100_000, 1),
+        ("zk", 100_000, 1),
+    ]
     assert (soaks.next_seed(ledger, "kraft"), ledger.torn) == (100_001, None)
 
 
@@ -80,4 +82,6 @@ def test_nothing_that_was_released_is_missing() -> None:
 def test_a_missing_name_is_reported() -> None:
     released = {"commands": {"fencepost run": ["--seed", "--old"], "fencepost old": ["--json"]}}
     assert missing(released, {"commands": {"fencepost run": ["--seed", "--new"]}}) == [
-        "commands: fencepost run: --old", "commands: fencepost old"]
+        "commands: fencepost run: --old",
+        "commands: fencepost old",
+    ]

@@ -26,8 +26,7 @@ from steps.controller import Answer, Elect, Reassign, SetConfig, Step
 from fencepost.model.bugs.catalogue import all_bugs
 
 #: Only steps fence brokers or remove them from an ISR.
-PATIENT = replace(
-    CONFIG, broker_session_timeout_us=90_000_000, replica_lag_time_max_us=3_600_000_000)
+PATIENT = replace(CONFIG, broker_session_timeout_us=90_000_000, replica_lag_time_max_us=3_600_000_000)
 
 
 @pytest.fixture(scope="module", params=newest_and_oldest())
@@ -54,7 +53,7 @@ def difference(real: RealBroker, model: ModelBroker, steps: tuple[Step | DataSte
             status = model.status()
             found = real.status(status)
             if found != status:
-                return (f"{step}: high watermark and log end\n  Kafka     {found}\n  the model {status}")
+                return f"{step}: high watermark and log end\n  Kafka     {found}\n  the model {status}"
     return None
 
 
@@ -101,27 +100,41 @@ _ALL_BUT_3 = (Produce(2), Fetch(0, 2), Fetch(0, 3), Produce(1), Fetch(0, 2))
 FACTS: dict[str, tuple[tuple[Step | DataStep, ...], Any]] = {
     "two replicas are enough for a minimum of three": (
         (SetConfig("orders", "min.insync.replicas", "3"), Reassign("orders", (1, 2)), Produce(1, -1), Fetch(0, 2)),
-        (1, 1)),
+        (1, 1),
+    ),
     "a leader that led already knows its followers": (
-        (*_ALL_BUT_3, Reassign("orders", (1, 2)), Describe("orders")), (3, 3)),
+        (*_ALL_BUT_3, Reassign("orders", (1, 2)), Describe("orders")),
+        (3, 3),
+    ),
     "a new leader does not": ((*_ALL_BUT_3, *LEADER_ROUND_TRIP, Describe("orders")), (2, 3)),
     "an epoch after the latest is undefined": ((Produce(2), EpochEnd(1)), (("leader epoch", -1), ("end offset", -1))),
     "and no fetch may name it": ((Produce(2), Fetch(0, 2, last_epoch=1)), "OFFSET_OUT_OF_RANGE"),
     "an epoch before the first ends where that begins": (
-        (*LEADER_ROUND_TRIP, Produce(2), EpochEnd(-2)), (("leader epoch", 0), ("end offset", 0))),
+        (*LEADER_ROUND_TRIP, Produce(2), EpochEnd(-2)),
+        (("leader epoch", 0), ("end offset", 0)),
+    ),
     "the epoch is looked at before the role": ((*_TAKEN_OVER, Fetch(leader_epoch=-1)), "FENCED_LEADER_EPOCH"),
     "and the role if that is right": ((*_TAKEN_OVER, Fetch()), "NOT_LEADER_OR_FOLLOWER"),
     "an unknown producer may begin with any sequence": (
-        (NewProducer("p"), Produce(4, 1, "p", 0, 7)), (("base offset", 0),)),
+        (NewProducer("p"), Produce(4, 1, "p", 0, 7)),
+        (("base offset", 0),),
+    ),
     "a duplicate gets its original offset": (
-        (NewProducer("p"), Produce(4, 1, "p"), Produce(4, 1, "p", 0, -4)), (("base offset", 0),)),
+        (NewProducer("p"), Produce(4, 1, "p"), Produce(4, 1, "p", 0, -4)),
+        (("base offset", 0),),
+    ),
     "a batch of an older producer epoch is not a duplicate": (
         (NewProducer("p"), Produce(4, 1, "p"), Produce(4, 1, "p", 1, None), Produce(4, 1, "p", 0, None)),
-        "INVALID_PRODUCER_EPOCH"),
+        "INVALID_PRODUCER_EPOCH",
+    ),
     "the earliest offset has its own epoch": (
-        (Produce(2), *LEADER_ROUND_TRIP, ListOffsets(-2)), (("offset", 0), ("leader epoch", 0))),
+        (Produce(2), *LEADER_ROUND_TRIP, ListOffsets(-2)),
+        (("offset", 0), ("leader epoch", 0)),
+    ),
     "the latest offset of a leader that has not caught up": (
-        (Produce(2), *LEADER_ROUND_TRIP, ListOffsets(-1)), "OFFSET_NOT_AVAILABLE"),
+        (Produce(2), *LEADER_ROUND_TRIP, ListOffsets(-1)),
+        "OFFSET_NOT_AVAILABLE",
+    ),
 }
 
 

@@ -23,8 +23,13 @@ from fencepost.harness.real.kafka.observation.metadata_records import MetadataSc
 from fencepost.model.configuration.shape import Shape
 
 _PROPERTIES = {
-    "min.insync.replicas": "1", "log.cleaner.enable": "true", "log.cleaner.backoff.ms": "200", "log.roll.ms": "1",
-    "log.cleaner.dedupe.buffer.size": "2097152", "log.initial.task.delay.ms": "0"}
+    "min.insync.replicas": "1",
+    "log.cleaner.enable": "true",
+    "log.cleaner.backoff.ms": "200",
+    "log.roll.ms": "1",
+    "log.cleaner.dedupe.buffer.size": "2097152",
+    "log.initial.task.delay.ms": "0",
+}
 #: Each topic is named after its cleanup.policy.
 _TOPICS = ("compact", "delete")
 

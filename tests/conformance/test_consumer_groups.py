@@ -23,10 +23,16 @@ pytestmark = pytest.mark.conformance
 
 #: Like the real side's: no session expires, and each heartbeat computes the target by ranges.
 PATIENT = replace(
-    CONFIG, broker_session_timeout_us=90_000_000, offsets_topic_num_partitions=1, offsets_topic_replication_factor=1,
-    group_initial_rebalance_delay_us=0, group_max_session_timeout_us=600_000_000,
-    group_consumer_session_timeout_us=600_000_000, group_consumer_assignment_interval_us=0,
-    group_consumer_assignors="range,uniform")
+    CONFIG,
+    broker_session_timeout_us=90_000_000,
+    offsets_topic_num_partitions=1,
+    offsets_topic_replication_factor=1,
+    group_initial_rebalance_delay_us=0,
+    group_max_session_timeout_us=600_000_000,
+    group_consumer_session_timeout_us=600_000_000,
+    group_consumer_assignment_interval_us=0,
+    group_consumer_assignors="range,uniform",
+)
 #: The flaws that the newest release has.
 AS_KAFKA = (*all_bugs()["STATIC-SELF-FENCE"].patches, *all_bugs()["UPGRADE-KEEPS-ASSIGNMENT"].patches)
 _GROUPS = count()
@@ -62,7 +68,8 @@ def test_the_model_answers_as_kafka_does(real: RealConsumerGroups, steps: tuple[
     assert found is None, found
 
 
-@pytest.mark.parametrize(("bug", "name"), [
-    ("KAFKA-19233", "a late join confirms a revocation"), ("KAFKA-19546", "one with other topics")])
+@pytest.mark.parametrize(
+    ("bug", "name"), [("KAFKA-19233", "a late join confirms a revocation"), ("KAFKA-19546", "one with other topics")]
+)
 def test_a_bug_is_noticed(real: RealConsumerGroups, bug: str, name: str) -> None:
     assert difference(real, NAMED[name], (*AS_KAFKA, *all_bugs()[bug].patches)) is not None

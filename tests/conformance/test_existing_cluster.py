@@ -44,8 +44,10 @@ _FOREIGN = "payroll-of-others"
 _TOPIC_RIGHTS = ("CREATE", "WRITE", "READ", "DESCRIBE_CONFIGS", "DELETE")
 #: User -> rights on topics and on groups. `prefixed` has the minimum that the manual names.
 _RIGHTS = {
-    "prefixed": (_TOPIC_RIGHTS, ("READ", "DELETE")), "nodelete": (_TOPIC_RIGHTS[:-1], ("READ",)),
-    "groupless": (("ALL",), ())}
+    "prefixed": (_TOPIC_RIGHTS, ("READ", "DELETE")),
+    "nodelete": (_TOPIC_RIGHTS[:-1], ("READ",)),
+    "groupless": (("ALL",), ()),
+}
 
 
 @pytest.fixture(scope="module")
@@ -59,27 +61,58 @@ def kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SecuredNode]:
 def admin(kafka: SecuredNode) -> Iterator[KafkaAdminClient]:
     with closing(KafkaAdminClient(bootstrap_servers=kafka.plain, bootstrap_timeout_ms=_PATIENCE_S * 1_000)) as client:
         client.create_topics({_FOREIGN: {"num_partitions": 1, "replication_factor": 1}})
-        assert not client.create_acls([
-            ACL(f"User:{user}", "*", ACLOperation[right], ACLPermissionType.ALLOW,
-                ResourcePattern(kind, "fencepost-", ACLResourcePatternType.PREFIXED))
-            for user, rights in _RIGHTS.items()
-            for kind, own in zip((ResourceType.TOPIC, ResourceType.GROUP), rights, strict=True) for right in own
-        ])["failed"]
+        assert not client.create_acls(
+            [
+                ACL(
+                    f"User:{user}",
+                    "*",
+                    ACLOperation[right],
+                    ACLPermissionType.ALLOW,
+                    ResourcePattern(kind, "fencepost-", ACLResourcePatternType.PREFIXED),
+                )
+                for user, rights in _RIGHTS.items()
+                for kind, own in zip((ResourceType.TOPIC, ResourceType.GROUP), rights, strict=True)
+                for right in own
+            ]
+        )["failed"]
         yield client
 
 
 def _login(user: str, password: str = PASSWORD, mechanism: str = "PLAIN") -> str:
-    return (f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\n"
-            f"sasl.jaas.config={MODULE} username='{user}' password='{password}';\n")
+    return (
+        f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\n"
+        f"sasl.jaas.config={MODULE} username='{user}' password='{password}';\n"
+    )
 
 
 @contextmanager
 def _started(folder: Path, kafka: SecuredNode, user: str, *arguments: str) -> Iterator[subprocess.Popen[str]]:
     (folder / "client.properties").write_text(_login(user))
-    command = [sys.executable, "-m", "fencepost", "real", "kafka", "--bootstrap-server", kafka.sasl, "--command-config",
-               "client.properties", "--clients", "3", "--rate", "30", "--json", *arguments]
-    with subprocess.Popen(command, cwd=folder, text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env={
-            **os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}) as process:
+    command = [
+        sys.executable,
+        "-m",
+        "fencepost",
+        "real",
+        "kafka",
+        "--bootstrap-server",
+        kafka.sasl,
+        "--command-config",
+        "client.properties",
+        "--clients",
+        "3",
+        "--rate",
+        "30",
+        "--json",
+        *arguments,
+    ]
+    with subprocess.Popen(
+        command,
+        cwd=folder,
+        text=True,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
+    ) as process:
         try:
             yield process
         finally:
@@ -99,11 +132,20 @@ def _run(folder: Path, kafka: SecuredNode, user: str, code: int, *arguments: str
 
 def _names(admin: KafkaAdminClient) -> list[str]:
     """Return the names of the topics, groups and ACLs that runs have left."""
-    acls, _ = admin.describe_acls(ACLFilter(
-        None, None, ACLOperation.ANY, ACLPermissionType.ANY,
-        ResourcePatternFilter(ResourceType.ANY, None, ACLResourcePatternType.LITERAL)))
-    names = [*admin.list_topics(), *(group["group_id"] for group in admin.list_groups()),
-             *(acl.resource_pattern.resource_name for acl in acls)]
+    acls, _ = admin.describe_acls(
+        ACLFilter(
+            None,
+            None,
+            ACLOperation.ANY,
+            ACLPermissionType.ANY,
+            ResourcePatternFilter(ResourceType.ANY, None, ACLResourcePatternType.LITERAL),
+        )
+    )
+    names = [
+        *admin.list_topics(),
+        *(group["group_id"] for group in admin.list_groups()),
+        *(acl.resource_pattern.resource_name for acl in acls),
+    ]
     return sorted(name for name in names if name.startswith("fencepost-"))
 
 
@@ -134,10 +176,22 @@ def test_transactions_and_the_consumer_protocol_work_over_tls(
 ) -> None:
     (tmp_path / "tls.properties").write_text(
         f"security.protocol=SSL\nssl.truststore.location={kafka.stores}/trust.jks\n"
-        f"ssl.keystore.password={PASSWORD}\nssl.keystore.location={kafka.stores}/store.p12\n")
+        f"ssl.keystore.password={PASSWORD}\nssl.keystore.location={kafka.stores}/store.p12\n"
+    )
     report, _ = _run(
-        tmp_path, kafka, "admin", 0, "--bootstrap-server", kafka.tls, "--command-config", "tls.properties",
-        "--workload", "transactions", "--consumer-property", "group.protocol=consumer")
+        tmp_path,
+        kafka,
+        "admin",
+        0,
+        "--bootstrap-server",
+        kafka.tls,
+        "--command-config",
+        "tls.properties",
+        "--workload",
+        "transactions",
+        "--consumer-property",
+        "group.protocol=consumer",
+    )
     assert (report["left_behind"], _names(admin)) == ([], [])
     assert "txn ok" in report["coverage"]["operations"]
 
@@ -153,9 +207,17 @@ def test_nothing_stays_after_an_interruption(
     kafka: SecuredNode, admin: KafkaAdminClient, tmp_path: Path, how: signal.Signals
 ) -> None:
     (tmp_path / "schedule.json").write_text('[{"kind": "pause", "at": "10s", "duration": "9m", "target": "node 1"}]')
-    with _started(tmp_path, kafka, "admin", "--schedule", "schedule.json",
-                  "--pause", f"kill -STOP {kafka.pid}; touch paused-{{node}}",
-                  "--resume", f"kill -CONT {kafka.pid}; rm paused-{{node}}") as process:
+    with _started(
+        tmp_path,
+        kafka,
+        "admin",
+        "--schedule",
+        "schedule.json",
+        "--pause",
+        f"kill -STOP {kafka.pid}; touch paused-{{node}}",
+        "--resume",
+        f"kill -CONT {kafka.pid}; rm paused-{{node}}",
+    ) as process:
         try:
             _until((tmp_path / "paused-1").exists, process)
             process.send_signal(how)
@@ -226,8 +288,10 @@ def test_javas_stores_are_read_and_the_version_of_tls_is_obeyed(
     kafka: SecuredNode, keystore: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level("CRITICAL", "kafka")  # a captured record would keep the socket of the failed handshake
-    properties = (f"security.protocol=SSL\nssl.truststore.location={kafka.stores}/trust.jks\n"
-                  f"ssl.keystore.password={PASSWORD}\nssl.keystore.location={kafka.stores}/{keystore}\n")
+    properties = (
+        f"security.protocol=SSL\nssl.truststore.location={kafka.stores}/trust.jks\n"
+        f"ssl.keystore.password={PASSWORD}\nssl.keystore.location={kafka.stores}/{keystore}\n"
+    )
     with closing(connect(_connector(kafka.tls, properties))) as client:
         assert _FOREIGN in client.list_topics()
     with pytest.raises(InputError, match="the TLS handshake failed"):

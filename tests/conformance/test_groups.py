@@ -22,8 +22,12 @@ from fencepost.model.bugs.catalogue import all_bugs
 
 #: No session or rebalance times out.
 PATIENT = replace(
-    CONFIG, broker_session_timeout_us=90_000_000, offsets_topic_num_partitions=1, offsets_topic_replication_factor=1,
-    group_initial_rebalance_delay_us=0)
+    CONFIG,
+    broker_session_timeout_us=90_000_000,
+    offsets_topic_num_partitions=1,
+    offsets_topic_replication_factor=1,
+    group_initial_rebalance_delay_us=0,
+)
 
 
 @pytest.fixture(scope="module", params=newest_and_oldest())
@@ -62,8 +66,10 @@ def _are_free_to_choose(leader: str, answers: tuple[GroupAnswer, ...]) -> bool:
 
 
 def _but_for_the_leader(answers: tuple[GroupAnswer, ...]) -> list[tuple[object, ...]]:
-    return [(answer.number, answer.error, [fact for fact in answer.facts if fact[0] not in ("leader", "members")])
-            for answer in answers]
+    return [
+        (answer.number, answer.error, [fact for fact in answer.facts if fact[0] not in ("leader", "members")])
+        for answer in answers
+    ]
 
 
 @pytest.mark.conformance
@@ -99,7 +105,10 @@ FACTS: dict[str, tuple[tuple[GroupStep, ...], str | None, tuple[tuple[str, objec
     "but not if there are members": ((Join("a"), Sync("a"), Commit("a", NO_ID, NONE)), "UNKNOWN_MEMBER_ID", ()),
     "the last generation may commit while members join": ((*ALONE, Join("b"), Commit("a")), None, ()),
     "commits are refused before the assignment": (
-        (*ALONE, Join("b"), Join("a", OWN), Commit("a")), "REBALANCE_IN_PROGRESS", ()),
+        (*ALONE, Join("b"), Join("a", OWN), Commit("a")),
+        "REBALANCE_IN_PROGRESS",
+        (),
+    ),
     "an unknown offset is no error": ((FetchOffset(),), None, (("offset", -1),)),
 }
 

@@ -93,14 +93,21 @@ def kafka() -> Iterator[Cluster]:
             settings, data = processes.folder / f"{broker}.properties", processes.folder / f"data-{broker}"
             format_storage(VERSION, broker, data)
             both = f"DIRECT://127.0.0.1:{direct[broker]},PROXIED://127.0.0.1:"
-            write_properties(settings, {
-                "node.id": str(broker), "log.dirs": str(data),
-                "process.roles": "broker" + ",controller" * (broker == 1),
-                "controller.quorum.voters": f"1@127.0.0.1:{controller}", "controller.listener.names": "CONTROLLER",
-                "listeners": f"{both}{proxied[broker]}" + f",CONTROLLER://127.0.0.1:{controller}" * (broker == 1),
-                "advertised.listeners": f"{both}{gates[broker].port}", "inter.broker.listener.name": "DIRECT",
-                "listener.security.protocol.map": "DIRECT:PLAINTEXT,PROXIED:PLAINTEXT,CONTROLLER:PLAINTEXT",
-                "initial.broker.registration.timeout.ms": "180000"})
+            write_properties(
+                settings,
+                {
+                    "node.id": str(broker),
+                    "log.dirs": str(data),
+                    "process.roles": "broker" + ",controller" * (broker == 1),
+                    "controller.quorum.voters": f"1@127.0.0.1:{controller}",
+                    "controller.listener.names": "CONTROLLER",
+                    "listeners": f"{both}{proxied[broker]}" + f",CONTROLLER://127.0.0.1:{controller}" * (broker == 1),
+                    "advertised.listeners": f"{both}{gates[broker].port}",
+                    "inter.broker.listener.name": "DIRECT",
+                    "listener.security.protocol.map": "DIRECT:PLAINTEXT,PROXIED:PLAINTEXT,CONTROLLER:PLAINTEXT",
+                    "initial.broker.registration.timeout.ms": "180000",
+                },
+            )
             processes.start(str(broker), java(VERSION, "kafka.Kafka", str(settings)))
         for broker in BROKERS:
             processes.await_listener(str(broker), direct[broker])
@@ -116,10 +123,16 @@ def wait(words: str, condition: Callable[[], object]) -> None:
 
 def values_of(kafka: Cluster, topic: str) -> list[bytes]:
     """Return the records of partition 0."""
-    with closing(Consumer({
-        "bootstrap.servers": kafka.direct, "group.id": "unused", "enable.auto.commit": False,
-        "enable.partition.eof": True,
-    })) as consumer:
+    with closing(
+        Consumer(
+            {
+                "bootstrap.servers": kafka.direct,
+                "group.id": "unused",
+                "enable.auto.commit": False,
+                "enable.partition.eof": True,
+            }
+        )
+    ) as consumer:
         consumer.assign([TopicPartition(topic, 0, 0)])
         values = []
         while not (record := consumer.poll(START_S)).error():
@@ -131,10 +144,13 @@ def values_of(kafka: Cluster, topic: str) -> list[bytes]:
 def test_a_new_epoch_for_one_partition_duplicates_a_record_of_another(kafka: Cluster, topic: str, copies: int) -> None:
     admin, gates = AdminClient({"bootstrap.servers": kafka.direct}), kafka.gates
     wait("all brokers are unfenced", lambda: len(admin.list_topics(timeout=START_S).brokers) == len(BROKERS))
-    admin.create_topics([NewTopic(topic, 2, replica_assignment=[[1, 2, 3], [2, 1, 3]], config={
-        "min.insync.replicas": "3"})], operation_timeout=60)[topic].result()
-    producer = Producer({"bootstrap.servers": f"127.0.0.1:{gates[1].port}", "enable.idempotence": True,
-                         "socket.timeout.ms": 300_000})
+    admin.create_topics(
+        [NewTopic(topic, 2, replica_assignment=[[1, 2, 3], [2, 1, 3]], config={"min.insync.replicas": "3"})],
+        operation_timeout=60,
+    )[topic].result()
+    producer = Producer(
+        {"bootstrap.servers": f"127.0.0.1:{gates[1].port}", "enable.idempotence": True, "socket.timeout.ms": 300_000}
+    )
 
     def send_unanswered(partition: int, value: bytes) -> None:
         gate = gates[partition + 1]
@@ -144,8 +160,10 @@ def test_a_new_epoch_for_one_partition_duplicates_a_record_of_another(kafka: Clu
         wait(f"the leader has answered {value!r}", lambda: gate.answered > before)
 
     def wait_for_isr(size: int) -> None:
-        wait(f"the ISR has {size} members",
-             lambda: len(admin.list_topics(topic, START_S).topics[topic].partitions[1].isrs) == size)
+        wait(
+            f"the ISR has {size} members",
+            lambda: len(admin.list_topics(topic, START_S).topics[topic].partitions[1].isrs) == size,
+        )
         time.sleep(3)  # the leader may learn it later than the broker that was asked
 
     for partition in (0, 1):

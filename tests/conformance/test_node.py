@@ -54,8 +54,9 @@ def _command_lines() -> list[list[str]]:
 
 
 @pytest.mark.skipif(not Path("/proc/self/cmdline").exists(), reason="there is no /proc to look for processes in")
-@pytest.mark.parametrize(("when", "how"), [
-    ("it answers", signal.SIGINT), ("it answers", signal.SIGKILL), ("it starts", signal.SIGTERM)])
+@pytest.mark.parametrize(
+    ("when", "how"), [("it answers", signal.SIGINT), ("it answers", signal.SIGKILL), ("it starts", signal.SIGTERM)]
+)
 def test_nothing_is_left_behind(tmp_path: Path, when: str, how: signal.Signals) -> None:
     programs, cache, temporary = (tmp_path / name for name in ("bin", "cache", "temporary"))
     for folder in (programs, cache / "fencepost" / "kafka-0", temporary):
@@ -69,9 +70,16 @@ def test_nothing_is_left_behind(tmp_path: Path, when: str, how: signal.Signals) 
         return any(str(programs / "java") in words[:2] and "kafka.Kafka" in words for words in _command_lines())
 
     test = subprocess.Popen(
-        [sys.executable, "-c", _TEST, when], stdout=subprocess.PIPE, env={
-            **os.environ, "TMPDIR": str(temporary), "XDG_CACHE_HOME": str(cache),
-            "PATH": os.pathsep.join((str(programs), os.environ["PATH"])), "PYTHONPATH": os.pathsep.join(sys.path)})
+        [sys.executable, "-c", _TEST, when],
+        stdout=subprocess.PIPE,
+        env={
+            **os.environ,
+            "TMPDIR": str(temporary),
+            "XDG_CACHE_HOME": str(cache),
+            "PATH": os.pathsep.join((str(programs), os.environ["PATH"])),
+            "PYTHONPATH": os.pathsep.join(sys.path),
+        },
+    )
     with test:
         assert test.stdout is not None
         if when == "it answers":

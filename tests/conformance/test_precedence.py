@@ -41,16 +41,39 @@ _ELECTIONS = "unclean.leader.election.interval.ms"
 #: Longer than any wait of this test.
 _LONG_MS = "900000"
 _CONTROLLER = {
-    REPLICATION: "2", _PARTITIONS: "3", MIN_ISR: "1", UNCLEAN: "true", _MESSAGES: "11", _MS: "1100",
-    OFFSETS_REPLICATION: "1", TRANSACTIONS_REPLICATION: "1", TRANSACTIONS_MIN_ISR: "1", _LAG: _LONG_MS,
-    _SESSION: "20000", _ELECTIONS: "1000"}
+    REPLICATION: "2",
+    _PARTITIONS: "3",
+    MIN_ISR: "1",
+    UNCLEAN: "true",
+    _MESSAGES: "11",
+    _MS: "1100",
+    OFFSETS_REPLICATION: "1",
+    TRANSACTIONS_REPLICATION: "1",
+    TRANSACTIONS_MIN_ISR: "1",
+    _LAG: _LONG_MS,
+    _SESSION: "20000",
+    _ELECTIONS: "1000",
+}
 _BROKERS = {
-    MIN_ISR: "2", UNCLEAN: "false", _MESSAGES: "22", _MS: "2200", OFFSETS_REPLICATION: "2",
-    TRANSACTIONS_REPLICATION: "2", TRANSACTIONS_MIN_ISR: "2", _LAG: "3000", _SESSION: _LONG_MS, _ELECTIONS: _LONG_MS}
+    MIN_ISR: "2",
+    UNCLEAN: "false",
+    _MESSAGES: "22",
+    _MS: "2200",
+    OFFSETS_REPLICATION: "2",
+    TRANSACTIONS_REPLICATION: "2",
+    TRANSACTIONS_MIN_ISR: "2",
+    _LAG: "3000",
+    _SESSION: _LONG_MS,
+    _ELECTIONS: _LONG_MS,
+}
 #: Broker 1 has its own defaults for new topics. Broker 2 has none, and Kafka's are 1 and 1.
 _FIRST_BROKER = {REPLICATION: "1", _PARTITIONS: "2"}
-_SMALL = {"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
-          "log.cleaner.dedupe.buffer.size": "2097152", "auto.leader.rebalance.enable": "false"}
+_SMALL = {
+    "offsets.topic.num.partitions": "1",
+    "transaction.state.log.num.partitions": "1",
+    "log.cleaner.dedupe.buffer.size": "2097152",
+    "auto.leader.rebalance.enable": "false",
+}
 _TOPIC, _BROKER, _SET, _DELETE = 2, 4, 0, 1
 #: NOT_ENOUGH_REPLICAS. A leader that learns of the smaller ISR after the append answers with one of the other two.
 _BELOW_THE_MINIMUM = (19, 20, 7)
@@ -77,7 +100,8 @@ class _Cluster:
         """Send all further requests to this broker."""
         self.broker = broker
         self.client = KafkaAdminClient(
-            bootstrap_servers=f"127.0.0.1:{self.ports[broker]}", bootstrap_timeout_ms=120_000)
+            bootstrap_servers=f"127.0.0.1:{self.ports[broker]}", bootstrap_timeout_ms=120_000
+        )
 
     def ask(self, request: Any) -> Any:
         return send(self.client, request, self.broker)
@@ -93,9 +117,16 @@ class _Cluster:
         return {broker.node_id for broker in self.ask(MetadataRequest(topics=[])).brokers}
 
     def partitions(self, topic: str, creates: bool = False) -> list[Any]:
-        return list(self.ask(MetadataRequest(
-            topics=[MetadataRequest.MetadataRequestTopic(name=topic)], allow_auto_topic_creation=creates,
-        )).topics[0].partitions)
+        return list(
+            self.ask(
+                MetadataRequest(
+                    topics=[MetadataRequest.MetadataRequestTopic(name=topic)],
+                    allow_auto_topic_creation=creates,
+                )
+            )
+            .topics[0]
+            .partitions
+        )
 
     def size(self, topic: str, creates: bool = False) -> dict[str, str]:
         partitions = _until(lambda: self.partitions(topic, creates), f"{topic} exists")
@@ -103,10 +134,20 @@ class _Cluster:
 
     def create(self, topic: str, replicas: list[int], configs: dict[str, str]) -> None:
         new = CreateTopicsRequest.CreatableTopic
-        request = CreateTopicsRequest(timeout_ms=60_000, topics=[new(
-            name=topic, num_partitions=-1, replication_factor=-1,
-            assignments=[new.CreatableReplicaAssignment(partition_index=0, broker_ids=replicas)] if replicas else [],
-            configs=[new.CreatableTopicConfig(name=name, value=value) for name, value in configs.items()])])
+        request = CreateTopicsRequest(
+            timeout_ms=60_000,
+            topics=[
+                new(
+                    name=topic,
+                    num_partitions=-1,
+                    replication_factor=-1,
+                    assignments=[new.CreatableReplicaAssignment(partition_index=0, broker_ids=replicas)]
+                    if replicas
+                    else [],
+                    configs=[new.CreatableTopicConfig(name=name, value=value) for name, value in configs.items()],
+                )
+            ],
+        )
         assert self.ask(request).topics[0].error_code == 0
         self.size(topic)
 
@@ -118,8 +159,11 @@ class _Cluster:
     def set_default(self, name: str, value: str | None) -> None:
         resource = IncrementalAlterConfigsRequest.AlterConfigsResource
         change = resource.AlterableConfig(name=name, config_operation=_SET if value else _DELETE, value=value)
-        response = self.ask(IncrementalAlterConfigsRequest(
-            resources=[resource(resource_type=_BROKER, resource_name="", configs=[change])], validate_only=False))
+        response = self.ask(
+            IncrementalAlterConfigsRequest(
+                resources=[resource(resource_type=_BROKER, resource_name="", configs=[change])], validate_only=False
+            )
+        )
         assert response.responses[0].error_code == 0, response
 
     def refuses_writes(self, topic: str) -> bool:
@@ -127,8 +171,14 @@ class _Cluster:
         builder.append(0, None, b"record")
         builder.close()
         data = ProduceRequest.TopicProduceData
-        request = ProduceRequest(acks=-1, timeout_ms=15_000, max_version=9, topic_data=[data(
-            name=topic, partition_data=[data.PartitionProduceData(index=0, records=bytes(builder.buffer()))])])
+        request = ProduceRequest(
+            acks=-1,
+            timeout_ms=15_000,
+            max_version=9,
+            topic_data=[
+                data(name=topic, partition_data=[data.PartitionProduceData(index=0, records=bytes(builder.buffer()))])
+            ],
+        )
         code = self.ask(request).responses[0].partition_responses[0].error_code
         assert code in (0, *_BELOW_THE_MINIMUM)
         return bool(code)
@@ -139,6 +189,7 @@ def _running(version: str, situation: Situation) -> Iterator[_Cluster]:
     quorum, *listening = free_ports(3)
     ports = dict(enumerate(listening, 1))
     with Processes() as processes:
+
         def start(name: str, main: str, properties: dict[str, str], port: int) -> None:
             data, file = processes.folder / name, processes.folder / f"{name}.properties"
             if "node.id" in properties:
@@ -150,17 +201,39 @@ def _running(version: str, situation: Situation) -> Iterator[_Cluster]:
 
         kraft = {"controller.quorum.voters": f"9@127.0.0.1:{quorum}", "controller.listener.names": "CONTROLLER"}
         if situation.mode == "zk":
-            start("9", "org.apache.zookeeper.server.ZooKeeperServerMain", {
-                "clientPort": str(quorum), "clientPortAddress": "127.0.0.1", "admin.enableServer": "false"}, quorum)
+            start(
+                "9",
+                "org.apache.zookeeper.server.ZooKeeperServerMain",
+                {"clientPort": str(quorum), "clientPortAddress": "127.0.0.1", "admin.enableServer": "false"},
+                quorum,
+            )
         else:
-            start("9", "kafka.Kafka", {**kraft, **_SMALL, **_CONTROLLER, "node.id": "9", "process.roles": "controller",
-                                       "listeners": f"CONTROLLER://127.0.0.1:{quorum}"}, quorum)
+            start(
+                "9",
+                "kafka.Kafka",
+                {
+                    **kraft,
+                    **_SMALL,
+                    **_CONTROLLER,
+                    "node.id": "9",
+                    "process.roles": "controller",
+                    "listeners": f"CONTROLLER://127.0.0.1:{quorum}",
+                },
+                quorum,
+            )
         for broker, port in ports.items():
-            identity = {"broker.id": str(broker), "zookeeper.connect": f"127.0.0.1:{quorum}"} if (
-                situation.mode == "zk") else {**kraft, "node.id": str(broker), "process.roles": "broker"}
+            identity = (
+                {"broker.id": str(broker), "zookeeper.connect": f"127.0.0.1:{quorum}"}
+                if (situation.mode == "zk")
+                else {**kraft, "node.id": str(broker), "process.roles": "broker"}
+            )
             own = _FIRST_BROKER if broker == 1 else {UNCLEAN: "true"} if situation.mode == "zk" else {}
-            start(str(broker), "kafka.Kafka", {
-                **identity, **_SMALL, **_BROKERS, **own, "listeners": f"PLAINTEXT://127.0.0.1:{port}"}, port)
+            start(
+                str(broker),
+                "kafka.Kafka",
+                {**identity, **_SMALL, **_BROKERS, **own, "listeners": f"PLAINTEXT://127.0.0.1:{port}"},
+                port,
+            )
         with ExitStack() as clients:
             cluster = _Cluster(processes, ports, situation)
             clients.callback(lambda: cluster.client.close())
@@ -171,17 +244,20 @@ def _running(version: str, situation: Situation) -> Iterator[_Cluster]:
 def _new_topics(cluster: _Cluster) -> None:
     cluster.create("requested", [], {})
     assert cluster.size("requested") == {
-        name: cluster.expected(name, Creation.REQUEST, broker=own) for name, own in _FIRST_BROKER.items()}
+        name: cluster.expected(name, Creation.REQUEST, broker=own) for name, own in _FIRST_BROKER.items()
+    }
     for broker, own in ((2, {}), (1, _FIRST_BROKER)):
         cluster.broker = broker
         # With ZooKeeper the request is forwarded to the controller, but with the values of this broker.
         assert cluster.size(f"used-on-{broker}", creates=True) == {
-            name: cluster.expected(name, Creation.FIRST_USE, broker=own.get(name)) or "1" for name in _FIRST_BROKER}
+            name: cluster.expected(name, Creation.FIRST_USE, broker=own.get(name)) or "1" for name in _FIRST_BROKER
+        }
 
 
 def _internal_topics(cluster: _Cluster) -> None:
-    for kind, (topic, name) in enumerate((
-            ("__consumer_offsets", OFFSETS_REPLICATION), ("__transaction_state", TRANSACTIONS_REPLICATION))):
+    for kind, (topic, name) in enumerate(
+        (("__consumer_offsets", OFFSETS_REPLICATION), ("__transaction_state", TRANSACTIONS_REPLICATION))
+    ):
         cluster.ask(FindCoordinatorRequest(key="key", key_type=kind, max_version=3))
         assert cluster.size(topic)[REPLICATION] == cluster.expected(name)
     assert cluster.setting("__transaction_state", MIN_ISR) == cluster.expected(TRANSACTIONS_MIN_ISR)
@@ -224,6 +300,7 @@ def _timeouts(cluster: _Cluster) -> None:
 
 def _unclean_elections(cluster: _Cluster) -> None:
     """The only in-sync replica dies. With ZooKeeper, broker 2 becomes the controller, and its file allows them."""
+
     def is_led(topic: str) -> bool:
         return bool(cluster.partitions(topic)[0].leader_id == 2)
 
@@ -243,17 +320,28 @@ def _unclean_elections(cluster: _Cluster) -> None:
     _until(lambda: is_led("minimum-1"), "the value in a file applies")
 
 
-@pytest.mark.parametrize(("version", "mode", "has_elr"), [
-    ("3.9.1", "zk", None), ("3.9.1", "kraft", None), ("4.1.0", "kraft", None), ("4.4.0", "kraft", None),
-    ("4.4.0", "kraft", False)])
+@pytest.mark.parametrize(
+    ("version", "mode", "has_elr"),
+    [
+        ("3.9.1", "zk", None),
+        ("3.9.1", "kraft", None),
+        ("4.1.0", "kraft", None),
+        ("4.4.0", "kraft", None),
+        ("4.4.0", "kraft", False),
+    ],
+)
 def test_kafka_uses_the_values_that_the_table_names(version: str, mode: str, has_elr: bool | None) -> None:
     (situation,) = situations(mode, version_of(version), has_elr)
     with _running(version, situation) as cluster:
         _new_topics(cluster)
         _internal_topics(cluster)
         _flushes(cluster)
-        for topic, configs in (("plain", {}), ("minimum-1", {MIN_ISR: "1"}), ("minimum-2", {MIN_ISR: "2"}),
-                               ("unclean", {MIN_ISR: "1", UNCLEAN: "true"})):
+        for topic, configs in (
+            ("plain", {}),
+            ("minimum-1", {MIN_ISR: "1"}),
+            ("minimum-2", {MIN_ISR: "2"}),
+            ("unclean", {MIN_ISR: "1", UNCLEAN: "true"}),
+        ):
             cluster.create(topic, [1, 2], configs)
         cluster.create("single", [1], {MIN_ISR: "2"})
         _until(lambda: cluster.partitions("single")[0].leader_id == 1, "the topics have leaders")

@@ -27,17 +27,21 @@ _producers, _versions, _flags = st.sampled_from("ppq"), st.sampled_from((1, 2, 2
 _epochs = st.sampled_from((0, 0, 0, 0, -1, 1))
 _times = st.sampled_from((0, 1000, 2000, 3000))
 _sequences = st.sampled_from((0, 0, 0, -2, -1, 2))
-_STEPS = st.lists(st.one_of(
-    st.builds(lambda producer, time_ms: Send(producer, time_ms=time_ms), _producers | st.none(), _times),
-    _producers.map(Send),
-    st.tuples(_producers, st.sampled_from((0, 1, 1, 2, 2)), _epochs, _sequences).map(lambda fields: Send(*fields)),
-    st.builds(Add, _producers),
-    st.builds(End, _producers, _flags, _versions),
-    st.builds(Init, _producers),
-    st.builds(Mark, _producers, _flags, _versions, _epochs, st.sampled_from((0, 0, 0, -1))),
-    st.builds(Read, st.integers(0, 8), _flags, st.sampled_from((1, 1 << 20))),
-    st.builds(Offset, st.sampled_from((-1, -1, -3, 500, 1000, 3000)), _flags),
-), min_size=12, max_size=24)
+_STEPS = st.lists(
+    st.one_of(
+        st.builds(lambda producer, time_ms: Send(producer, time_ms=time_ms), _producers | st.none(), _times),
+        _producers.map(Send),
+        st.tuples(_producers, st.sampled_from((0, 1, 1, 2, 2)), _epochs, _sequences).map(lambda fields: Send(*fields)),
+        st.builds(Add, _producers),
+        st.builds(End, _producers, _flags, _versions),
+        st.builds(Init, _producers),
+        st.builds(Mark, _producers, _flags, _versions, _epochs, st.sampled_from((0, 0, 0, -1))),
+        st.builds(Read, st.integers(0, 8), _flags, st.sampled_from((1, 1 << 20))),
+        st.builds(Offset, st.sampled_from((-1, -1, -3, 500, 1000, 3000)), _flags),
+    ),
+    min_size=12,
+    max_size=24,
+)
 
 
 @pytest.fixture(scope="module")
@@ -60,7 +64,7 @@ def difference(kafka: Session, model: Session, steps: tuple[Step, ...]) -> str |
             ours = model.is_ending(step.producer)
             theirs = kafka.is_ending(step.producer, ours)
         if ours != theirs:
-            return f"{steps[:number + 1]}\n  Kafka     {theirs}\n  the model {ours}"
+            return f"{steps[: number + 1]}\n  Kafka     {theirs}\n  the model {ours}"
     return None
 
 
@@ -76,18 +80,26 @@ FACTS: dict[str, tuple[tuple[Step, ...], str | None]] = {
     "the fifth batch back is a duplicate": ((*[Send("p")] * 6, Send("p", sequence=-10)), None),
     "the sixth is not": ((*[Send("p")] * 6, Send("p", sequence=-12)), "OUT_OF_ORDER_SEQUENCE_NUMBER"),
     "nor is a part of a batch": (
-        (Send("p"), Send("p", sequence=-1, records=(("k", "v"),))), "OUT_OF_ORDER_SEQUENCE_NUMBER"),
+        (Send("p"), Send("p", sequence=-1, records=(("k", "v"),))),
+        "OUT_OF_ORDER_SEQUENCE_NUMBER",
+    ),
     "version 1 needs the partition added": ((Send("p", 1),), "TRANSACTION_ABORTABLE"),
     "a batch cannot overtake one that failed its verification": (
-        (Send("p", 1), Add("p"), Send("p", 1, sequence=2)), "OUT_OF_ORDER_SEQUENCE_NUMBER"),
+        (Send("p", 1), Add("p"), Send("p", 1, sequence=2)),
+        "OUT_OF_ORDER_SEQUENCE_NUMBER",
+    ),
     "version 2 starts at sequence 0": ((Send("p", sequence=2),), "OUT_OF_ORDER_SEQUENCE_NUMBER"),
     "a marker fences a late batch": ((Send("p"), End("p", True), Send("p", epoch=-1)), "INVALID_PRODUCER_EPOCH"),
     "a plain batch inside a transaction": ((Send("p"), Send("p", 0)), "INVALID_TXN_STATE"),
     "a marker may be repeated": ((Send("p"), End("p", True), Mark("p", True)), None),
     "but not in the next transaction": (
-        (Send("p"), End("p", True), Send("p"), Mark("p", True)), "INVALID_PRODUCER_EPOCH"),
+        (Send("p"), End("p", True), Send("p"), Mark("p", True)),
+        "INVALID_PRODUCER_EPOCH",
+    ),
     "an older coordinator is fenced": (
-        (Send("p"), End("p", True), Mark("p", True, coordinator_epoch=-1)), "TRANSACTION_COORDINATOR_FENCED"),
+        (Send("p"), End("p", True), Mark("p", True, coordinator_epoch=-1)),
+        "TRANSACTION_COORDINATOR_FENCED",
+    ),
 }
 
 
@@ -108,10 +120,25 @@ def _keyed(producer: str | None, *records: tuple[str, str | None]) -> Send:
 def test_compaction_leaves_the_same_records(real: RealSide, retention_ms: str, left: list[int]) -> None:
     """A pass needs a new segment, so both sides get more records until Kafka has left what the model has."""
     kafka, model = sessions(
-        real, cleanup_policy="compact", segment_ms="1", min_cleanable_dirty_ratio="0", delete_retention_ms=retention_ms)
-    assert difference(kafka, model, (
-        Init("p"), Init("q"), _keyed(None, ("a", "1"), ("b", None)), _keyed("p", ("a", "2")), End("p", True),
-        _keyed("q", ("a", "3")), End("q", False), Send(None, records=((None, "no key"),), time_ms=None))) is None
+        real, cleanup_policy="compact", segment_ms="1", min_cleanable_dirty_ratio="0", delete_retention_ms=retention_ms
+    )
+    assert (
+        difference(
+            kafka,
+            model,
+            (
+                Init("p"),
+                Init("q"),
+                _keyed(None, ("a", "1"), ("b", None)),
+                _keyed("p", ("a", "2")),
+                End("p", True),
+                _keyed("q", ("a", "3")),
+                End("q", False),
+                Send(None, records=((None, "no key"),), time_ms=None),
+            ),
+        )
+        is None
+    )
 
     def records_after_a_pass(session: Session) -> list[tuple[int, str | None, str | None]]:
         session.do(_keyed(None, ("filler", "x")))

@@ -34,9 +34,15 @@ from fencepost.model.bugs.catalogue import all_bugs
 
 #: As the real broker's properties.
 ONE_BROKER = replace(
-    CONFIG, broker_session_timeout_us=90_000_000, offsets_topic_num_partitions=1, offsets_topic_replication_factor=1,
-    transaction_state_log_num_partitions=1, transaction_state_log_replication_factor=1, transaction_state_log_min_isr=1,
-    transaction_abort_interval_us=100_000)
+    CONFIG,
+    broker_session_timeout_us=90_000_000,
+    offsets_topic_num_partitions=1,
+    offsets_topic_replication_factor=1,
+    transaction_state_log_num_partitions=1,
+    transaction_state_log_replication_factor=1,
+    transaction_state_log_min_isr=1,
+    transaction_abort_interval_us=100_000,
+)
 _NAMES = (f"id-{number}" for number in itertools.count())
 Steps = tuple[TransactionStep, ...]
 
@@ -58,7 +64,7 @@ def difference(real: RealTransactions, steps: Steps, patches: tuple[type, ...] =
     for number, step in enumerate(steps):
         theirs, ours = kafka.do(step), model.do(step)
         if theirs != ours:
-            return f"request {number} of {steps[:number + 1]}\n  Kafka     {theirs}\n  the model {ours}"
+            return f"request {number} of {steps[: number + 1]}\n  Kafka     {theirs}\n  the model {ours}"
     return None
 
 
@@ -78,8 +84,17 @@ RARE: dict[str, Steps] = {
     "a timeout in version 1": (*_timed_out(1), Write(1), End(1, True), End(1, False), Init(0)),
     "a timeout in version 2": (*_timed_out(2), Write(2), End(2, True), End(2, False), Write(2), End(2, True)),
     "the last epoch": (
-        Init(), Exhaust(), Write(2), End(2, True), End(2, True, FORMER), End(2, False, FORMER), Add(epoch=FORMER),
-        Write(2), End(2, True, FORMER), End(2, True)),
+        Init(),
+        Exhaust(),
+        Write(2),
+        End(2, True),
+        End(2, True, FORMER),
+        End(2, False, FORMER),
+        Add(epoch=FORMER),
+        Write(2),
+        End(2, True, FORMER),
+        End(2, True),
+    ),
 }
 
 

@@ -43,11 +43,20 @@ class ModelVoters:
     """The model's two controllers. There is also a broker, which plays no part."""
 
     def __init__(self, *bugs: str) -> None:
-        config = effective_config("kafka-defaults", {
-            "fencepost.quorum.dynamic": "true", "controller.quorum.fetch.timeout.ms": str(FETCH_TIMEOUT_S * 1000)}, 1)
+        config = effective_config(
+            "kafka-defaults",
+            {"fencepost.quorum.dynamic": "true", "controller.quorum.fetch.timeout.ms": str(FETCH_TIMEOUT_S * 1000)},
+            1,
+        )
         self._cluster = KRaftCluster(
-            1, Shape(controllers=1, brokers=1, clients=1), config.kafka, config.client, physics("kafka-defaults"),
-            composer_with(bugs, "kraft"), Recorder())
+            1,
+            Shape(controllers=1, brokers=1, clients=1),
+            config.kafka,
+            config.client,
+            physics("kafka-defaults"),
+            composer_with(bugs, "kraft"),
+            Recorder(),
+        )
         self._asker = Asker(3000, "asker", self._cluster.simulation, self._cluster.network)
         self._cluster.start()
         self._asker.start()
@@ -69,8 +78,10 @@ class ModelVoters:
         cluster, asker = self._cluster, self._asker
         known = change.right_directory and change.node in cluster.controllers
         directory = cluster.directory_of(change.node) if known else "nobody's"
-        request = AdminRequest("add-controller" if change.adds else "remove-controller", {
-            "node_id": change.node, "directory_id": directory})
+        request = AdminRequest(
+            "add-controller" if change.adds else "remove-controller",
+            {"node_id": change.node, "directory_id": directory},
+        )
         asker.answers.clear()
         asker.request(change.asked, "question", request, 60_000_000, asker.on_answer)
         while not asker.answers:
@@ -85,8 +96,12 @@ class ModelVoters:
         raft = self._cluster.nodes[leader].raft
         assert raft is not None
         batches = raft.log.read(0, raft.log_end_offset, raft.log_end_offset)
-        return [type(record).__name__ for batch in batches for record in batch.records
-                if isinstance(record, CONTROL_RECORDS)]
+        return [
+            type(record).__name__
+            for batch in batches
+            for record in batch.records
+            if isinstance(record, CONTROL_RECORDS)
+        ]
 
 
 Voters = ModelVoters | RealVoters

@@ -51,13 +51,22 @@ def test_the_stored_responses_are_those_of_kafka() -> None:
     jars_or_skip(VERSION)
     port, controller_port = free_ports(2)
     lines = {}
-    with node(VERSION, {
-        **PROPERTIES, "process.roles": "broker,controller", "node.id": "1", "controller.listener.names": "CONTROLLER",
-        "controller.quorum.voters": f"1@127.0.0.1:{controller_port}", "broker.session.timeout.ms": "90000",
-        "listeners": f"PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port}",
-        # The records are from 1970. Retention would delete them, and each marker would begin a segment.
-        "log.initial.task.delay.ms": "3600000", "log.roll.ms": str(1 << 60),
-    }, port):
+    with node(
+        VERSION,
+        {
+            **PROPERTIES,
+            "process.roles": "broker,controller",
+            "node.id": "1",
+            "controller.listener.names": "CONTROLLER",
+            "controller.quorum.voters": f"1@127.0.0.1:{controller_port}",
+            "broker.session.timeout.ms": "90000",
+            "listeners": f"PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port}",
+            # The records are from 1970. Retention would delete them, and each marker would begin a segment.
+            "log.initial.task.delay.ms": "3600000",
+            "log.roll.ms": str(1 << 60),
+        },
+        port,
+    ):
         for name, exchange in EXCHANGES.items():
             peer = RealPeer(name, port)
             try:

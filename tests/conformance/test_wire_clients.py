@@ -28,8 +28,12 @@ TIMEOUT_S = 600
 
 
 def kill_at(point: str, count: int = 1) -> dict[str, Any]:
-    return {"kind": "kill", "at_point": {"point": f"application:{point}", "count": count}, "target": "here",
-            "duration": "1s"}
+    return {
+        "kind": "kill",
+        "at_point": {"point": f"application:{point}", "count": count},
+        "target": "here",
+        "duration": "1s",
+    }
 
 
 @contextmanager
@@ -62,11 +66,23 @@ def test_kafka_streams_counts_each_word_once(tmp_path: Path) -> None:
     jars_or_skip(VERSION)
     if shutil.which("mvn") is None or shutil.which("javac") is None:
         pytest.skip("Maven or a JDK was not found, so Kafka Streams cannot be tested")
-    output_of(["mvn", "-q", "-B", "--strict-checksums", "-f", str(SOURCES / "streams.xml"),
-               f"-Dkafka.version={VERSION}", f"-DoutputDirectory={tmp_path}", "dependency:copy-dependencies"])
+    output_of(
+        [
+            "mvn",
+            "-q",
+            "-B",
+            "--strict-checksums",
+            "-f",
+            str(SOURCES / "streams.xml"),
+            f"-Dkafka.version={VERSION}",
+            f"-DoutputDirectory={tmp_path}",
+            "dependency:copy-dependencies",
+        ]
+    )
     with cluster(kill_at("acknowledged-in-transaction:output", 2), kill_at("ending-transaction", 10)) as servers:
-        lines = output_of(java_command(
-            f"{tmp_path}/*", str(SOURCES / "WordCount.java"), servers, str(tmp_path / "state"))).splitlines()
+        lines = output_of(
+            java_command(f"{tmp_path}/*", str(SOURCES / "WordCount.java"), servers, str(tmp_path / "state"))
+        ).splitlines()
     for word in ("fence", "post", "wire"):
         assert [int(line.split()[1]) for line in lines if line.startswith(word)] == list(range(1, 201))
 
@@ -81,17 +97,24 @@ def test_the_console_tools_write_read_and_administer(tmp_path: Path) -> None:
             return output_of(java(VERSION, main, "--bootstrap-server", servers, *arguments.split()), text)
 
         assert "Created topic" in tool("TopicCommand", "--create --topic orders --config retention.ms=5000000")
-        tool("ConsoleProducer", "--topic orders --sync --compression-codec lz4 --message-send-max-retries 100",
-             "\n".join(numbers))
-        read = tool("consumer.ConsoleConsumer", "--topic orders --group g --from-beginning --max-messages 30 "
-                    "--consumer-property max.partition.fetch.bytes=1")
+        tool(
+            "ConsoleProducer",
+            "--topic orders --sync --compression-codec lz4 --message-send-max-retries 100",
+            "\n".join(numbers),
+        )
+        read = tool(
+            "consumer.ConsoleConsumer",
+            "--topic orders --group g --from-beginning --max-messages 30 "
+            "--consumer-property max.partition.fetch.bytes=1",
+        )
         assert [line for line in read.splitlines() if line.isdecimal()] == numbers
         group = tool("consumer.group.ConsumerGroupCommand", "--describe --group g --timeout 120000")
         assert group.splitlines()[-1].split()[:6] == ["g", "orders", "0", "30", "30", "0"]
         tool("ConfigCommand", "--alter --topic orders --add-config max.message.bytes=5000")
         assert "max.message.bytes=5000" in tool("TopicCommand", "--describe --topic orders")
         (tmp_path / "offsets.json").write_text(
-            json.dumps({"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": 7}]}))
+            json.dumps({"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": 7}]})
+        )
         assert "low_watermark: 7" in tool("DeleteRecordsCommand", f"--offset-json-file {tmp_path}/offsets.json")
         assert "orders:0:7" in tool("GetOffsetShell", "--topic orders --time earliest")
         assert "LeaderId:" in tool("MetadataQuorumCommand", "describe --status")

@@ -33,7 +33,11 @@ pytestmark = pytest.mark.skipif(_reason is not None, reason=_reason or "")
 OPEN_PATHS = ("/a", "/b", "/a/a", "/a/b", "/b/x")
 PATHS = (*OPEN_PATHS, "/s", "/s/x")
 ACLS = (
-    OPEN_ACL, OPEN_ACL, CREATOR_ALL_ACL, READ_ACL, (Acl(ALL, "digest", "nohash"),),
+    OPEN_ACL,
+    OPEN_ACL,
+    CREATOR_ALL_ACL,
+    READ_ACL,
+    (Acl(ALL, "digest", "nohash"),),
     (Acl(ALL, "auth", ""), Acl(READ, "world", "anyone")),
 )
 
@@ -52,28 +56,43 @@ def creations(draw: st.DrawFn) -> CreateOp:
 
 
 parts = st.one_of(
-    creations(), creations(), st.builds(DeleteOp, paths, versions), st.builds(SetDataOp, paths, data, versions),
-    st.builds(CheckOp, paths, versions))
-steps = st.tuples(st.sampled_from([0, 1]), st.one_of(
-    creations(), creations(), creations(),
+    creations(),
+    creations(),
     st.builds(DeleteOp, paths, versions),
     st.builds(SetDataOp, paths, data, versions),
-    st.tuples(st.just("get_data"), paths, flags),
-    st.tuples(st.just("exists"), open_paths, flags),
-    st.tuples(st.just("get_children"), paths, flags),
-    st.tuples(st.just("get_acl"), paths),
-    st.tuples(st.just("set_acl"), st.sampled_from(["/s", "/s/x"]), st.sampled_from(ACLS), versions),
-    st.lists(parts, min_size=1, max_size=4).map(tuple),
-    st.sampled_from([(), ("end",)]),
-))
+    st.builds(CheckOp, paths, versions),
+)
+steps = st.tuples(
+    st.sampled_from([0, 1]),
+    st.one_of(
+        creations(),
+        creations(),
+        creations(),
+        st.builds(DeleteOp, paths, versions),
+        st.builds(SetDataOp, paths, data, versions),
+        st.tuples(st.just("get_data"), paths, flags),
+        st.tuples(st.just("exists"), open_paths, flags),
+        st.tuples(st.just("get_children"), paths, flags),
+        st.tuples(st.just("get_acl"), paths),
+        st.tuples(st.just("set_acl"), st.sampled_from(["/s", "/s/x"]), st.sampled_from(ACLS), versions),
+        st.lists(parts, min_size=1, max_size=4).map(tuple),
+        st.sampled_from([(), ("end",)]),
+    ),
+)
 
 
 def call(twin: Any, root: str, index: int, step: Any) -> Any:
     """Run a step on one of the twins."""
     if isinstance(step, CreateOp):
         return twin.do(
-            index, "create", root + step.path, step.data, ephemeral=step.ephemeral, sequential=step.sequential,
-            acl=step.acl)
+            index,
+            "create",
+            root + step.path,
+            step.data,
+            ephemeral=step.ephemeral,
+            sequential=step.sequential,
+            acl=step.acl,
+        )
     if isinstance(step, DeleteOp):
         return twin.do(index, "delete", root + step.path, step.version)
     if isinstance(step, SetDataOp):
@@ -118,29 +137,59 @@ def roots():
 
 #: Initial znodes. Each example creates a random subset.
 BEGINNINGS = (
-    (0, CreateOp("/a", "")), (1, CreateOp("/b", "", ephemeral=True)), (0, CreateOp("/a/a", "")),
-    (0, CreateOp("/s", "", acl=CREATOR_ALL_ACL)), (1, CreateOp("/a/b", "", ephemeral=True)),
+    (0, CreateOp("/a", "")),
+    (1, CreateOp("/b", "", ephemeral=True)),
+    (0, CreateOp("/a/a", "")),
+    (0, CreateOp("/s", "", acl=CREATOR_ALL_ACL)),
+    (1, CreateOp("/a/b", "", ephemeral=True)),
 )
 scripts = st.builds(
     lambda present, rest: [step for step, wanted in zip(BEGINNINGS, present, strict=True) if wanted] + rest,
-    st.tuples(*[st.sampled_from([True, True, False])] * len(BEGINNINGS)), st.lists(steps, min_size=8, max_size=30))
+    st.tuples(*[st.sampled_from([True, True, False])] * len(BEGINNINGS)),
+    st.lists(steps, min_size=8, max_size=30),
+)
 
 
 #: Examples that always run: a znode that is deleted and created again under a watch; ephemerals whose session ends; a
 #: failed multi; ACLs.
 ALWAYS = (
-    [(0, CreateOp("/a", "x")), (1, ("get_data", "/a", True)), (1, ("get_children", "/a", True)), (0, DeleteOp("/a")),
-     (0, CreateOp("/a", "y")), (1, ("get_data", "/a", False))],
-    [(0, CreateOp("/a", "")), (0, CreateOp("/a/a", "", ephemeral=True)), (0, CreateOp("/a/b", "", ephemeral=True)),
-     (1, ("get_children", "/a", True)), (1, ("exists", "/a/a", True)), (0, ("end",)),
-     (1, ("get_children", "/a", False))],
-    [(0, CreateOp("/a", "")), (0, (CreateOp("/b", ""), SetDataOp("/a", "x"), CheckOp("/a", 7), DeleteOp("/b"))),
-     (1, ("exists", "/b", True)), (0, (CreateOp("/b", ""), SetDataOp("/a", "x", 0), DeleteOp("/b"))),
-     (1, ("get_data", "/a", False))],
-    [(0, CreateOp("/s", "", acl=CREATOR_ALL_ACL)), (1, ("get_data", "/s", True)), (1, SetDataOp("/s", "x")),
-     (1, CreateOp("/s/x", "")), (1, ("get_acl", "/s")), (0, ("set_acl", "/s", READ_ACL, 0)),
-     (1, ("get_acl", "/s")), (1, ("get_data", "/s", True)), (0, ("set_acl", "/s", OPEN_ACL, 0)),
-     (0, ("set_acl", "/s", OPEN_ACL, 1)), (0, ("set_acl", "/s", OPEN_ACL, -1))],
+    [
+        (0, CreateOp("/a", "x")),
+        (1, ("get_data", "/a", True)),
+        (1, ("get_children", "/a", True)),
+        (0, DeleteOp("/a")),
+        (0, CreateOp("/a", "y")),
+        (1, ("get_data", "/a", False)),
+    ],
+    [
+        (0, CreateOp("/a", "")),
+        (0, CreateOp("/a/a", "", ephemeral=True)),
+        (0, CreateOp("/a/b", "", ephemeral=True)),
+        (1, ("get_children", "/a", True)),
+        (1, ("exists", "/a/a", True)),
+        (0, ("end",)),
+        (1, ("get_children", "/a", False)),
+    ],
+    [
+        (0, CreateOp("/a", "")),
+        (0, (CreateOp("/b", ""), SetDataOp("/a", "x"), CheckOp("/a", 7), DeleteOp("/b"))),
+        (1, ("exists", "/b", True)),
+        (0, (CreateOp("/b", ""), SetDataOp("/a", "x", 0), DeleteOp("/b"))),
+        (1, ("get_data", "/a", False)),
+    ],
+    [
+        (0, CreateOp("/s", "", acl=CREATOR_ALL_ACL)),
+        (1, ("get_data", "/s", True)),
+        (1, SetDataOp("/s", "x")),
+        (1, CreateOp("/s/x", "")),
+        (1, ("get_acl", "/s")),
+        (0, ("set_acl", "/s", READ_ACL, 0)),
+        (1, ("get_acl", "/s")),
+        (1, ("get_data", "/s", True)),
+        (0, ("set_acl", "/s", OPEN_ACL, 0)),
+        (0, ("set_acl", "/s", OPEN_ACL, 1)),
+        (0, ("set_acl", "/s", OPEN_ACL, -1)),
+    ],
 )
 
 
@@ -150,9 +199,13 @@ ALWAYS = (
 @example(ALWAYS[2])
 @example(ALWAYS[3])
 @settings(
-    max_examples=int(os.environ.get("FENCEPOST_CONFORMANCE", "30")), deadline=None, derandomize=True, database=None,
+    max_examples=int(os.environ.get("FENCEPOST_CONFORMANCE", "30")),
+    deadline=None,
+    derandomize=True,
+    database=None,
     phases=[Phase.explicit, Phase.generate, Phase.shrink],
-    suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow, HealthCheck.data_too_large])
+    suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow, HealthCheck.data_too_large],
+)
 @given(scripts)
 def test_the_model_answers_as_zookeeper_does(real, roots, script):
     from comparisons.zookeeper_twins import ModelTwin
@@ -170,7 +223,8 @@ def test_the_model_answers_as_zookeeper_does(real, roots, script):
         expected_events = real.events()
         found_events = [[(kind, path.removeprefix(root)) for kind, path in seen] for seen in model.events()]
         if step == ("end",):  # a session's ephemerals are deleted in any order
-            expected_events, found_events = [[sorted(seen) for seen in each] for each in (
-                expected_events, found_events)]
+            expected_events, found_events = [
+                [sorted(seen) for seen in each] for each in (expected_events, found_events)
+            ]
         assert found_events == expected_events, f"events of step {number}: {step} of session {index}"
     assert model.ensemble.violations() == []

@@ -32,6 +32,7 @@ def stored_run(tmp_path: Path) -> Path:
 @pytest.fixture
 def full_disk(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     """Files can be made, but nothing can be written into them."""
+
     def refuse(*_: object) -> None:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 

@@ -22,6 +22,9 @@ def test_it_does_what_the_page_says() -> None:
 
 
 def test_other_runs_keep_a_static_quorum() -> None:
-    for spec in (replace(SPEC, faults=SPEC.faults[:1]), replace(SPEC, workload=[]),
-                 replace(SPEC, profile="as-configured")):
+    for spec in (
+        replace(SPEC, faults=SPEC.faults[:1]),
+        replace(SPEC, workload=[]),
+        replace(SPEC, profile="as-configured"),
+    ):
         assert with_required_quorum(spec) == spec

@@ -13,8 +13,14 @@ from fencepost.model.configuration.shape import Shape
 from fencepost.model.migration import zookeeper_metadata
 
 STATES = [
-    "WAIT_FOR_CONTROLLER_QUORUM", "WAIT_FOR_BROKERS", "BECOME_CONTROLLER", "ZK_MIGRATION", "SYNC_KRAFT_TO_ZK",
-    "KRAFT_CONTROLLER_TO_BROKER_COMM", "DUAL_WRITE"]
+    "WAIT_FOR_CONTROLLER_QUORUM",
+    "WAIT_FOR_BROKERS",
+    "BECOME_CONTROLLER",
+    "ZK_MIGRATION",
+    "SYNC_KRAFT_TO_ZK",
+    "KRAFT_CONTROLLER_TO_BROKER_COMM",
+    "DUAL_WRITE",
+]
 
 
 def migrate(faults: list[dict[str, Any]], duration_us: int) -> RunResult:
@@ -31,16 +37,27 @@ def clean() -> RunResult:
 def test_a_clean_migration_is_valid(clean: RunResult) -> None:
     assert clean.verdict == "valid", [v.message for result in clean.results for v in result.violations]
     verdicts = {result.checker: result.verdict for result in clean.results}
-    for name in ("committed-records", "committed-offsets", "replication", "isr-membership", "client-guarantees",
-                 "liveness",
-                 "metadata-consistency", "metadata-consistency-in-zookeeper", "zk-write-fencing-in-zookeeper",
-                 "authorisation", "authorisation-in-zookeeper", "raft-log", "zookeeper-log-in-zookeeper"):
+    for name in (
+        "committed-records",
+        "committed-offsets",
+        "replication",
+        "isr-membership",
+        "client-guarantees",
+        "liveness",
+        "metadata-consistency",
+        "metadata-consistency-in-zookeeper",
+        "zk-write-fencing-in-zookeeper",
+        "authorisation",
+        "authorisation-in-zookeeper",
+        "raft-log",
+        "zookeeper-log-in-zookeeper",
+    ):
         assert verdicts[name] == "valid"
 
 
 def test_its_driver_goes_through_every_state_in_order(clean: RunResult) -> None:
     states = [event.value["state"] for event in clean.events if event.f == "migration-state"]
-    assert states[:len(STATES)] == STATES
+    assert states[: len(STATES)] == STATES
 
 
 def test_every_broker_ends_in_kraft_mode(clean: RunResult) -> None:
@@ -69,10 +86,20 @@ def test_a_broker_that_lost_power_without_a_controller_leaves_the_isr(seed: int)
     """The quorum has claimed /controller, and is cut off from ZooKeeper before it has read the metadata."""
     point = {"point": "migration.claimed", "count": 1, "from_us": 1_800_000}
     faults = [
-        {"kind": "cut-roles", "at_point": point, "duration_us": 4_300_000, "target": {"role": "here"},
-         "others": "zookeepers"},
-        {"kind": "power-loss", "at_point": {**point, "delay_us": 300_000}, "duration_us": 2_400_000,
-         "target": {"role": "broker"}}]
+        {
+            "kind": "cut-roles",
+            "at_point": point,
+            "duration_us": 4_300_000,
+            "target": {"role": "here"},
+            "others": "zookeepers",
+        },
+        {
+            "kind": "power-loss",
+            "at_point": {**point, "delay_us": 300_000},
+            "duration_us": 2_400_000,
+            "target": {"role": "broker"},
+        },
+    ]
     result = run(RunSpec(seed=seed, mode="migration", duration_us=14_000_000, faults=faults))
     assert result.verdict == "valid", [v.message for result in result.results for v in result.violations]
 
@@ -81,11 +108,14 @@ AT_DUAL_WRITE = {"at_point": {"point": "migration.dual-write", "count": 1, "from
 SECOND = {"target": {"role": "node", "id": 2}}
 
 
-@pytest.mark.parametrize(("fault", "late"), [
-    ({"kind": "delay-migration", **AT_DUAL_WRITE, "duration_us": 5_000_000}, "kraft"),
-    ({"kind": "forget-broker", "at_us": 0, "duration_us": 5_000_000, **SECOND}, "hybrid"),
-    ({"kind": "forget-broker", **AT_DUAL_WRITE, "duration_us": 6_000_000, **SECOND}, "kraft"),
-])
+@pytest.mark.parametrize(
+    ("fault", "late"),
+    [
+        ({"kind": "delay-migration", **AT_DUAL_WRITE, "duration_us": 5_000_000}, "kraft"),
+        ({"kind": "forget-broker", "at_us": 0, "duration_us": 5_000_000, **SECOND}, "hybrid"),
+        ({"kind": "forget-broker", **AT_DUAL_WRITE, "duration_us": 6_000_000, **SECOND}, "kraft"),
+    ],
+)
 def test_the_operator_migrates_a_forgotten_broker_later(fault: dict[str, Any], late: str) -> None:
     """Also for a broker that was still on ZooKeeper when the migration was ended."""
     result = migrate([fault], 12_000_000)
@@ -104,8 +134,10 @@ def roll_back(delay_us: int) -> dict[str, Any]:
 HALF_WAY = {"kind": "delay-migration", "at_us": 3_600_000, "duration_us": 3_000_000}
 
 
-@pytest.mark.parametrize(("faults", "joined"), [
-    ([roll_back(700_000)], []), ([roll_back(1_300_000)], [1, 2]), ([roll_back(1_300_000), HALF_WAY], [1, 2])])
+@pytest.mark.parametrize(
+    ("faults", "joined"),
+    [([roll_back(700_000)], []), ([roll_back(1_300_000)], [1, 2]), ([roll_back(1_300_000), HALF_WAY], [1, 2])],
+)
 def test_a_rollback_ends_on_zookeeper(faults: list[dict[str, Any]], joined: list[int]) -> None:
     """The brokers that have joined leave again, and the controllers do not come back, not even at the heal."""
     result = migrate(faults, 8_000_000)
@@ -114,7 +146,8 @@ def test_a_rollback_ends_on_zookeeper(faults: list[dict[str, Any]], joined: list
     assert [node for step, node in steps if step == "hybrid"] == joined
     assert steps[-6:] == [
         *(("zookeeper", broker) for broker in (1, 2, 3)),
-        *(("remove-controller", controller) for controller in (101, 102, 103))]
+        *(("remove-controller", controller) for controller in (101, 102, 103)),
+    ]
     end = result.events[-1].value
     assert end["operator"] == {"next": None, "node": None, "rolls_back": True}
     assert not any(end["nodes"][str(controller)]["running"] for controller in (101, 102, 103))
@@ -127,13 +160,23 @@ def from_dual_write(kind: str, delay_us: int) -> dict[str, Any]:
     return {"kind": kind, "at_point": point, "duration_us": 0}
 
 
-@pytest.mark.parametrize(("faults", "on_the_way"), [
-    ([from_dual_write("roll-back", 1_600_000)], ["await-dual-writes", *["hybrid"] * 3, "remove-quorum", "delete-znodes",
-                                                 *["zookeeper"] * 3]),
-    # In the wrong order, with a pause while two brokers are outside the migration.
-    ([from_dual_write("hasty-roll-back", 100_000), {"kind": "delay-migration", "at_us": 11_000_000,
-                                                    "duration_us": 14_000_000}],
-     ["await-dual-writes", *["zookeeper"] * 3, "remove-quorum", "delete-znodes"])])
+@pytest.mark.parametrize(
+    ("faults", "on_the_way"),
+    [
+        (
+            [from_dual_write("roll-back", 1_600_000)],
+            ["await-dual-writes", *["hybrid"] * 3, "remove-quorum", "delete-znodes", *["zookeeper"] * 3],
+        ),
+        # In the wrong order, with a pause while two brokers are outside the migration.
+        (
+            [
+                from_dual_write("hasty-roll-back", 100_000),
+                {"kind": "delay-migration", "at_us": 11_000_000, "duration_us": 14_000_000},
+            ],
+            ["await-dual-writes", *["zookeeper"] * 3, "remove-quorum", "delete-znodes"],
+        ),
+    ],
+)
 def test_a_rollback_from_dual_writes_ends_on_zookeeper(faults: list[dict[str, Any]], on_the_way: list[str]) -> None:
     """Under load, and by all rules of both modes."""
     duration_us = 12_000_000 if len(faults) == 1 else 26_000_000
@@ -141,7 +184,7 @@ def test_a_rollback_from_dual_writes_ends_on_zookeeper(faults: list[dict[str, An
     assert result.verdict == "valid", [v.message for result in result.results for v in result.violations]
     back_us = next(event.time_us for event in result.events if event.f == faults[0]["kind"])
     steps = [event.value["step"] for event in result.events if event.f == "migration-step" and event.time_us > back_us]
-    assert steps[steps.index("await-dual-writes"):] == on_the_way
+    assert steps[steps.index("await-dual-writes") :] == on_the_way
     end = result.events[-1].value
     assert end["operator"] == {"next": None, "node": None, "rolls_back": True}
     assert not any(end["nodes"][str(controller)]["running"] for controller in (101, 102, 103))
@@ -157,8 +200,13 @@ def test_a_finalised_migration_cannot_be_rolled_back() -> None:
     assert not result.events[-1].value["operator"]["rolls_back"]
 
 
-@pytest.mark.parametrize("shape", [
-    Shape(controllers=1, brokers=1, zookeepers=1, clients=2), Shape(controllers=3, brokers=4, zookeepers=5, clients=2)])
+@pytest.mark.parametrize(
+    "shape",
+    [
+        Shape(controllers=1, brokers=1, zookeepers=1, clients=2),
+        Shape(controllers=3, brokers=4, zookeepers=5, clients=2),
+    ],
+)
 def test_every_shape_migrates(shape: Shape) -> None:
     result = run(RunSpec(seed=1, mode="migration", shape=shape, duration_us=8_000_000, faults=[]))
     assert result.verdict == "valid", [v.message for result in result.results for v in result.violations]
@@ -170,15 +218,25 @@ def test_a_run_ends_soon_after_the_migration_and_the_faults(clean: RunResult) ->
     assert clean.coverage.migrations == {"finalised": 1}
 
 
-@pytest.mark.parametrize(("fault", "steps"), [
-    ({"kind": "rush-broker", "at_us": 0, **SECOND}, ["kraft", "hybrid", "kraft", "finalise-controller"]),
-    ({"kind": "finalise-early", **AT_DUAL_WRITE}, ["hybrid", "finalise-controller", "kraft", "finalise-controller"])])
+@pytest.mark.parametrize(
+    ("fault", "steps"),
+    [
+        ({"kind": "rush-broker", "at_us": 0, **SECOND}, ["kraft", "hybrid", "kraft", "finalise-controller"]),
+        (
+            {"kind": "finalise-early", **AT_DUAL_WRITE},
+            ["hybrid", "finalise-controller", "kraft", "finalise-controller"],
+        ),
+    ],
+)
 def test_the_operator_corrects_a_premature_step(fault: dict[str, Any], steps: list[str]) -> None:
     faults = [{**fault, "duration_us": 6_000_000}]
     result = migrate(faults, 12_000_000)
     assert (result.verdict, result.coverage.migrations) == ("valid", {"finalised": 1})
-    taken = [event.value["step"] for event in result.events
-             if event.f == "migration-step" and event.value["node"] in (2, 103)]
+    taken = [
+        event.value["step"]
+        for event in result.events
+        if event.f == "migration-step" and event.value["node"] in (2, 103)
+    ]
     assert taken == ["start-controller", *steps]
 
 
@@ -193,10 +251,16 @@ def test_quotas_and_credentials_that_are_not_migrated_are_detected(monkeypatch: 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_invalid_quotas_and_credentials_are_refused(mode: str) -> None:
-    asked = [("user:alice", "SCRAM-SHA-256", "salt"), ("client:", "producer_byte_rate", "5"),
-             ("client:app", "SCRAM-SHA-256", "salt"), ("user:alice", "producer_byte_rate", "many")]
-    workload = [{"at_us": 1_000_000, "client": 0, "f": "alter-client", "key": key, "name": name, "value": value}
-                for key, name, value in asked]
+    asked = [
+        ("user:alice", "SCRAM-SHA-256", "salt"),
+        ("client:", "producer_byte_rate", "5"),
+        ("client:app", "SCRAM-SHA-256", "salt"),
+        ("user:alice", "producer_byte_rate", "many"),
+    ]
+    workload = [
+        {"at_us": 1_000_000, "client": 0, "f": "alter-client", "key": key, "name": name, "value": value}
+        for key, name, value in asked
+    ]
     result = run(RunSpec(seed=1, mode=mode, duration_us=2_000_000, faults=[], workload=workload))
     errors = [event.error for event in result.events if event.f == "alter-client" and event.type != "invoke"]
     assert (result.verdict, errors) == ("valid", [None, None, "INVALID_REQUEST", "INVALID_REQUEST"])

@@ -55,20 +55,30 @@ def _kafka(draws: random.Random) -> tuple[dict[str, Any], Events]:
             error = {OK: None, INFO: "TIMED_OUT", FAIL: "NOT_ENOUGH_REPLICAS"}[type_]
             recorder.client(0, type_, "produce", process, key, {**value, **offset}, error)
         if turn == 0 or (key == _PARTITIONS[0] and draws.random() < 0.5 and committed[key] < len(logs[key])):
-            ask("poll", None, {"group": "g"},
-                records={key: [list(pair) for pair in enumerate(logs[key])][max(0, committed[key]):]})
+            ask(
+                "poll",
+                None,
+                {"group": "g"},
+                records={key: [list(pair) for pair in enumerate(logs[key])][max(0, committed[key]) :]},
+            )
             committed[key] = len(logs[key])
             ask("commit-offsets", "g", {"offsets": {key: committed[key]}})
     for key, log in logs.items():
         ask("final-read", key, {}, records=[list(pair) for pair in enumerate(log)], log_start_offset=0)
     ask("final-offsets", "g", {"partitions": list(_PARTITIONS)}, offsets=committed)
-    header = {"mode": "kraft", "target": "kafka", "brokers": [1], "observations": ["leader-seen", "raft-state"],
-              "producer_properties": {"acks": str(acks)}}
+    header = {
+        "mode": "kraft",
+        "target": "kafka",
+        "brokers": [1],
+        "observations": ["leader-seen", "raft-state"],
+        "producer_properties": {"acks": str(acks)},
+    }
     return header, recorder.events
 
 
 def _of_log(change: Callable[[list[str], int, random.Random], None]) -> Corruption:
     """Change a final read at the offset of an acknowledged record; its offsets still count from 0."""
+
     def corrupt(events: Events, draws: random.Random) -> None:
         final = draws.choice(_ok(events, "final-read"))
         log = [record for _, record in final.value["records"]]
@@ -91,7 +101,7 @@ def _leave_a_hole(events: Events, draws: random.Random) -> None:
 def _lose_the_head(events: Events, draws: random.Random) -> None:
     final = draws.choice(_ok(events, "final-read")).value
     final["log_start_offset"] = draws.randint(1, len(final["records"]))
-    del final["records"][:final["log_start_offset"]]
+    del final["records"][: final["log_start_offset"]]
 
 
 def _lose_every_record(events: Events, _: random.Random) -> None:
@@ -131,15 +141,19 @@ _OF_KAFKA: dict[str, Corruption] = {
     "duplicate a record at the end": _of_log(lambda log, at, _: log.append(log[at])),
     "reorder records": _of_log(_swap),
     "invent a record": _of_log(lambda log, _, draws: log.insert(draws.randint(0, len(log)), "invented")),
-    "leave a hole": _leave_a_hole, "lose the head": _lose_the_head, "lose everything": _lose_every_record,
-    "read a refused record": _refuse_a_record, "acknowledge another offset": _acknowledge_another_offset,
+    "leave a hole": _leave_a_hole,
+    "lose the head": _lose_the_head,
+    "lose everything": _lose_every_record,
+    "read a refused record": _refuse_a_record,
+    "acknowledge another offset": _acknowledge_another_offset,
     "poll an invented record": _poll_an_invented_record,
     "lose a commit": _of_offsets(lambda offsets: offsets.update({"orders-0": offsets["orders-0"] - 1})),
     "lose every commit": _of_offsets(lambda offsets: offsets.update(dict.fromkeys(offsets, -1))),
     "leave the commits out": _of_offsets(dict.clear),
     "invent a later commit": _of_offsets(lambda offsets: offsets.update({"orders-0": 999})),
     "invent a first commit": _of_offsets(lambda offsets: offsets.update({"orders-1": 1})),
-    "no final read": _without("final-read"), "no final offsets": _without("final-offsets"),
+    "no final read": _without("final-read"),
+    "no final offsets": _without("final-offsets"),
 }
 
 
@@ -164,8 +178,16 @@ def _zookeeper(draws: random.Random) -> tuple[dict[str, Any], Events]:
             return
         if value is not None:
             state[path] = value, state[path][1] + 1, zxid
-        recorder.client(0, OK, f, client, path, state[path][0], None, {
-            "session": 100 + client, "version": state[path][1], "zxid": state[path][2], "owner": 0})
+        recorder.client(
+            0,
+            OK,
+            f,
+            client,
+            path,
+            state[path][0],
+            None,
+            {"session": 100 + client, "version": state[path][1], "zxid": state[path][2], "owner": 0},
+        )
 
     for turn in range(40):
         f = "write" if turn < 6 else draws.choice(("write", "cas", "read"))
@@ -183,7 +205,8 @@ def _end_with(events: Events, value: int, version: int, zxid: int) -> None:
     """Let all reads of /b after the heal return this."""
     for read in _ok(events, "read", "/b")[-2:]:
         events[read.index] = read._replace(
-            value=value, epochs={**(read.epochs or {}), "version": version, "zxid": zxid})
+            value=value, epochs={**(read.epochs or {}), "version": version, "zxid": zxid}
+        )
 
 
 def _updates(events: Events) -> Events:
@@ -207,7 +230,8 @@ def _reorder_updates(events: Events, draws: random.Random) -> None:
     one, other = draws.sample(_updates(events), 2)
     for update, place in ((one, other.epochs or {}), (other, one.epochs or {})):
         events[update.index] = update._replace(
-            epochs={**(update.epochs or {}), "version": place["version"], "zxid": place["zxid"]})
+            epochs={**(update.epochs or {}), "version": place["version"], "zxid": place["zxid"]}
+        )
 
 
 def _refuse_the_last_update(events: Events, _: random.Random) -> None:
@@ -221,10 +245,13 @@ def _repeat_a_version(events: Events, draws: random.Random) -> None:
 
 
 _OF_ZOOKEEPER: dict[str, Corruption] = {
-    "lose updates": _lose_updates, "lose everything": lambda events, _: _end_with(events, 0, 0, 2),
+    "lose updates": _lose_updates,
+    "lose everything": lambda events, _: _end_with(events, 0, 0, 2),
     "apply an update twice": _one_more_version(lambda events, draws: draws.choice(_updates(events)).value),
-    "invent a value": _one_more_version(lambda *_: 77), "reorder updates": _reorder_updates,
-    "read a refused update": _refuse_the_last_update, "give a version twice": _repeat_a_version,
+    "invent a value": _one_more_version(lambda *_: 77),
+    "reorder updates": _reorder_updates,
+    "read a refused update": _refuse_the_last_update,
+    "give a version twice": _repeat_a_version,
     "no reads": _without("read"),
 }
 
@@ -241,10 +268,14 @@ def test_an_ensemble_is_not_blamed_for_an_abandoned_client() -> None:
     assert _verdict({**header, "gaps": ["client 2 was given up"], "recovery_checked": False}, events) == "unknown"
 
 
-@pytest.mark.parametrize(("history", "corrupt"), [
-    pytest.param(history, corrupt, id=f"{history.__name__[1:]}: {name}")
-    for history, corruptions in ((_kafka, _OF_KAFKA), (_zookeeper, _OF_ZOOKEEPER))
-    for name, corrupt in corruptions.items()])
+@pytest.mark.parametrize(
+    ("history", "corrupt"),
+    [
+        pytest.param(history, corrupt, id=f"{history.__name__[1:]}: {name}")
+        for history, corruptions in ((_kafka, _OF_KAFKA), (_zookeeper, _OF_ZOOKEEPER))
+        for name, corrupt in corruptions.items()
+    ],
+)
 def test_a_corrupted_history_is_not_valid(history: Any, corrupt: Corruption) -> None:
     for seed in SEEDS:
         draws = random.Random(seed)

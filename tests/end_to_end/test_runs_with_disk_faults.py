@@ -12,10 +12,14 @@ from fencepost.nemesis.schedule.reading import kinds_of
 
 #: The fields that each kind needs besides a target.
 NEEDS: dict[str, dict[str, Any]] = {
-    "slow-fsync": {"delay_us": 40_000}, "corrupted-record": {"file": "orders-0"},
-    "reassign-partition": {"partition": "orders-0"}, "elect-leader": {"partition": "orders-1", "election": "preferred"},
-    "create-topic": {"topic": "passing-a"}, "delete-topic": {"topic": "passing-a"},
-    "alter-config": {"topic": "clicks", "setting": "min.insync.replicas=3"}, "add-broker": {"partition": "payments-0"},
+    "slow-fsync": {"delay_us": 40_000},
+    "corrupted-record": {"file": "orders-0"},
+    "reassign-partition": {"partition": "orders-0"},
+    "elect-leader": {"partition": "orders-1", "election": "preferred"},
+    "create-topic": {"topic": "passing-a"},
+    "delete-topic": {"topic": "passing-a"},
+    "alter-config": {"topic": "clicks", "setting": "min.insync.replicas=3"},
+    "add-broker": {"partition": "payments-0"},
 }
 TARGETS = ({"role": "follower", "partition": "orders-0"}, {"role": "active-controller"}, {"role": "broker"})
 
@@ -26,9 +30,15 @@ def schedule(mode: str) -> list[dict[str, Any]]:
     faults = []
     for place, kind in enumerate(kinds):
         target = TARGETS[0] if kind == "corrupted-record" else TARGETS[place % len(TARGETS)]
-        faults.append({
-            "kind": kind, "at_us": 4_000_000 + place * 1_400_000, "duration_us": 1_000_000, **NEEDS.get(kind, {}),
-            **({"target": target} if KINDS[kind].has_target else {})})
+        faults.append(
+            {
+                "kind": kind,
+                "at_us": 4_000_000 + place * 1_400_000,
+                "duration_us": 1_000_000,
+                **NEEDS.get(kind, {}),
+                **({"target": target} if KINDS[kind].has_target else {}),
+            }
+        )
     return faults
 
 

@@ -29,10 +29,14 @@ def test_a_written_out_spec_gives_the_same_history() -> None:
 
 
 def test_another_process_gives_the_same_history() -> None:
-    code = ("from fencepost import RunSpec, run\n"
-            "print(run(RunSpec(seed=3, mode='zk', duration_us=6_000_000)).digest)")
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True,
-                          env={**os.environ, "PYTHONHASHSEED": "0"})
+    code = "from fencepost import RunSpec, run\nprint(run(RunSpec(seed=3, mode='zk', duration_us=6_000_000)).digest)"
+    done = subprocess.run(
+        [sys.executable, "-c", code],
+        capture_output=True,
+        text=True,
+        check=True,
+        env={**os.environ, "PYTHONHASHSEED": "0"},
+    )
     result = run(RunSpec(seed=3, mode="zk", duration_us=6_000_000))
     assert {event.f for event in result.events if event.type == "fault"} > {"heal", "quiet-end"}
     assert done.stdout.strip() == result.digest
@@ -42,24 +46,45 @@ def test_the_shared_rules_apply_and_the_raft_rules_do_not() -> None:
     spec = with_steady_workload(replace(example_spec("zombie-controller"), workload=[]))
     verdicts = {result.checker: result.verdict for result in run(spec).results}
     assert {name for name in verdicts if name.startswith("raft-")} >= {
-        "raft-elections", "raft-log", "raft-snapshots", "raft-stale-leader", "raft-stability"}
+        "raft-elections",
+        "raft-log",
+        "raft-snapshots",
+        "raft-stale-leader",
+        "raft-stability",
+    }
     assert {verdict for name, verdict in verdicts.items() if name.startswith("raft-")} == {"not-applicable"}
-    for name in ("single-controller", "epoch-fencing", "metadata-consistency", "committed-records", "replication",
-                 "committed-offsets", "liveness", "zk-write-fencing", "zk-registration", "zookeeper-log"):
+    for name in (
+        "single-controller",
+        "epoch-fencing",
+        "metadata-consistency",
+        "committed-records",
+        "replication",
+        "committed-offsets",
+        "liveness",
+        "zk-write-fencing",
+        "zk-registration",
+        "zookeeper-log",
+    ):
         assert verdicts[name] == "valid"
 
 
-@pytest.mark.parametrize("properties", [
-    {"inter.broker.protocol.version": "2.6"}, {"zookeeper.session.timeout.ms": "900"}])
+@pytest.mark.parametrize(
+    "properties", [{"inter.broker.protocol.version": "2.6"}, {"zookeeper.session.timeout.ms": "900"}]
+)
 def test_other_settings_work(properties: dict[str, str]) -> None:
     result = run(RunSpec(seed=2, mode="zk", properties=properties))
     assert result.verdict == "valid", [v.message for result in result.results for v in result.violations]
 
 
-@pytest.mark.parametrize("shape", [
-    Shape(brokers=1, zookeepers=1, clients=2), Shape(brokers=4, zookeepers=5),
-    Shape(brokers=2, zookeepers=2, clients=1),
-    Shape(brokers=1, zookeepers=7, clients=1)])
+@pytest.mark.parametrize(
+    "shape",
+    [
+        Shape(brokers=1, zookeepers=1, clients=2),
+        Shape(brokers=4, zookeepers=5),
+        Shape(brokers=2, zookeepers=2, clients=1),
+        Shape(brokers=1, zookeepers=7, clients=1),
+    ],
+)
 def test_without_faults_every_shape_is_valid(shape: Shape) -> None:
     result = run(RunSpec(seed=1, mode="zk", shape=shape, duration_us=5_000_000, faults=[]))
     assert result.verdict == "valid", [v.message for result in result.results for v in result.violations]

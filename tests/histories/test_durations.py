@@ -7,10 +7,20 @@ from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
 
 
-@pytest.mark.parametrize(("text", "time_us"), [
-    ("30s", 30_000_000), ("500ms", 500_000), ("2m", 120_000_000), ("1h", 3_600_000_000), ("7us", 7),
-    ("12.5s", 12_500_000), ("12", 12_000_000), (" 1.000001s ", 1_000_001), ("0s", 0),
-])
+@pytest.mark.parametrize(
+    ("text", "time_us"),
+    [
+        ("30s", 30_000_000),
+        ("500ms", 500_000),
+        ("2m", 120_000_000),
+        ("1h", 3_600_000_000),
+        ("7us", 7),
+        ("12.5s", 12_500_000),
+        ("12", 12_000_000),
+        (" 1.000001s ", 1_000_001),
+        ("0s", 0),
+    ],
+)
 def test_durations(text, time_us):
     assert read_duration(text) == time_us
 

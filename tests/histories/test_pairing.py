@@ -31,18 +31,35 @@ def test_intervals_are_times_where_every_line_has_one() -> None:
 
 def test_a_line_without_a_time_follows_the_lines_before_it() -> None:
     notes: list[str] = []
-    calls = pair([op(1, "invoke", 0, time=70), op(2, "invoke", 1, time=80), op(3, "ok", 0), op(4, "invoke", 2, time=90),
-                  op(5, "ok", 1, time=95)], notes=notes)
+    calls = pair(
+        [
+            op(1, "invoke", 0, time=70),
+            op(2, "invoke", 1, time=80),
+            op(3, "ok", 0),
+            op(4, "invoke", 2, time=90),
+            op(5, "ok", 1, time=95),
+        ],
+        notes=notes,
+    )
     assert times(calls) == [(70, 80), (80, 95), (90, None)]
     assert notes == ["line 3 has no time: assumed to follow the previous lines"]
 
 
 def test_lines_without_a_process_are_paired_by_what_they_do() -> None:
     notes: list[str] = []
-    lines = [op(1, "invoke", None), op(2, "invoke", None, "write", 3), op(3, "invoke", None, "write", 4),
-             op(4, "ok", None, "write", 4), op(5, "ok", None, "read", 4), op(6, "ok", None, "write", 3)]
+    lines = [
+        op(1, "invoke", None),
+        op(2, "invoke", None, "write", 3),
+        op(3, "invoke", None, "write", 4),
+        op(4, "ok", None, "write", 4),
+        op(5, "ok", None, "read", 4),
+        op(6, "ok", None, "write", 3),
+    ]
     assert [(call.process, call.f, call.ret) for call in pair(lines, notes=notes)] == [
-        ("operation 0", "read", 4), ("operation 1", "write", 5), ("operation 2", "write", 3)]
+        ("operation 0", "read", 4),
+        ("operation 1", "write", 5),
+        ("operation 2", "write", 3),
+    ]
     assert notes[0] == "lines name no process: each operation is treated as a separate process"
     with pytest.raises(HistoryError, match="line 3: ok of read, of which 2 are open: give each line a process"):
         pair([op(1, "invoke", None), op(2, "invoke", None), op(3, "ok", None, value=3)])
@@ -51,9 +68,17 @@ def test_lines_without_a_process_are_paired_by_what_they_do() -> None:
 
 def test_lines_of_one_time_follow_each_other() -> None:
     notes: list[str] = []
-    first, second, other = pair([
-        op(1, "invoke", 0, time=3), op(2, "ok", 0, time=5), op(3, "invoke", 0, time=5), op(4, "invoke", 1, time=5),
-        op(5, "ok", 0, time=5), op(6, "ok", 1, time=9)], notes=notes)
+    first, second, other = pair(
+        [
+            op(1, "invoke", 0, time=3),
+            op(2, "ok", 0, time=5),
+            op(3, "invoke", 0, time=5),
+            op(4, "invoke", 1, time=5),
+            op(5, "ok", 0, time=5),
+            op(6, "ok", 1, time=9),
+        ],
+        notes=notes,
+    )
     assert first.ret is not None
     assert second.ret is not None
     assert first.ret < second.call == other.call <= second.ret
@@ -64,8 +89,16 @@ def test_lines_of_one_time_follow_each_other() -> None:
 def test_lines_in_no_order_overlap_where_their_times_are_the_same() -> None:
     """The file is a concatenation of one file per client."""
     notes: list[str] = []
-    lines = [op(1, "invoke", 0, time=1), op(2, "ok", 0, time=5), op(3, "invoke", 0, time=5), op(4, "ok", 0, time=9),
-             op(5, "invoke", 1, time=5), op(6, "ok", 1, time=7), op(7, "invoke", 2, time=2), op(8, "ok", 2, time=5)]
+    lines = [
+        op(1, "invoke", 0, time=1),
+        op(2, "ok", 0, time=5),
+        op(3, "invoke", 0, time=5),
+        op(4, "ok", 0, time=9),
+        op(5, "invoke", 1, time=5),
+        op(6, "ok", 1, time=7),
+        op(7, "invoke", 2, time=2),
+        op(8, "ok", 2, time=5),
+    ]
     by_line = {call.line: call for call in pair(lines, notes=notes)}
     first, second, other, last = (by_line[line] for line in (1, 3, 5, 7))
     assert first.ret is not None
@@ -73,13 +106,16 @@ def test_lines_in_no_order_overlap_where_their_times_are_the_same() -> None:
     assert first.ret < second.call
     assert other.call <= first.ret
     assert second.call <= last.ret
-    assert notes == ["the lines are not sorted by time: operations with the same time overlap, unless they belong to "
-                     "one process"]
+    assert notes == [
+        "the lines are not sorted by time: operations with the same time overlap, unless they belong to one process"
+    ]
 
 
 def test_lines_that_hold_whole_operations_have_no_order() -> None:
-    lines = [IntervalOp(*op(line, type_, process, time=time)) for line, type_, process, time in (
-        (1, "invoke", 0, 3), (1, "ok", 0, 5), (2, "invoke", 1, 5), (2, "ok", 1, 7))]
+    lines = [
+        IntervalOp(*op(line, type_, process, time=time))
+        for line, type_, process, time in ((1, "invoke", 0, 3), (1, "ok", 0, 5), (2, "invoke", 1, 5), (2, "ok", 1, 7))
+    ]
     notes: list[str] = []
     assert [(call.call, call.ret) for call in pair(lines, notes=notes)] == [(3, 5), (5, 7)]
     assert notes == []
@@ -116,30 +152,44 @@ def test_the_nemesis_is_left_out() -> None:
 
 def test_a_process_goes_on_after_info() -> None:
     assert [call.type for call in pair([op(1, "invoke", 0), op(2, "info", 0), op(3, "invoke", 0), op(4, "ok", 0)])] == [
-        "info", "ok"]
+        "info",
+        "ok",
+    ]
 
 
 def test_keys_and_other_fields_come_from_either_line() -> None:
     invoke = op(1, "invoke", 0)._replace(extra={"expected_version": 3})
     complete = op(2, "ok", 0, value="x")._replace(key="/a", extra={"version": 4})
     (call,) = pair([invoke, complete])
-    assert call == Call(
-        0, 1, "ok", 0, "read", "/a", None, "x", None, {"expected_version": 3}, {"version": 4}, 0, 1, 1)
+    assert call == Call(0, 1, "ok", 0, "read", "/a", None, "x", None, {"expected_version": 3}, {"version": 4}, 0, 1, 1)
 
 
-@pytest.mark.parametrize(("lines", "message"), [
-    ([op(1, "ok", 3)],
-     "h.edn line 1: ok of read by process 3, which has nothing open; each completion needs an invoke before it"),
-    ([op(1, "invoke", 3), op(2, "ok", 3), op(3, "info", 3)],
-     "h.edn line 3: info of read by process 3, which has nothing open; each completion needs an invoke before it"),
-    ([op(1, "invoke", 3), op(2, "invoke", 3, "write")],
-     "h.edn line 2: process 3 invokes write while its read of line 1 is open; a process does one thing at a time"),
-    ([op(1, "invoke", 3), op(2, "ok", 3, "write")],
-     "h.edn line 2: ok of write by process 3, whose open operation is the read of line 1"),
-    ([op(1, "invoke", 3, time=9), op(2, "ok", 3, time=8)],
-     "h.edn line 2: process 3 completed read at time 8, before its invocation at 9 (line 1)"),
-    ([op(1, "maybe", 3)], "h.edn line 1: type 'maybe' must be one of invoke, ok, fail, info"),
-])
+@pytest.mark.parametrize(
+    ("lines", "message"),
+    [
+        (
+            [op(1, "ok", 3)],
+            "h.edn line 1: ok of read by process 3, which has nothing open; each completion needs an invoke before it",
+        ),
+        (
+            [op(1, "invoke", 3), op(2, "ok", 3), op(3, "info", 3)],
+            "h.edn line 3: info of read by process 3, which has nothing open; each completion needs an invoke before it",
+        ),
+        (
+            [op(1, "invoke", 3), op(2, "invoke", 3, "write")],
+            "h.edn line 2: process 3 invokes write while its read of line 1 is open; a process does one thing at a time",
+        ),
+        (
+            [op(1, "invoke", 3), op(2, "ok", 3, "write")],
+            "h.edn line 2: ok of write by process 3, whose open operation is the read of line 1",
+        ),
+        (
+            [op(1, "invoke", 3, time=9), op(2, "ok", 3, time=8)],
+            "h.edn line 2: process 3 completed read at time 8, before its invocation at 9 (line 1)",
+        ),
+        ([op(1, "maybe", 3)], "h.edn line 1: type 'maybe' must be one of invoke, ok, fail, info"),
+    ],
+)
 def test_what_cannot_be_paired_is_rejected_with_its_line(lines: list[HistoryOp], message: str) -> None:
     with pytest.raises(HistoryError) as refusal:
         pair(lines, "h.edn")

@@ -51,8 +51,14 @@ def test_lines_are_plain_ascii_json(stored):
     lines = stored.read_bytes().decode("ascii").splitlines()
     assert [next(iter(json.loads(line))) for line in (lines[0], lines[-1])] == ["header", "end"]
     assert json.loads(lines[1]) == {
-        "index": 0, "time_us": 10, "type": "invoke", "f": "produce", "process": 0, "key": "orders-0",
-        "value": {"records": ["p0-1"]}}
+        "index": 0,
+        "time_us": 10,
+        "type": "invoke",
+        "f": "produce",
+        "process": 0,
+        "key": "orders-0",
+        "value": {"records": ["p0-1"]},
+    }
 
 
 def test_a_history_without_its_end_is_unfinished(stored):
@@ -74,24 +80,30 @@ def test_a_removed_event_leaves_a_note(stored):
     assert "line 3: event 2 follows event 0" in read_history(stored).notes
 
 
-@pytest.mark.parametrize(("change", "words"), [
-    (lambda text: text[:-30], "line 6: torn"),
-    (lambda text: text[:-30], "; delete this line to read what is before it"),
-    (lambda text: text.replace('"f":"log-append"', '"f":log-append"'), "line 3: not JSON"),
-    (lambda text: text.replace('"time_us":20', '"time_us":NaN'), "line 3: not JSON"),
-    (lambda text: text.replace('"time_us":20', '"time_us":"20"'), "line 3: time_us is '20', not a whole number"),
-    (lambda text: text.replace('"time_us":20', '"time_us":true'), "line 3: time_us is True, not a whole number"),
-    (lambda text: text.replace(',"time_us":20', ""), "line 3: the event has no time_us"),
-    (lambda text: text.replace('"time_us":20', '"time":20'), "line 3: unknown field 'time'"),
-    (lambda text: text.replace('"leader_epoch":3', '"leader_epoch":"3"'), "line 3: epochs holds something"),
-    (lambda text: text.replace('"type":"observe"', '"type":"seen"'), "line 3: type 'seen' must be one of invoke, ok"),
-    (lambda text: text.replace('"format":1', '"format":99'), "line 1: format 99 cannot be read"),
-    (lambda text: text.partition("\n")[2], "line 1: a history begins with a line"),
-    (lambda text: text + "{}\n", "line 7: there is more after the end line"),
-    (lambda text: "[1]\n" + text, "line 1: a JSON object is expected"),
-    (lambda text: "", "empty; a history begins with a line"),
-    (lambda text: text + "[" * 100_000, "line 7: "),
-])
+@pytest.mark.parametrize(
+    ("change", "words"),
+    [
+        (lambda text: text[:-30], "line 6: torn"),
+        (lambda text: text[:-30], "; delete this line to read what is before it"),
+        (lambda text: text.replace('"f":"log-append"', '"f":log-append"'), "line 3: not JSON"),
+        (lambda text: text.replace('"time_us":20', '"time_us":NaN'), "line 3: not JSON"),
+        (lambda text: text.replace('"time_us":20', '"time_us":"20"'), "line 3: time_us is '20', not a whole number"),
+        (lambda text: text.replace('"time_us":20', '"time_us":true'), "line 3: time_us is True, not a whole number"),
+        (lambda text: text.replace(',"time_us":20', ""), "line 3: the event has no time_us"),
+        (lambda text: text.replace('"time_us":20', '"time":20'), "line 3: unknown field 'time'"),
+        (lambda text: text.replace('"leader_epoch":3', '"leader_epoch":"3"'), "line 3: epochs holds something"),
+        (
+            lambda text: text.replace('"type":"observe"', '"type":"seen"'),
+            "line 3: type 'seen' must be one of invoke, ok",
+        ),
+        (lambda text: text.replace('"format":1', '"format":99'), "line 1: format 99 cannot be read"),
+        (lambda text: text.partition("\n")[2], "line 1: a history begins with a line"),
+        (lambda text: text + "{}\n", "line 7: there is more after the end line"),
+        (lambda text: "[1]\n" + text, "line 1: a JSON object is expected"),
+        (lambda text: "", "empty; a history begins with a line"),
+        (lambda text: text + "[" * 100_000, "line 7: "),
+    ],
+)
 def test_broken_histories_are_refused_in_one_line(stored, change, words):
     stored.write_text(change(stored.read_text()))
     with pytest.raises(HistoryError) as caught:
@@ -124,7 +136,11 @@ def test_a_run_directory_is_whole(tmp_path):
     directory = write_run(tmp_path / "store")
     assert directory == tmp_path / "store" / "kraft-7"
     assert sorted(path.name for path in directory.iterdir()) == [
-        "history.jsonl", "replay.txt", "results.json", "spec.json"]
+        "history.jsonl",
+        "replay.txt",
+        "results.json",
+        "spec.json",
+    ]
     assert (directory / "replay.txt").read_text() == f"fencepost replay {directory}\n"
     assert read_json(directory / "spec.json") == {"seed": 7}
     assert read_history(history_file(directory)).events == some_events()
@@ -159,9 +175,14 @@ def add_files(directory, files):
         (directory / name).write_bytes(content)
 
 
-@pytest.mark.parametrize(("spec", "ours"), [
-    ({"seed": 7}, ()), ({"target": "kafka", "setup": {"bootstrap_server": "localhost:9092"}}, ()),
-    ({"target": "kafka", "setup": {}}, ("logs/1.log",))])
+@pytest.mark.parametrize(
+    ("spec", "ours"),
+    [
+        ({"seed": 7}, ()),
+        ({"target": "kafka", "setup": {"bootstrap_server": "localhost:9092"}}, ()),
+        ({"target": "kafka", "setup": {}}, ("logs/1.log",)),
+    ],
+)
 def test_a_replaced_run_keeps_the_files_of_the_user(tmp_path, spec, ours):
     added = dict.fromkeys(("notes.md", ".hidden", "plots/a.png", "logs/app.log", "logs/1.log"), b"mine")
     add_files(write_run(tmp_path, spec=spec), {**added, "recording.gz": gzip.compress(b"fencepost-recording 1\n")})
@@ -210,7 +231,9 @@ def test_several_writers_at_once_lose_no_run(tmp_path):
         directories = list(pool.map(lambda spec: write_run(tmp_path, spec=spec), specs * 3))
     assert [read_json(directory / "spec.json") for directory in directories] == specs * 3
     assert sorted(path.name for path in tmp_path.iterdir()) == [
-        "kraft-7", *(f"kraft-7-{number}" for number in range(2, 9))]
+        "kraft-7",
+        *(f"kraft-7-{number}" for number in range(2, 9)),
+    ]
 
 
 def test_a_failed_replacement_keeps_the_old_run(tmp_path, monkeypatch):

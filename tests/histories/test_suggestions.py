@@ -9,18 +9,32 @@ from fencepost.nemesis.core.targets import ROLES
 from fencepost.nemesis.kinds import KINDS
 
 
-@pytest.mark.parametrize(("typed", "meant"), [
-    ("crash", ["kill"]), ("GC pause", ["pause"]), ("gc_pause", ["pause"]), ("disk-full", ["full-disk"]),
-    ("network-partition", ["isolate", "halves", "link"]), ("reboot", ["power-loss", "shutdown"]),
-    ("clock-skw", ["clock-skew"]), ("fsync", ["slow-fsync"]), ("meteor", []), (None, []), ([], []),
-])
+@pytest.mark.parametrize(
+    ("typed", "meant"),
+    [
+        ("crash", ["kill"]),
+        ("GC pause", ["pause"]),
+        ("gc_pause", ["pause"]),
+        ("disk-full", ["full-disk"]),
+        ("network-partition", ["isolate", "halves", "link"]),
+        ("reboot", ["power-loss", "shutdown"]),
+        ("clock-skw", ["clock-skew"]),
+        ("fsync", ["slow-fsync"]),
+        ("meteor", []),
+        (None, []),
+        ([], []),
+    ],
+)
 def test_a_fault_is_suggested_by_synonym_by_substring_and_by_spelling(typed: object, meant: list[str]) -> None:
     assert nearest(typed, KINDS, KIND_ALIASES) == meant
 
 
 def test_synonyms_lead_to_existing_names() -> None:
     for words, known in (
-            (KIND_ALIASES, KINDS), (ROLE_ALIASES, ROLES), (MODEL_SYNONYMS, [name for name, _ in model_descriptions()])):
+        (KIND_ALIASES, KINDS),
+        (ROLE_ALIASES, ROLES),
+        (MODEL_SYNONYMS, [name for name, _ in model_descriptions()]),
+    ):
         assert {name for names in words.values() for name in names} <= set(known)
         assert not set(words) & set(known)
 

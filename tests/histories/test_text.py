@@ -63,7 +63,9 @@ def test_runs(save: Callable[[str], Path]) -> None:
 def test_operations(save: Callable[[str], Path], format_: str) -> None:
     operations = list(read_operations(save(OPERATIONS[format_])))
     assert [(one.type, one.f, one.value) for one in operations] == [
-        ("invoke", "swap", "\u00e9"), ("ok", "swap", "\u00e9")]
+        ("invoke", "swap", "\u00e9"),
+        ("ok", "swap", "\u00e9"),
+    ]
 
 
 def test_operations_with_the_line_ends_of_old_macs() -> None:
@@ -73,7 +75,14 @@ def test_operations_with_the_line_ends_of_old_macs() -> None:
 
 def test_ledgers(tmp_path: Path) -> None:
     line: dict[str, Any] = {
-        "commit": "c", "mode": "zk", "first": 0, "seeds": 1, "verdicts": {}, "failing": [], "digest": ""}
+        "commit": "c",
+        "mode": "zk",
+        "first": 0,
+        "seeds": 1,
+        "verdicts": {},
+        "failing": [],
+        "digest": "",
+    }
     path = tmp_path / "soak.jsonl"
     path.write_bytes((json.dumps(line) + "\r\n").encode("utf-8-sig"))
     assert [batch.mode for batch in read_ledger(path).batches] == ["zk"]

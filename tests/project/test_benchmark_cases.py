@@ -6,8 +6,11 @@ from benchmarks.cases import porcupine_data
 
 
 def test_data_files_are_judged_but_for_empty_ones(tmp_path: Path) -> None:
-    for name, text in (("jepsen/etcd_094.log", "INFO  jepsen.util - 0\t:invoke\t:read\tnil\n"),
-                       ("jepsen/etcd_095.log", ""), ("kv/c01-ok.txt", "")):
+    for name, text in (
+        ("jepsen/etcd_094.log", "INFO  jepsen.util - 0\t:invoke\t:read\tnil\n"),
+        ("jepsen/etcd_095.log", ""),
+        ("kv/c01-ok.txt", ""),
+    ):
         path = tmp_path / "test_data" / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text, encoding="utf-8")

@@ -17,7 +17,7 @@ from benchmarks.mutants.search import Outcome, baselines, try_mutants
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.model.broker import partition_log
 
-SOURCE = '''\
+SOURCE = """\
 class Base:
     def append(self, record):
         self.records.append(record)
@@ -38,7 +38,7 @@ def fill(records):
     for record in records:
         log.append(record)
     return log.records, log.ends
-'''
+"""
 MUTANTS = {mutant.name.removeprefix("log.py:"): mutant for mutant in mutants_of("log.py", SOURCE)}
 
 
@@ -54,13 +54,26 @@ def module(tmp_path: Path) -> Any:
 
 def test_new_variables_and_constructors_are_not_mutated() -> None:
     assert list(MUTANTS) == [
-        "3:8:drop", "12:11:boundary", "12:23:negate", "13:12:drop", "13:12:swap", "14:12:drop", "19:8:drop"]
+        "3:8:drop",
+        "12:11:boundary",
+        "12:23:negate",
+        "13:12:drop",
+        "13:12:swap",
+        "14:12:drop",
+        "19:8:drop",
+    ]
     assert MUTANTS["12:11:boundary"].diff == "- end < 2\n+ end <= 2"
 
 
-@pytest.mark.parametrize(("name", "expected"), [
-    ("12:11:boundary", (["a", "b", "c"], [1, 2, 3])), ("12:23:negate", ([], [])), ("13:12:drop", ([], [0, 0, 0])),
-    ("13:12:swap", (["a", "b"], [0, 1]))])
+@pytest.mark.parametrize(
+    ("name", "expected"),
+    [
+        ("12:11:boundary", (["a", "b", "c"], [1, 2, 3])),
+        ("12:23:negate", ([], [])),
+        ("13:12:drop", ([], [0, 0, 0])),
+        ("13:12:swap", (["a", "b"], [0, 1])),
+    ],
+)
 def test_a_mutant_changes_the_loaded_function_but_not_its_file(module: Any, name: str, expected: Any) -> None:
     LoadedCode({"log.py": module}).apply(MUTANTS[name])
     assert module.fill("abc") == expected
@@ -100,10 +113,12 @@ def test_outcomes_are_kept_apart() -> None:
     expected = {
         drops["append_as_leader", "self._observe_leader_append(batch)"]: Outcome.CAUGHT,
         drops["append_as_follower", "self._append(batch)"]: Outcome.UNKNOWN,
-        drops["complete_waiting", "self._observe('produce-answered', value, leader_epoch=self.leader_epoch)"]:
-            Outcome.SURVIVED,
+        drops[
+            "complete_waiting", "self._observe('produce-answered', value, leader_epoch=self.leader_epoch)"
+        ]: Outcome.SURVIVED,
         drops["append_as_leader", "self._flush_if_due()"]: Outcome.UNCHANGED,
-        drops["_flush_if_due", "self.log.flush()"]: Outcome.UNREACHED}
+        drops["_flush_if_due", "self.log.flush()"]: Outcome.UNREACHED,
+    }
     mutants = list(expected)
     recorded = baselines(code, mutants, [RunSpec(1, duration_us=1_000_000, faults=[])], 1, print)
     assert {result.mutant: result.outcome for result in try_mutants(code, mutants, recorded, 1, jobs=1)} == expected

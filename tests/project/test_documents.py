@@ -25,9 +25,7 @@ offsets.topic.replication.factor=1
 
 
 @pytest.fixture
-def command(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> Command:
+def command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Command:
     """The `fencepost` command, in an empty folder."""
     monkeypatch.chdir(tmp_path)
     return in_process(monkeypatch, capsys)
@@ -47,7 +45,7 @@ def test_the_zombie_controller_of_the_readme_is_obeyed_only_with_the_bug(command
     code, output, _ = command(*example.arguments)
     assert code == 1
     assert is_excerpt(example.shown, output)
-    assert command(*example.arguments[:example.arguments.index("--bug")])[0] == 0
+    assert command(*example.arguments[: example.arguments.index("--bug")])[0] == 0
 
 
 @pytest.mark.soak
@@ -69,8 +67,13 @@ def test_the_session_of_the_debugger_goes_as_the_how_to_shows_it(
     exec(python, {})
 
 
-@pytest.mark.parametrize("given", [
-    pytest.param(("--schedule", "stored.json"), id="stored"), pytest.param((), id="generated", marks=pytest.mark.soak)])
+@pytest.mark.parametrize(
+    "given",
+    [
+        pytest.param(("--schedule", "stored.json"), id="stored"),
+        pytest.param((), id="generated", marks=pytest.mark.soak),
+    ],
+)
 def test_the_tutorial_works_from_beginning_to_end(tmp_path: Path, command: Command, given: tuple[str, ...]) -> None:
     (tmp_path / "stored.json").write_text(json.dumps(bug_reproduction("KAFKA-1211").run.to_data()))
     page = ROOT / "docs" / "tutorial" / "first-failure.md"
@@ -103,11 +106,22 @@ def test_a_schedule_as_the_how_to_writes_it(tmp_path: Path, command: Command) ->
             continue  # on real nodes
         code, output, _ = command(*other.arguments, "--json")
         data = json.loads(output)
-        told.append((code, "NoAckedRecordLost" in {violation["rule"] for violation in data["violations"]},
-                     {excuse["reason"] for excuse in data["excused"]}))
+        told.append(
+            (
+                code,
+                "NoAckedRecordLost" in {violation["rule"] for violation in data["violations"]},
+                {excuse["reason"] for excuse in data["excused"]},
+            )
+        )
     assert told == [
-        (0, False, set()), (1, True, set()), (0, False, {"last-replica-standing"}), (1, True, set()), (1, False, set()),
-        (1, False, set()), (1, False, set())]
+        (0, False, set()),
+        (1, True, set()),
+        (0, False, {"last-replica-standing"}),
+        (1, True, set()),
+        (1, False, set()),
+        (1, False, set()),
+        (1, False, set()),
+    ]
 
 
 def test_a_configuration_as_the_how_to_gives_it(tmp_path: Path, command: Command) -> None:
@@ -139,7 +153,8 @@ def test_a_history_as_the_how_to_writes_it(tmp_path: Path, command: Command) -> 
 
 def test_the_readmes_histories(tmp_path: Path, command: Command) -> None:
     (tmp_path / "history.edn").write_text(
-        "{:process 0, :type :invoke, :f :cas, :value [0 1]}\n{:process 0, :type :ok, :f :cas, :value [0 1]}\n")
+        "{:process 0, :type :invoke, :f :cas, :value [0 1]}\n{:process 0, :type :ok, :f :cas, :value [0 1]}\n"
+    )
     found = [example for example in examples(ROOT / "README.md") if example.arguments[0] == "check"]
     assert [command(*example.arguments)[0] for example in found] == [0]
 

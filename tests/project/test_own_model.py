@@ -20,7 +20,7 @@ def test_the_how_to_does_what_it_says() -> None:
 
 def test_its_model_takes_ten_lines() -> None:
     text = HOW_TO.read_text(encoding="utf-8")
-    model = text[text.index(">>> class Account"):text.index("An operation has")]
+    model = text[text.index(">>> class Account") : text.index("An operation has")]
     assert len([line for line in model.splitlines() if line.strip(" .>")]) <= 10
 
 
@@ -52,8 +52,14 @@ class Cell(SequentialModel):
         return operation.f in self._overwrites
 
 
-HISTORY = [Operation(0, 9, "double"), Operation(0, 9, "set", 3), Operation(10, 19, "double"),
-           Operation(20, 29, "read", None, 6), Operation(30, 39, "double"), Operation(40, 49, "read", None, 12)]
+HISTORY = [
+    Operation(0, 9, "double"),
+    Operation(0, 9, "set", 3),
+    Operation(10, 19, "double"),
+    Operation(20, 29, "read", None, 6),
+    Operation(30, 39, "double"),
+    Operation(40, 49, "read", None, 12),
+]
 
 
 @pytest.mark.parametrize("model", [Cell(), Cell(("read",)), Cell((), ("set",)), Cell(("read",), ("set",))])
@@ -63,12 +69,15 @@ def test_right_hints_change_no_verdict(model: Cell) -> None:
     assert linearizable(bad, model).verdict == "invalid"
 
 
-@pytest.mark.parametrize(("model", "says"), [
-    (Cell(("read", "double")), r"model cell calls double\(\) readonly"),
-    (Cell(("read", "set")), r"model cell calls set\(3\) readonly"),
-    (Cell((), ("double",)), r"model cell .*double\(\)"),
-    (Cell((), ("set", "read")), r"model cell .*read\(\)"),
-])
+@pytest.mark.parametrize(
+    ("model", "says"),
+    [
+        (Cell(("read", "double")), r"model cell calls double\(\) readonly"),
+        (Cell(("read", "set")), r"model cell calls set\(3\) readonly"),
+        (Cell((), ("double",)), r"model cell .*double\(\)"),
+        (Cell((), ("set", "read")), r"model cell .*read\(\)"),
+    ],
+)
 def test_a_wrong_hint_is_an_error_and_no_verdict(model: Cell, says: str) -> None:
     with pytest.raises(ValueError, match=says):
         linearizable(HISTORY, model)

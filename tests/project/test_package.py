@@ -36,8 +36,7 @@ def test_importing_the_package_imports_nothing_else():
 
 
 def test_the_module_runs_as_a_command():
-    done = subprocess.run(
-        [sys.executable, "-m", "fencepost", "--version"], capture_output=True, text=True, check=True)
+    done = subprocess.run([sys.executable, "-m", "fencepost", "--version"], capture_output=True, text=True, check=True)
     assert done.stdout == f"fencepost, version {fencepost.__version__}\n"
 
 
@@ -90,7 +89,8 @@ def _build(kind, checkout):
     """Build as pip does, but for the C extensions, which take long and may be missing."""
     code = f"from setuptools import build_meta; build_meta.build_{kind}('dist')"
     subprocess.run(
-        [sys.executable, "-c", code], cwd=checkout, env={**os.environ, "CC": "false"}, capture_output=True, check=True)
+        [sys.executable, "-c", code], cwd=checkout, env={**os.environ, "CC": "false"}, capture_output=True, check=True
+    )
     (built,) = (checkout / "dist").iterdir()
     return built
 

@@ -15,7 +15,8 @@ _MESSAGES = {
     METADATA: (metadata.MetadataRequest, metadata.MetadataResponse),
     DESCRIBE_CONFIGS: (admin.DescribeConfigsRequest, admin.DescribeConfigsResponse),
     DESCRIBE_QUORUM: (admin.DescribeQuorumRequest, admin.DescribeQuorumResponse),
-    DESCRIBE_CLUSTER: (admin.DescribeClusterRequest, admin.DescribeClusterResponse)}
+    DESCRIBE_CLUSTER: (admin.DescribeClusterRequest, admin.DescribeClusterResponse),
+}
 #: Key -> highest version. Fetch 17 shows Kafka 3.9.
 _VERSIONS = {API_VERSIONS: 4, METADATA: 12, DESCRIBE_CONFIGS: 4, DESCRIBE_QUORUM: 1, DESCRIBE_CLUSTER: 2, 1: 17}
 
@@ -46,37 +47,84 @@ class AnsweringBroker(socketserver.ThreadingTCPServer):
     def answer(self, key: int, request: Any, kind: Any) -> Any:
         host, port = self.server_address[:2]
         if key == API_VERSIONS:
-            return kind(api_keys=[kind.ApiVersion(api_key=one, min_version=0, max_version=most)
-                                  for one, most in _VERSIONS.items()],
-                        finalized_features=[kind.FinalizedFeatureKey(
-                            name="eligible.leader.replicas.version", min_version_level=1, max_version_level=1)])
+            return kind(
+                api_keys=[
+                    kind.ApiVersion(api_key=one, min_version=0, max_version=most) for one, most in _VERSIONS.items()
+                ],
+                finalized_features=[
+                    kind.FinalizedFeatureKey(
+                        name="eligible.leader.replicas.version", min_version_level=1, max_version_level=1
+                    )
+                ],
+            )
         if key == DESCRIBE_CLUSTER:
-            return kind(brokers=[kind.DescribeClusterBroker(broker_id=one, host=host, port=port, rack=rack)
-                                 for one, rack in (self.racks | self.fenced).items()])
+            return kind(
+                brokers=[
+                    kind.DescribeClusterBroker(broker_id=one, host=host, port=port, rack=rack)
+                    for one, rack in (self.racks | self.fenced).items()
+                ]
+            )
         if key == DESCRIBE_QUORUM:
             partition = kind.TopicData.PartitionData
-            return kind(error_code=self.errors.get("quorum", 0), topics=[kind.TopicData(partitions=[partition(
-                current_voters=[partition.ReplicaState(replica_id=voter) for voter in self.voters], observers=[])])])
+            return kind(
+                error_code=self.errors.get("quorum", 0),
+                topics=[
+                    kind.TopicData(
+                        partitions=[
+                            partition(
+                                current_voters=[partition.ReplicaState(replica_id=voter) for voter in self.voters],
+                                observers=[],
+                            )
+                        ]
+                    )
+                ],
+            )
         if key == DESCRIBE_CONFIGS:
             return kind(results=[self._configs(kind.DescribeConfigsResult, one) for one in request.resources])
         topic = kind.MetadataResponseTopic
         return kind(
-            controller_id=1, cluster_id="c",
-            brokers=[kind.MetadataResponseBroker(node_id=one, host=host, port=port, rack=rack)
-                     for one, rack in self.racks.items()],
-            topics=[topic(name=name, partitions=[topic.MetadataResponsePartition(
-                partition_index=number, leader_id=isr[0] if isr else -1, replica_nodes=replicas, isr_nodes=isr,
-                offline_replicas=[]) for number, (replicas, isr) in enumerate(partitions)])
-                for name, (_, partitions) in self.topics.items() if request.topics is None])
+            controller_id=1,
+            cluster_id="c",
+            brokers=[
+                kind.MetadataResponseBroker(node_id=one, host=host, port=port, rack=rack)
+                for one, rack in self.racks.items()
+            ],
+            topics=[
+                topic(
+                    name=name,
+                    partitions=[
+                        topic.MetadataResponsePartition(
+                            partition_index=number,
+                            leader_id=isr[0] if isr else -1,
+                            replica_nodes=replicas,
+                            isr_nodes=isr,
+                            offline_replicas=[],
+                        )
+                        for number, (replicas, isr) in enumerate(partitions)
+                    ],
+                )
+                for name, (_, partitions) in self.topics.items()
+                if request.topics is None
+            ],
+        )
 
     def _configs(self, kind: Any, resource: Any) -> Any:
         name = resource.resource_name
-        settings = {**self.settings, "broker.rack": self.racks[int(name)]} if resource.resource_type == 4 else (
-            self.topics[name][0])
+        settings = (
+            {**self.settings, "broker.rack": self.racks[int(name)]}
+            if resource.resource_type == 4
+            else (self.topics[name][0])
+        )
         return kind(
-            error_code=self.errors.get(name, 0), resource_type=resource.resource_type, resource_name=name,
-            configs=[kind.DescribeConfigsResourceResult(name=key, value=value, config_source=4, synonyms=[])
-                     for key, value in settings.items() if name not in self.errors])
+            error_code=self.errors.get(name, 0),
+            resource_type=resource.resource_type,
+            resource_name=name,
+            configs=[
+                kind.DescribeConfigsResourceResult(name=key, value=value, config_source=4, synonyms=[])
+                for key, value in settings.items()
+                if name not in self.errors
+            ],
+        )
 
 
 class _Connection(socketserver.StreamRequestHandler):

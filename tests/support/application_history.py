@@ -27,7 +27,13 @@ class Run:
         self.contents: list[tuple[str, dict[str, Any]]] = []
 
     def ask(
-        self, f: str, key: str, type_: str = OK, connection: int = 1, results: Any = (), error: str | None = None,
+        self,
+        f: str,
+        key: str,
+        type_: str = OK,
+        connection: int = 1,
+        results: Any = (),
+        error: str | None = None,
         **value: Any,
     ) -> "Run":
         value = {"instance": 0, "connection": connection, "client_id": "app", "broker": 1, **value}
@@ -37,22 +43,51 @@ class Run:
         return self
 
     def produce(
-        self, records: Sequence[str], type_: str = OK, state: str | None = "committed", *, to: str = "out-0",
-        acks: int = -1, producer: list[int] | None = None, transactional: bool = False, offset: int | None = None,
-        connection: int = 1, keys: Sequence[str] | None = None, times_ms: Sequence[int] | None = None,
+        self,
+        records: Sequence[str],
+        type_: str = OK,
+        state: str | None = "committed",
+        *,
+        to: str = "out-0",
+        acks: int = -1,
+        producer: list[int] | None = None,
+        transactional: bool = False,
+        offset: int | None = None,
+        connection: int = 1,
+        keys: Sequence[str] | None = None,
+        times_ms: Sequence[int] | None = None,
         error: str | None = None,
     ) -> "Run":
         """Send a batch. state: its state in the final log, or None if it is not there."""
         name, end = f"b{len(self.recorder.events)}", self.ends.setdefault(to, 0)
         results = {"base_offset": None if not acks else end if offset is None else offset}
-        self.ask("app-produce", to, type_, connection, results, error, batch=name, count=len(records), acks=acks,
-                 producer=producer or ([7, 0, end] if transactional else None),
-                 transactional_id="t" if transactional else None)
+        self.ask(
+            "app-produce",
+            to,
+            type_,
+            connection,
+            results,
+            error,
+            batch=name,
+            count=len(records),
+            acks=acks,
+            producer=producer or ([7, 0, end] if transactional else None),
+            transactional_id="t" if transactional else None,
+        )
         contents = [one.lower() for one in records]
-        self.contents.append((to, {
-            "batch": name, "hashes": contents, "times_ms": list(times_ms or [1 + one.isupper() for one in records]),
-            "ids": [None if one == "?" else one for one in contents], "values": contents,
-            **({} if keys is None else {"keys": list(keys)})}))
+        self.contents.append(
+            (
+                to,
+                {
+                    "batch": name,
+                    "hashes": contents,
+                    "times_ms": list(times_ms or [1 + one.isupper() for one in records]),
+                    "ids": [None if one == "?" else one for one in contents],
+                    "values": contents,
+                    **({} if keys is None else {"keys": list(keys)}),
+                },
+            )
+        )
         self.logs.setdefault(to, [])
         if state is not None:
             self.logs[to].append([name, end, state])
@@ -81,8 +116,9 @@ class Run:
 
     def fault(self, seconds: int = 0, kind: str = "reset") -> "Run":
         self.now_us += 1000
-        self.recorder.fault(self.now_us, kind, 1, {
-            "fault": len(self.recorder.events), "nodes": [1], "duration_us": seconds * SECOND_US})
+        self.recorder.fault(
+            self.now_us, kind, 1, {"fault": len(self.recorder.events), "nodes": [1], "duration_us": seconds * SECOND_US}
+        )
         return self
 
     def kill(self) -> "Run":
@@ -90,8 +126,15 @@ class Run:
         return self
 
     def elect(self, end_offset: int = 0, replicas: int = 3, min_isr: int = 2) -> "Run":
-        self.recorder.observe(self.now_us, "leader-start", 2, "out-0", {
-            "end_offset": end_offset, "replicas": list(range(replicas)), "min_isr": min_isr}, None, {"leader_epoch": 1})
+        self.recorder.observe(
+            self.now_us,
+            "leader-start",
+            2,
+            "out-0",
+            {"end_offset": end_offset, "replicas": list(range(replicas)), "min_isr": min_isr},
+            None,
+            {"leader_epoch": 1},
+        )
         return self
 
     def end_setup(self) -> "Run":
@@ -107,9 +150,21 @@ class Run:
 
     def _observe_logs(self, logs: dict[str, list[list[Any]]], **log: Any) -> None:
         for partition, batches in logs.items():
-            self.recorder.observe(self.now_us, "app-log", 1, partition, {
-                "start_offset": 0, "end_offset": self.ends[partition], "is_compacted": False, "batches": batches, **log,
-            }, None, None)
+            self.recorder.observe(
+                self.now_us,
+                "app-log",
+                1,
+                partition,
+                {
+                    "start_offset": 0,
+                    "end_offset": self.ends[partition],
+                    "is_compacted": False,
+                    "batches": batches,
+                    **log,
+                },
+                None,
+                None,
+            )
 
     def check(self, log: Any = (), **facts: Any) -> Result:
         """Return the result. facts: those of the header; `in` and `out` are a pipeline unless they say otherwise."""
@@ -117,9 +172,16 @@ class Run:
             self.recorder.observe(self.now_us, "app-records", None, partition, value, None, None)
         self._observe_logs(self.logs, **dict(log))
         self.recorder.fault(self.now_us, "quiet-end", None, {"nodes": {}})
-        header = {"requested_faults": [0], "application": {
-            "pipelines": [["in", "out"]] * ("in-0" in self.logs), "hosts": [HOST], "first_event": self.first_event,
-            "ended_us": self.now_us, **facts}}
+        header = {
+            "requested_faults": [0],
+            "application": {
+                "pipelines": [["in", "out"]] * ("in-0" in self.logs),
+                "hosts": [HOST],
+                "first_event": self.first_event,
+                "ended_us": self.now_us,
+                **facts,
+            },
+        }
         return result_of(header, self.recorder.events, Application)
 
 

@@ -20,10 +20,26 @@ def opened(address: str, profile: Path, picture: Path | None = None) -> tuple[st
     if browser is None:
         pytest.skip("no Chromium here")
     done = subprocess.run(
-        [browser, "--headless", "--no-sandbox", "--disable-gpu", "--disable-extensions", "--no-first-run",
-         "--disable-background-networking", f"--user-data-dir={profile}", "--window-size=1280,900",
-         "--virtual-time-budget=5000", "--enable-logging=stderr", "--v=0",
-         "--dump-dom" if picture is None else f"--screenshot={picture}", address],
-        capture_output=True, text=True, timeout=120, check=False)
+        [
+            browser,
+            "--headless",
+            "--no-sandbox",
+            "--disable-gpu",
+            "--disable-extensions",
+            "--no-first-run",
+            "--disable-background-networking",
+            f"--user-data-dir={profile}",
+            "--window-size=1280,900",
+            "--virtual-time-budget=5000",
+            "--enable-logging=stderr",
+            "--v=0",
+            "--dump-dom" if picture is None else f"--screenshot={picture}",
+            address,
+        ],
+        capture_output=True,
+        text=True,
+        timeout=120,
+        check=False,
+    )
     assert done.stdout or picture is not None, done.stderr[-2000:]
     return done.stdout, re.findall(r"CONSOLE.*", done.stderr)

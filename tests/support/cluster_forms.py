@@ -273,10 +273,12 @@ All configs for broker 4 are:
 
 def writer(folder: Path) -> Callable[..., Path]:
     """Return a function that saves a text in the folder, under a name that does not reveal its form."""
+
     def write(text: str, name: str = "file") -> Path:
         (folder / name).parent.mkdir(exist_ok=True)
         (folder / name).write_text(text, encoding="utf-8")
         return folder / name
+
     return write
 
 

@@ -31,6 +31,7 @@ def in_process(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[st
 
 def spec_of(*arguments: object, each_topic: bool = False, has_seed: bool = True) -> RunOptions:
     """Parse the options of `run`, `campaign` and `advise` without running anything."""
+
     @click.command()
     @live_options
     @spec_options

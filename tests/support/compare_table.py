@@ -1,6 +1,6 @@
 """Prints the ZooKeeper and KRaft table of docs/reference/figures.md from the output of `fencepost compare --json`.
 
-    fencepost compare --partitions 10,1000,10000,100000 --json | python tests/support/compare_table.py
+fencepost compare --partitions 10,1000,10000,100000 --json | python tests/support/compare_table.py
 """
 
 import json
@@ -33,8 +33,9 @@ def measured_of(data: dict[str, Any]) -> Measured:
 def rows(measured: Measured, partitions: Sequence[int]) -> Iterator[list[str]]:
     """The table's rows: a label, then both modes' figures for each number of partitions."""
     for what, figure, words in _LINES:
-        cells = [" / ".join(measured_duration(measured[what, mode, count][figure]) for mode in MODES)
-                 for count in partitions]
+        cells = [
+            " / ".join(measured_duration(measured[what, mode, count][figure]) for mode in MODES) for count in partitions
+        ]
         yield [words, *cells]
 
 

@@ -20,4 +20,5 @@ def _is_installed_from_here() -> bool:
 #: The extensions are optional, so a build that fails is silent. A test with this mark notices it.
 installed_with_compiler = pytest.mark.skipif(
     shutil.which((sysconfig.get_config_var("CC") or "cc").split()[0]) is None or not _is_installed_from_here(),
-    reason="there is no C compiler, or this tree is not the one installed")
+    reason="there is no C compiler, or this tree is not the one installed",
+)

@@ -81,7 +81,7 @@ class FakeRaft:
     def commit(self, batches: int | None = None) -> None:
         """Commit the next `batches` batches, or all."""
         end = len(self.batches) if batches is None else self.committed + batches
-        news = tuple(self.batches[self.committed:end])
+        news = tuple(self.batches[self.committed : end])
         self.committed = end
         if news and self.listener is not None:
             self.listener.handle_commit(news)
@@ -90,7 +90,7 @@ class FakeRaft:
         """Start a new epoch and commit its LeaderChange. The leader is notified after that commit, others before it."""
         assert self.listener is not None
         if not keep_uncommitted:
-            del self.batches[self.committed:]
+            del self.batches[self.committed :]
         self.epoch, self.leader_id = epoch, leader_id
         self.state = "leader" if leader_id == self.node_id else "follower"
         if leader_id != self.node_id:
@@ -194,11 +194,16 @@ class ControllerWorld:
     def register(self, broker_id: int, incarnation: str = "a", previous_epoch: int = -1) -> BrokerRegistrationResponse:
         """Register an incarnation of a broker."""
         response: BrokerRegistrationResponse = self.ask(
-            BrokerRegistrationRequest(broker_id, f"{broker_id}-{incarnation}", previous_epoch))
+            BrokerRegistrationRequest(broker_id, f"{broker_id}-{incarnation}", previous_epoch)
+        )
         return response
 
     def heartbeat(
-        self, broker_id: int, offset: int | None = None, fence: bool = False, shut_down: bool = False,
+        self,
+        broker_id: int,
+        offset: int | None = None,
+        fence: bool = False,
+        shut_down: bool = False,
         epoch: int | None = None,
     ) -> BrokerHeartbeatResponse:
         """Send a heartbeat with the broker's current epoch; by default it is caught up."""
@@ -207,7 +212,8 @@ class ControllerWorld:
             epoch = -1 if registered is None else registered.broker_epoch
         caught_up = self.raft.next_offset - 1 if offset is None else offset
         response: BrokerHeartbeatResponse = self.ask(
-            BrokerHeartbeatRequest(broker_id, epoch, caught_up, fence, shut_down))
+            BrokerHeartbeatRequest(broker_id, epoch, caught_up, fence, shut_down)
+        )
         return response
 
     def start_brokers(self, *broker_ids: int) -> None:
@@ -224,8 +230,11 @@ class ControllerWorld:
     def create_topic(self, *replicas: int, topic: str = "orders", **configs: str) -> str:
         """A topic of one partition with these replicas; its id."""
         response = self.admin(
-            "create-topic", name=topic, configs={name.replace("_", "."): configs[name] for name in configs},
-            assignments=[list(replicas)])
+            "create-topic",
+            name=topic,
+            configs={name.replace("_", "."): configs[name] for name in configs},
+            assignments=[list(replicas)],
+        )
         assert response.error is None
         return str(response.result["topic_id"])
 
@@ -234,8 +243,11 @@ class ControllerWorld:
         image, partition = self.controller.image, self.partition()
         leader = changes.pop("broker_id", partition.leader)
         fields: dict[str, Any] = {
-            "broker_id": leader, "broker_epoch": image.brokers[leader].broker_epoch if leader in image.brokers else -1,
-            "topic_id": image.topics["orders"], "partition": 0, "leader_epoch": partition.leader_epoch,
+            "broker_id": leader,
+            "broker_epoch": image.brokers[leader].broker_epoch if leader in image.brokers else -1,
+            "topic_id": image.topics["orders"],
+            "partition": 0,
+            "leader_epoch": partition.leader_epoch,
             "partition_epoch": partition.partition_epoch,
             "new_isr": tuple((broker_id, image.brokers[broker_id].broker_epoch) for broker_id in isr),
         }
@@ -249,7 +261,8 @@ class ControllerWorld:
     def lose_session_of(self, *broker_ids: int) -> None:
         """Send heartbeats for all other brokers until these are fenced."""
         others = [
-            broker_id for broker_id, broker in self.controller.image.brokers.items()
+            broker_id
+            for broker_id, broker in self.controller.image.brokers.items()
             if broker_id not in broker_ids and not broker.fenced
         ]
         for _ in range(12):

@@ -22,7 +22,8 @@ class DaskProcesses:
         self.workers: list[subprocess.Popen[bytes]] = []
         announced = directory / "scheduler.json"
         self.scheduler = self._start(
-            "scheduler", ["--port", "0", "--no-dashboard", "--scheduler-file", str(announced)], {})
+            "scheduler", ["--port", "0", "--no-dashboard", "--scheduler-file", str(announced)], {}
+        )
         while True:
             assert self.scheduler.poll() is None, "the scheduler has ended"
             with suppress(OSError, ValueError):
@@ -33,9 +34,13 @@ class DaskProcesses:
     def add_workers(self, number: int, *options: str, **environment: str) -> None:
         """Start workers, and wait until the scheduler has all that are alive."""
         for _ in range(number):
-            self.workers.append(self._start(
-                "worker", [self.address, "--nthreads", "1", "--no-dashboard", *(options or ["--no-nanny"])],
-                {"PYTHONPATH": _SUPPORT, **environment}))
+            self.workers.append(
+                self._start(
+                    "worker",
+                    [self.address, "--nthreads", "1", "--no-dashboard", *(options or ["--no-nanny"])],
+                    {"PYTHONPATH": _SUPPORT, **environment},
+                )
+            )
         with Client(self.address, set_as_default=False) as client:
             client.wait_for_workers(sum(worker.poll() is None for worker in self.workers), timeout=300)
 
@@ -43,9 +48,22 @@ class DaskProcesses:
         directory = self._directory / f"{role}-{len(self.workers)}"
         directory.mkdir()
         return subprocess.Popen(
-            [sys.executable, "-m", f"distributed.cli.dask_{role}", "--host", "127.0.0.1", "--dashboard-address",
-             "127.0.0.1:0", *options], cwd=directory, start_new_session=True, stdout=subprocess.DEVNULL,
-            stderr=subprocess.DEVNULL, env={**os.environ, "DASK_TEMPORARY_DIRECTORY": str(directory), **environment})
+            [
+                sys.executable,
+                "-m",
+                f"distributed.cli.dask_{role}",
+                "--host",
+                "127.0.0.1",
+                "--dashboard-address",
+                "127.0.0.1:0",
+                *options,
+            ],
+            cwd=directory,
+            start_new_session=True,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            env={**os.environ, "DASK_TEMPORARY_DIRECTORY": str(directory), **environment},
+        )
 
     @staticmethod
     def kill(process: subprocess.Popen[bytes]) -> None:

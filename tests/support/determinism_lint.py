@@ -151,8 +151,10 @@ def lint_folders(root: Path, folders: list[str]) -> list[str]:
     files = sorted(path for folder in folders for path in (root / folder).rglob("*.py"))
     assert files, f"no Python files in {', '.join(folders)}"
     return [
-        finding for path in files
-        for finding in lint_source(path.read_text(encoding="utf-8"), path.relative_to(root).as_posix())]
+        finding
+        for path in files
+        for finding in lint_source(path.read_text(encoding="utf-8"), path.relative_to(root).as_posix())
+    ]
 
 
 if __name__ == "__main__":

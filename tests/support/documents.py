@@ -27,7 +27,7 @@ def examples(page: Path) -> list[Example]:
             continue
         shown = []
         if match[1]:
-            for following in lines[number + 1:]:
+            for following in lines[number + 1 :]:
                 if not following.strip() or following.startswith("```"):
                     break
                 shown.append(following)

@@ -31,8 +31,11 @@ class FakeKafka:
         self.logs: dict[TopicPartition, list[bytes]] = {}
         self.denied: set[str] = set()
         self._lock = threading.Lock()
-        self._manager = Answer(run=lambda _, request, __: self._described(request), send=None,
-                               broker_version_data=Answer(api_versions={3: (0, 12)}))
+        self._manager = Answer(
+            run=lambda _, request, __: self._described(request),
+            send=None,
+            broker_version_data=Answer(api_versions={3: (0, 12)}),
+        )
         patch(Connector, "first_error", lambda *_: None)
         patch(Connector, "administrator", lambda _: self)
         patch(Connector, "producer", lambda *_: self)
@@ -61,16 +64,28 @@ class FakeKafka:
 
     def create_topics(self, topics: dict[str, Any], validate_only: bool = False, **_: Any) -> dict[str, Any]:
         ((name, asked),) = topics.items()
-        code = _DENIED if "create" in self.denied else (
-            library.InvalidRequestError.errno if not name.endswith(TOPICS) else 0)
+        code = (
+            _DENIED
+            if "create" in self.denied
+            else (library.InvalidRequestError.errno if not name.endswith(TOPICS) else 0)
+        )
         if not (code or validate_only):
             self.settings[name] = {**self.defaults, **asked["configs"]}
         configs = {name: {"value": value} for name, value in self.defaults.items()}
         return {"topics": [{"error_code": code, "configs": configs}]}
 
     def delete_topics(self, topics: list[str], **_: Any) -> dict[str, Any]:
-        return {"topics": [{"name": name, "error_code": _DENIED if "delete" in self.denied else (
-            library.InvalidRequestError.errno if self.settings.pop(name, None) is None else 0)} for name in topics]}
+        return {
+            "topics": [
+                {
+                    "name": name,
+                    "error_code": _DENIED
+                    if "delete" in self.denied
+                    else (library.InvalidRequestError.errno if self.settings.pop(name, None) is None else 0),
+                }
+                for name in topics
+            ]
+        }
 
     def list_topics(self) -> list[str]:
         return list(self.settings)
@@ -81,9 +96,14 @@ class FakeKafka:
 
     def _described(self, request: Any) -> Any:
         settings = self.settings.get(request.resources[0][1])
-        return Answer(results=[Answer(
-            error_code=library.UnknownTopicOrPartitionError.errno if settings is None else 0,
-            configs=[Answer(name=name, value=value) for name, value in (settings or {}).items()])])
+        return Answer(
+            results=[
+                Answer(
+                    error_code=library.UnknownTopicOrPartitionError.errno if settings is None else 0,
+                    configs=[Answer(name=name, value=value) for name, value in (settings or {}).items()],
+                )
+            ]
+        )
 
     def alter_configs(self, resources: list[Any], **_: Any) -> dict[str, Any]:
         (resource,) = resources
@@ -139,7 +159,9 @@ class _Consumer:
         return self._position
 
     def poll(self, _timeout_ms: int) -> dict[TopicPartition, list[Any]]:
-        polled = {place: [Answer(offset=offset, value=value) for offset, value in enumerate(self._kafka.logs[place])]
-                  for place in self._places}
+        polled = {
+            place: [Answer(offset=offset, value=value) for offset, value in enumerate(self._kafka.logs[place])]
+            for place in self._places
+        }
         self._position = sum(map(len, polled.values()))
         return polled

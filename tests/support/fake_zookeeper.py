@@ -36,9 +36,13 @@ class FakeZooKeeper:
 
     def children(self, path: str) -> tuple[str, ...]:
         prefix = path.rstrip("/") + "/"
-        return tuple(sorted(
-            each[len(prefix):] for each in self.nodes
-            if each.startswith(prefix) and each != "/" and "/" not in each[len(prefix):]))
+        return tuple(
+            sorted(
+                each[len(prefix) :]
+                for each in self.nodes
+                if each.startswith(prefix) and each != "/" and "/" not in each[len(prefix) :]
+            )
+        )
 
     def operate(self, operation: zk.Operation) -> zk.ZkResult:
         """Apply an operation at once, as another client would."""
@@ -91,7 +95,10 @@ class FakeZooKeeper:
         return zk.ZkResult(results=tuple(results))
 
     def _write(
-        self, operation: Any, session: "FakeSession | None", fired: list[tuple[str, str]] | None = None,
+        self,
+        operation: Any,
+        session: "FakeSession | None",
+        fired: list[tuple[str, str]] | None = None,
     ) -> zk.ZkResult:
         path = operation.path
         node = self.nodes.get(path)

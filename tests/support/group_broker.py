@@ -30,8 +30,12 @@ from fencepost.model.protocol.records import Record
 
 #: One partition of __consumer_offsets; two records a step of loading.
 CONFIG = KafkaConfig(
-    offsets_topic_num_partitions=1, offsets_load_buffer_size=2 * BYTES_PER_RECORD, group_min_session_timeout_us=1_000,
-    group_initial_rebalance_delay_us=3_000_000, offsets_commit_timeout_us=5_000_000)
+    offsets_topic_num_partitions=1,
+    offsets_load_buffer_size=2 * BYTES_PER_RECORD,
+    group_min_session_timeout_us=1_000,
+    group_initial_rebalance_delay_us=3_000_000,
+    offsets_commit_timeout_us=5_000_000,
+)
 
 #: Longer than any background thread is busy and any load takes, shorter than every timeout.
 A_WHILE_US = 2_000_000
@@ -81,8 +85,15 @@ class FakeCoordinatorLog:
         self.waiting: list[tuple[int, int, Callable[..., None], tuple[Any, ...]]] = []
 
     def append_records(
-        self, topic: str, partition: int, records: list[KeyValue], required_leader_epoch: int | None, timeout_us: int,
-        callback: Callable[..., None], *context: Any, transaction: None = None,
+        self,
+        topic: str,
+        partition: int,
+        records: list[KeyValue],
+        required_leader_epoch: int | None,
+        timeout_us: int,
+        callback: Callable[..., None],
+        *context: Any,
+        transaction: None = None,
     ) -> int:
         refusal = self.refuses
         if self.leader_epoch is None or required_leader_epoch not in (None, self.leader_epoch):
@@ -102,13 +113,18 @@ class FakeCoordinatorLog:
         return base_offset
 
     def read_log(
-        self, topic: str, partition: int, from_offset: int, max_bytes: int, isolation: str = "log_end",
+        self,
+        topic: str,
+        partition: int,
+        from_offset: int,
+        max_bytes: int,
+        isolation: str = "log_end",
         required_leader_epoch: int | None = None,
     ) -> tuple[str | None, tuple[Record, ...], int]:
         if self.leader_epoch is None or required_leader_epoch not in (None, self.leader_epoch):
             return errors.NOT_LEADER_OR_FOLLOWER, (), -1
         end_offset = len(self.records) if isolation == "log_end" else self.high_watermark
-        return None, tuple(self.records[from_offset:end_offset][:-(-max_bytes // BYTES_PER_RECORD)]), end_offset
+        return None, tuple(self.records[from_offset:end_offset][: -(-max_bytes // BYTES_PER_RECORD)]), end_offset
 
     def _expire(self, entry: Any) -> None:
         if entry in self.waiting:
@@ -172,8 +188,12 @@ class GroupBroker(Node):
         self.run(A_WHILE_US)
 
     def join(
-        self, member_id: str = "", instance: str | None = None, topics: tuple[str, ...] = ("orders",),
-        session_us: int = SESSION_US, group: str = "g",
+        self,
+        member_id: str = "",
+        instance: str | None = None,
+        topics: tuple[str, ...] = ("orders",),
+        session_us: int = SESSION_US,
+        group: str = "g",
     ) -> Answer:
         answer = Answer()
         request = JoinGroupRequest(group, member_id, instance, session_us, REBALANCE_US, topics)
@@ -181,7 +201,12 @@ class GroupBroker(Node):
         return answer
 
     def sync(
-        self, member_id: str, generation: int, assignments: Any = (), instance: str | None = None, group: str = "g",
+        self,
+        member_id: str,
+        generation: int,
+        assignments: Any = (),
+        instance: str | None = None,
+        group: str = "g",
     ) -> Answer:
         answer = Answer()
         request = SyncGroupRequest(group, member_id, instance, generation, assignments)
@@ -199,8 +224,13 @@ class GroupBroker(Node):
         return answer
 
     def commit_offset(
-        self, offset: int, member_id: str = "", generation: int = -1, instance: str | None = None,
-        partition: TopicPartition = ORDERS, group: str = "g",
+        self,
+        offset: int,
+        member_id: str = "",
+        generation: int = -1,
+        instance: str | None = None,
+        partition: TopicPartition = ORDERS,
+        group: str = "g",
     ) -> Answer:
         answer = Answer()
         request = OffsetCommitRequest(group, generation, member_id, instance, ((partition, offset, -1),))
@@ -235,7 +265,8 @@ class GroupBroker(Node):
         holders = list(instances or [None] * len(members))
         assignments = tuple((member, (("orders", place),)) for place, member in enumerate(members))
         answers = [
-            self.sync(member, generation, (), holder) for member, holder in zip(members[1:], holders[1:], strict=True)]
+            self.sync(member, generation, (), holder) for member, holder in zip(members[1:], holders[1:], strict=True)
+        ]
         answers.insert(0, self.sync(members[0], generation, assignments, holders[0]))
         self.log.commit()
         return answers

@@ -14,12 +14,38 @@ def member(at_s: float, client: int, f: str = "poll", **fields: Any) -> dict[str
 
 def group_run(properties: dict[str, str], *operations: dict[str, Any]) -> Execution:
     """Return the finished run. Each partition has a record from 0.6 s on, and the fault phase ends at 8 s."""
-    topic = {"at_us": 500_000, "client": 2, "f": "create-topic", "key": "orders", "partitions": 2,
-             "replication_factor": 3, "configs": {}, "retry": True}
-    writes = [{"at_us": 600_000, "client": 2, "f": "produce", "topic": "orders", "partition": index, "count": 1,
-               "acks": -1, "idempotent": False} for index in range(2)]
-    execution = Execution(RunSpec(
-        1, duration_us=8 * SECOND_US, steady=True, faults=[], consumer_properties=properties,
-        workload=sorted([topic, *writes, *operations], key=lambda operation: operation["at_us"])))
+    topic = {
+        "at_us": 500_000,
+        "client": 2,
+        "f": "create-topic",
+        "key": "orders",
+        "partitions": 2,
+        "replication_factor": 3,
+        "configs": {},
+        "retry": True,
+    }
+    writes = [
+        {
+            "at_us": 600_000,
+            "client": 2,
+            "f": "produce",
+            "topic": "orders",
+            "partition": index,
+            "count": 1,
+            "acks": -1,
+            "idempotent": False,
+        }
+        for index in range(2)
+    ]
+    execution = Execution(
+        RunSpec(
+            1,
+            duration_us=8 * SECOND_US,
+            steady=True,
+            faults=[],
+            consumer_properties=properties,
+            workload=sorted([topic, *writes, *operations], key=lambda operation: operation["at_us"]),
+        )
+    )
     execution.run_to_end()
     return execution

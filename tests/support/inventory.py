@@ -24,7 +24,9 @@ from fencepost.harness.simulation.spec import RunSpec
 
 #: Modules whose `__all__` is public, or what the documents import from them.
 MODULES: dict[str, tuple[str, ...]] = {
-    "fencepost": (), "fencepost.strategies": (), "fencepost.testing": (),
+    "fencepost": (),
+    "fencepost.strategies": (),
+    "fencepost.testing": (),
     "fencepost.checkers.anomaly_models": ("ANOMALY_MODELS",),
     "fencepost.checkers.linearizability": ("Inconsistent", "Operation", "linearizable"),
     "fencepost.checkers.linearizability.models": ("MODELS", "Nondeterministic", "SequentialModel", "make_model"),
@@ -71,8 +73,12 @@ def _takes(thing: Any) -> list[str]:
     takes = set[str]() if is_error else {f"({name})" for name in inspect.signature(thing).parameters}
     if isinstance(thing, type):
         ours = (base for base in thing.__mro__ if base.__module__.startswith("fencepost"))
-        takes |= {name for base in ours for name in (*vars(base), *getattr(base, "__annotations__", ()))
-                  if not name.startswith("_")}
+        takes |= {
+            name
+            for base in ours
+            for name in (*vars(base), *getattr(base, "__annotations__", ()))
+            if not name.startswith("_")
+        }
     return sorted(takes)
 
 
@@ -103,8 +109,9 @@ def json_fields() -> dict[str, list[str]]:
             found[path.name] = sorted(_fields(json.loads(path.read_text())))
     # The small run has few kinds of operation.
     generated = [Execution(RunSpec(seed)).spec.workload for seed in range(4)]
-    found["spec.json"] = sorted({*found["spec.json"], *(
-        field for workload in generated for field in _fields({"workload": workload}))})
+    found["spec.json"] = sorted(
+        {*found["spec.json"], *(field for workload in generated for field in _fields({"workload": workload}))}
+    )
     return found
 
 

@@ -63,8 +63,14 @@ LEVELS = {
 for _name in ("read-uncommitted", "read-committed", "prefix", "snapshot-isolation"):
     LEVELS[f"strong-{_name}"] = LEVELS[_name]._replace(order="realtime")
 for _name in (
-    "read-uncommitted", "read-committed", "monotonic-atomic-view", "read-atomic", "causal-cerone", "snapshot-isolation",
-    "serializable", "prefix",
+    "read-uncommitted",
+    "read-committed",
+    "monotonic-atomic-view",
+    "read-atomic",
+    "causal-cerone",
+    "snapshot-isolation",
+    "serializable",
+    "prefix",
 ):
     LEVELS[f"strong-session-{_name.removesuffix('-cerone')}"] = LEVELS[_name]._replace(order="session")
 LEVELS["strict-serializable"] = Axioms("all", "realtime")
@@ -161,14 +167,18 @@ class _Execution:
         operations = call.result if call.type == "ok" else []
         for step, (f, key, value) in enumerate(operations):
             own = _writes(call, key, step)
-            if f == "r" and own and (value[-len(own):] != own if self.lists else value != own[-1]):
+            if f == "r" and own and (value[-len(own) :] != own if self.lists else value != own[-1]):
                 return False
         return True
 
     def _reads_are_prefixes(self) -> bool:
         return all(
-            [element for call in self.order for element in _writes(call, key)][:len(value)] == value
-            for reader in self.order if reader.type == "ok" for f, key, value in reader.result if f == "r")
+            [element for call in self.order for element in _writes(call, key)][: len(value)] == value
+            for reader in self.order
+            if reader.type == "ok"
+            for f, key, value in reader.result
+            if f == "r"
+        )
 
 
 def satisfied(calls: list[Call], *, lists: bool) -> set[str]:
@@ -181,8 +191,10 @@ def satisfied(calls: list[Call], *, lists: bool) -> set[str]:
             for order in permutations([*committed, *chosen]):
                 execution = _Execution(order, lists)
                 open_ -= {
-                    axioms for axioms in open_
-                    if (execution.reads is not None or axioms.sees == "dirty") and execution.satisfies(axioms)}
+                    axioms
+                    for axioms in open_
+                    if (execution.reads is not None or axioms.sees == "dirty") and execution.satisfies(axioms)
+                }
     return {level for level, axioms in LEVELS.items() if axioms not in open_}
 
 
@@ -203,7 +215,7 @@ def random_history(seed: int, *, lists: bool) -> list[Call]:
                 wrong = random.random() < errs
                 sources = random.sample(plans, len(plans)) if wrong and random.random() < 0.3 else effective
                 mask = [random.random() < 0.5 for _ in sources] if wrong else visible
-                value = _value(key, sources, mask, plan[:0 if wrong else step], lists)
+                value = _value(key, sources, mask, plan[: 0 if wrong else step], lists)
             result.append([f, key, value])
         if type_ == "ok" or (type_ == "info" and random.random() < 0.7):
             effective.append(plan)
@@ -219,15 +231,20 @@ def _plans(random: Random, write: str, count: int, relayed: bool) -> list[list[l
     relayed: the first transactions write, the next ones read one key and write another, and the last ones read all.
         That is the shape in which the levels above read atomic differ.
     """
-    keys, values = "xyz"[:random.randint(2, 3)], iter(range(1, 1_000))
+    keys, values = "xyz"[: random.randint(2, 3)], iter(range(1, 1_000))
     plans = []
     for place in range(count):
         if not relayed:
             reading = random.choice([0, 0.5, 0.5, 1])
             steps = [(random.random() < reading, random.choice(keys)) for _ in range(random.randint(1, 3))]
         else:
-            shape = "w" if place == 0 else "rrr" if place == count - 1 else random.choice(
-                ["rw", "rw", "rw", "w", "ww", "rrr" if place > 1 else "w"])
+            shape = (
+                "w"
+                if place == 0
+                else "rrr"
+                if place == count - 1
+                else random.choice(["rw", "rw", "rw", "w", "ww", "rrr" if place > 1 else "w"])
+            )
             steps = [(f == "r", key) for f, key in zip(shape, random.sample(keys, len(keys)), strict=False)]
         plans.append([["r", key, None] if reads else [write, key, next(values)] for reads, key in steps])
     return plans
@@ -238,7 +255,7 @@ def _value(key: str, sources: list[Any], mask: list[bool], own: list[Any], lists
         return [value for f, other, value in plan if f != "r" and other == key]
 
     last = max((at for at, plan in enumerate(sources) if (mask[at] or written(own)) and written(plan)), default=-1)
-    elements = [value for plan in (*sources[:last + 1], own) for value in written(plan)]
+    elements = [value for plan in (*sources[: last + 1], own) for value in written(plan)]
     return elements if lists else elements[-1] if elements else None
 
 
@@ -271,8 +288,11 @@ def compared(seeds: range, *, lists: bool, alike: int = sys.maxsize) -> Iterator
         holds = frozenset(satisfied(calls, lists=lists))
         met[holds] += 1
         for level in LEVELS if met[holds] <= alike else ():
-            report = list_append.analyse(calls, consistency_models=[level]) if lists else rw_register.analyse(
-                calls, consistency_models=[level], implied_keys=seed % 2 == 0)
+            report = (
+                list_append.analyse(calls, consistency_models=[level])
+                if lists
+                else rw_register.analyse(calls, consistency_models=[level], implied_keys=seed % 2 == 0)
+            )
             case = f"seed {seed}, {level}: {[(call.process, call.type, call.result) for call in calls]}"
             if report.verdict == "invalid":
                 assert level not in holds, f"{case}\n{report.words()}"
@@ -287,8 +307,11 @@ def compared(seeds: range, *, lists: bool, alike: int = sys.maxsize) -> Iterator
             yield level, level in holds
 
 
-EXACT = [level for level in LEVELS if level.endswith(("prefix", "serializable", "snapshot-isolation"))
-         and not level.startswith(("update", "parallel"))]
+EXACT = [
+    level
+    for level in LEVELS
+    if level.endswith(("prefix", "serializable", "snapshot-isolation")) and not level.startswith(("update", "parallel"))
+]
 _COMPLETE = ("read-committed", "monotonic-atomic-view", "read-atomic", "causal-cerone", "strong-session-causal")
 
 
@@ -297,13 +320,18 @@ def _implies(strong: Axioms, weak: Axioms, level: str) -> bool:
     if level == "monotonic-snapshot-read":
         strong = Axioms("earlier")
     rank = ["dirty", "committed", "cursor", "earlier", "snapshot", "all"].index
-    return (rank(strong.sees) >= rank(weak.sees) and bool(strong.order or not weak.order)
-            and bool(strong.closure or strong.sees == "all" or not weak.closure))
+    return (
+        rank(strong.sees) >= rank(weak.sees)
+        and bool(strong.order or not weak.order)
+        and bool(strong.closure or strong.sees == "all" or not weak.closure)
+    )
 
 
 if __name__ == "__main__":
     for of_lists in (True, False):
         tally = Counter(compared(range(int(sys.argv[1])), lists=of_lists))
         for name in LEVELS:
-            print(f"{'lists' if of_lists else 'registers':<10}{name:<40}{tally[name, True]:>7} hold"
-                  f"{tally[name, False]:>7} do not")
+            print(
+                f"{'lists' if of_lists else 'registers':<10}{name:<40}{tally[name, True]:>7} hold"
+                f"{tally[name, False]:>7} do not"
+            )

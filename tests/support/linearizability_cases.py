@@ -29,7 +29,7 @@ def _completes(state: Any, left: list[Operation], model: Model) -> bool:
         if operation.call > horizon:
             continue
         after = model.step(state, operation)
-        if not isinstance(after, Inconsistent) and _completes(after, left[:place] + left[place + 1:], model):
+        if not isinstance(after, Inconsistent) and _completes(after, left[:place] + left[place + 1 :], model):
             return True
     return False
 
@@ -166,8 +166,13 @@ def running_register(rng: random.Random, clients: int, count: int, values: int, 
         call, client = free.pop(0)
         effect = call + rng.randint(0, 20)
         f = rng.choice(("read", "read", "write", "cas"))
-        argument = None if f == "read" else rng.randrange(values) if f == "write" else (
-            rng.randrange(values), rng.randrange(values))
+        argument = (
+            None
+            if f == "read"
+            else rng.randrange(values)
+            if f == "write"
+            else (rng.randrange(values), rng.randrange(values))
+        )
         effects.append((effect, call, f, argument, client))
         free.append((effect + rng.randint(0, 20), client))
     effects.sort(key=lambda effect: effect[0])

@@ -36,8 +36,14 @@ class LiveCluster:
         config = effective_config("campaign", named, 3)
         self.recorder = Recorder()
         self.cluster = KRaftCluster(
-            seed, Shape(clients=1), config.kafka, config.client, physics("campaign"), composer_with(bugs, "kraft"),
-            self.recorder)
+            seed,
+            Shape(clients=1),
+            config.kafka,
+            config.client,
+            physics("campaign"),
+            composer_with(bugs, "kraft"),
+            self.recorder,
+        )
         self.hand = Hand(HAND_ID, "hand", self.cluster.simulation, self.cluster.network)
         self.cluster.start()
         self.hand.start()

@@ -25,8 +25,16 @@ class LiveZkCluster:
         config = effective_config("campaign", named, brokers)
         self.recorder = Recorder()
         self.cluster = ZkCluster(
-            1, Shape(brokers=brokers, clients=1, zookeepers=zookeepers), config.kafka, config.client, config.zookeeper,
-            config.consumer, physics("campaign"), composer_with(bugs, "zk"), self.recorder)
+            1,
+            Shape(brokers=brokers, clients=1, zookeepers=zookeepers),
+            config.kafka,
+            config.client,
+            config.zookeeper,
+            config.consumer,
+            physics("campaign"),
+            composer_with(bugs, "zk"),
+            self.recorder,
+        )
         self.hand = Hand(HAND_ID, "hand", self.cluster.simulation, self.cluster.network)
         self.cluster.start()
         self.hand.start()
@@ -65,8 +73,12 @@ class LiveZkCluster:
     def create_topic(self, name: str = "orders", partitions: int = 1, **configs: str) -> str:
         factor = len(self.cluster.brokers)
         response = self.administer(
-            "create-topic", name=name, partitions=partitions, replication_factor=factor,
-            configs={key.replace("_", "."): value for key, value in configs.items()})
+            "create-topic",
+            name=name,
+            partitions=partitions,
+            replication_factor=factor,
+            configs={key.replace("_", "."): value for key, value in configs.items()},
+        )
         assert response.error is None
         return str(response.result["topic_id"])
 
@@ -81,11 +93,15 @@ class LiveZkCluster:
         topic_id = cache.topics[topic]
         known = cache.partitions[(topic_id, 0)]
         return PartitionState(
-            topic, topic_id, 0, 1, known.leader, known.leader_epoch, known.isr, known.partition_epoch,
-            known.replicas)._replace(**changes)
+            topic, topic_id, 0, 1, known.leader, known.leader_epoch, known.isr, known.partition_epoch, known.replicas
+        )._replace(**changes)
 
     def observed(self, f: str, node: int | None = None, **value: Any) -> list[Event]:
         """The observations of that name (and node, and with these values)."""
         return [
-            event for event in self.recorder.events if event.f == f and node in (None, event.node)
-            and all((event.value or {}).get(name) == wanted for name, wanted in value.items())]
+            event
+            for event in self.recorder.events
+            if event.f == f
+            and node in (None, event.node)
+            and all((event.value or {}).get(name) == wanted for name, wanted in value.items())
+        ]

@@ -39,7 +39,9 @@ def sent(records: dict[str, list[Any]]) -> list[Any]:
     """The sends of these records, as micro-operations."""
     return [
         ["send", key, list(record) if isinstance(record, tuple) else record]
-        for key, of_key in records.items() for record in of_key]
+        for key, of_key in records.items()
+        for record in of_key
+    ]
 
 
 def polled(records: dict[str, list[Any]]) -> list[Any]:
@@ -111,8 +113,9 @@ class SimulatedLogs:
 
     def _records(self, process: int, limit: int) -> dict[str, list[Any]]:
         return {
-            key: list(self._logs[key][position:position + limit])
-            for key, position in self._positions[process].items()}
+            key: list(self._logs[key][position : position + limit])
+            for key, position in self._positions[process].items()
+        }
 
     def _replace(self, process: int) -> None:
         self._processes[self._processes.index(process)] = self._next_process

@@ -38,5 +38,9 @@ MODEL_ARGUMENTS: dict[str, tuple[str, ...]] = {
     "multi-register {x 0, y 0}": ("--model", "multi-register", "--initial", '{"x": 0, "y": 0}'),
     "mutex": ("--model", "mutex"),
     "list-append, snapshot-isolation+repeatable-read": (
-        "--model", "list-append", "--option", "consistency_models=snapshot-isolation,repeatable-read"),
+        "--model",
+        "list-append",
+        "--option",
+        "consistency_models=snapshot-isolation,repeatable-read",
+    ),
 }

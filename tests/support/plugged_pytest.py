@@ -24,12 +24,18 @@ def run_pytest(folder: Path, source: str, *arguments: str) -> subprocess.Complet
     environment.pop("PYTEST_ADDOPTS", None)
     return subprocess.run(
         [sys.executable, "-m", "pytest", "--strict-markers", "-W", "error", "-W", "default:no two calls", *arguments],
-        cwd=folder, env=environment, capture_output=True, text=True, check=False)
+        cwd=folder,
+        env=environment,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
 
 
 def draw_less(folder: Path, **changes: object) -> None:
     """Change Hypothesis's settings in that folder, where the source says nothing else. phases: by their names."""
-    (folder / "conftest.py").write_text(f"""\
+    (folder / "conftest.py").write_text(
+        f"""\
 from hypothesis import Phase, settings
 
 changes = {changes!r}
@@ -37,7 +43,9 @@ if "phases" in changes:
     changes["phases"] = [Phase[name] for name in changes["phases"]]
 settings.register_profile("less", settings.get_profile("ci"), **changes)
 settings.load_profile("less")
-""", encoding="utf-8")
+""",
+        encoding="utf-8",
+    )
 
 
 def _installed(folder: Path) -> Path:

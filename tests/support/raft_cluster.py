@@ -87,7 +87,6 @@ class RaftNode(Node):
         self.raft.register(self.machine)
         self.raft.start()
 
-
     @property
     def voter(self) -> Voter:
         """The voter that this node is, or is to be."""
@@ -113,8 +112,15 @@ class RaftCluster:
     """Voters 1..n and observers n+1..., driven by the test. can_change: observers may become voters."""
 
     def __init__(
-        self, voters: int = 3, observers: int = 0, seed: int = 1, patches: Patches = (), snapshot_every: int = 0,
-        started: bool = True, can_change: bool = False, **changes: Any,
+        self,
+        voters: int = 3,
+        observers: int = 0,
+        seed: int = 1,
+        patches: Patches = (),
+        snapshot_every: int = 0,
+        started: bool = True,
+        can_change: bool = False,
+        **changes: Any,
     ) -> None:
         self.can_change = can_change
         self.recorder = Recorder()
@@ -157,9 +163,12 @@ class RaftCluster:
     def elect(self, other_than: RaftNode | None = None) -> RaftNode:
         """Run until a leader (other than the given one) has committed its first record; the leader."""
         found: list[RaftNode] = []
-        self.run_until(lambda: found.extend(
-            node for node in self.leaders() if node is not other_than and self.is_active(node)
-        ) or found)
+        self.run_until(
+            lambda: (
+                found.extend(node for node in self.leaders() if node is not other_than and self.is_active(node))
+                or found
+            )
+        )
         return found[0]
 
     def is_active(self, node: RaftNode) -> bool:
@@ -223,8 +232,13 @@ class RaftCluster:
 def violations(cluster: RaftCluster) -> list[str]:
     """Return a message for every broken rule of the quorum, starting with the rule's name."""
     return [
-        *_two_leaders(cluster), *_double_votes(cluster), *_decreasing_epochs(cluster), *_conflicting_records(cluster),
-        *_conflicting_commits(cluster), *_decreasing_watermarks(cluster), *_incomplete_leaders(cluster),
+        *_two_leaders(cluster),
+        *_double_votes(cluster),
+        *_decreasing_epochs(cluster),
+        *_conflicting_records(cluster),
+        *_conflicting_commits(cluster),
+        *_decreasing_watermarks(cluster),
+        *_incomplete_leaders(cluster),
     ]
 
 

@@ -39,8 +39,12 @@ def asked(host, other):
 def start(program: str, temporary: Path) -> subprocess.Popen[str]:
     """Start the program after the prelude, with the given temporary folder."""
     return subprocess.Popen(
-        [sys.executable, "-c", _PRELUDE + program], text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-        env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "TMPDIR": str(temporary), "PYTHONPATH": ":".join(sys.path)})
+        [sys.executable, "-c", _PRELUDE + program],
+        text=True,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "TMPDIR": str(temporary), "PYTHONPATH": ":".join(sys.path)},
+    )
 
 
 def run(program: str, temporary: Path) -> str:
@@ -53,8 +57,10 @@ def run(program: str, temporary: Path) -> str:
 
 def why_not() -> str | None:
     """Return why a sandbox cannot have namespaces here, in one line, or None."""
-    program = "from fencepost.harness.real.system import namespaces; " \
-              "from fencepost.harness.real.network import switch; " \
-              "print(switch.why_not() or namespaces.why_not() or '', end='')"
+    program = (
+        "from fencepost.harness.real.system import namespaces; "
+        "from fencepost.harness.real.network import switch; "
+        "print(switch.why_not() or namespaces.why_not() or '', end='')"
+    )
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
     return f"the sandbox has no network: {done.stdout}" if done.stdout else None

@@ -12,9 +12,11 @@ def batch(
 ) -> RecordBatch:
     """keys: one letter for each value."""
     records = tuple(
-        Record(base_offset + index, leader_epoch, keys and keys[index], value) for index, value in enumerate(values))
+        Record(base_offset + index, leader_epoch, keys and keys[index], value) for index, value in enumerate(values)
+    )
     return RecordBatch(
-        base_offset, base_offset + len(values), leader_epoch, records, len(values) * BYTES_PER_RECORD, **fields)
+        base_offset, base_offset + len(values), leader_epoch, records, len(values) * BYTES_PER_RECORD, **fields
+    )
 
 
 def transactional(base_offset: int, producer_id: int, *values: object, **fields: Any) -> RecordBatch:

@@ -33,7 +33,8 @@ class ScriptedBroker(Node):
         self.requests: list[Any] = []
         self.answers: dict[type, list[Any]] = {}
         self.leaders: dict[str, tuple[str, list[tuple[int, int]]]] = {
-            topic: (f"{topic}@1", [(self.node_id, 3), (self.node_id, 3)]) for topic in ("orders", "clicks")}
+            topic: (f"{topic}@1", [(self.node_id, 3), (self.node_id, 3)]) for topic in ("orders", "clicks")
+        }
         self.logs: dict[tuple[str, int], tuple[Record, ...]] = {("orders", 0): RECORDS}
         self.committed: dict[tuple[str, int], int] = {}
         #: The leader epochs in which committed offsets were read.
@@ -50,14 +51,21 @@ class ScriptedBroker(Node):
 
     def _defaults(self) -> dict[type, Callable[[Any], Any]]:
         return {
-            data.MetadataRequest: self._metadata, data.ProduceRequest: self._produce,
-            data.InitProducerIdRequest: self._producer_id, data.FetchRequest: self._fetch,
-            data.ListOffsetsRequest: self._list_offsets, data.DescribeRequest: self._describe,
+            data.MetadataRequest: self._metadata,
+            data.ProduceRequest: self._produce,
+            data.InitProducerIdRequest: self._producer_id,
+            data.FetchRequest: self._fetch,
+            data.ListOffsetsRequest: self._list_offsets,
+            data.DescribeRequest: self._describe,
             data.OffsetsForLeaderEpochRequest: self._end_of_epoch,
-            group.FindCoordinatorRequest: self._find_coordinator, group.JoinGroupRequest: self._join,
-            group.SyncGroupRequest: self._sync, group.GroupHeartbeatRequest: self._group_answer,
-            group.LeaveGroupRequest: self._group_answer, group.OffsetCommitRequest: self._commit,
-            group.OffsetFetchRequest: self._fetch_offsets, controller.AdminRequest: self._administer,
+            group.FindCoordinatorRequest: self._find_coordinator,
+            group.JoinGroupRequest: self._join,
+            group.SyncGroupRequest: self._sync,
+            group.GroupHeartbeatRequest: self._group_answer,
+            group.LeaveGroupRequest: self._group_answer,
+            group.OffsetCommitRequest: self._commit,
+            group.OffsetFetchRequest: self._fetch_offsets,
+            controller.AdminRequest: self._administer,
         }
 
     def _handle(self, request: Any, reply: Reply) -> None:
@@ -80,7 +88,8 @@ class ScriptedBroker(Node):
     def _metadata(self, request: data.MetadataRequest) -> data.MetadataResponse:
         topics = {
             topic: (topic_id, tuple(data.PartitionMetadata(leader, epoch, (leader,)) for leader, epoch in leaders))
-            for topic, (topic_id, leaders) in self.leaders.items()}
+            for topic, (topic_id, leaders) in self.leaders.items()
+        }
         return data.MetadataResponse(None, (self.node_id,), 101, topics, 10)
 
     def _produce(self, request: data.ProduceRequest) -> data.ProduceResponse:
@@ -137,7 +146,8 @@ class ScriptedBroker(Node):
     def _fetch_offsets(self, request: group.OffsetFetchRequest) -> group.OffsetFetchResponse:
         offsets = tuple((place, self.committed.get(place, -1)) for place in request.partitions)
         return group.OffsetFetchResponse(
-            None, offsets, 5, tuple(self.read_in.get(place, -1) for place in request.partitions))
+            None, offsets, 5, tuple(self.read_in.get(place, -1) for place in request.partitions)
+        )
 
 
 class ScriptedClient:
@@ -148,11 +158,20 @@ class ScriptedClient:
         self._simulation = Simulation(1, Physics(), self._recorder)
         network = Network(self._simulation)
         self.brokers = [
-            ScriptedBroker(number, f"broker {number}", self._simulation, network) for number in range(1, 1 + brokers)]
+            ScriptedBroker(number, f"broker {number}", self._simulation, network) for number in range(1, 1 + brokers)
+        ]
         self.broker = self.brokers[0]
         self.client = ClientNode(
-            1003, "client 2", self._simulation, network, 2, config or ClientConfig(),
-            tuple(broker.node_id for broker in self.brokers), self._recorder, CLIENTS)
+            1003,
+            "client 2",
+            self._simulation,
+            network,
+            2,
+            config or ClientConfig(),
+            tuple(broker.node_id for broker in self.brokers),
+            self._recorder,
+            CLIENTS,
+        )
         self.client.load([{"client": 2, "at_us": 0, **operation} for operation in operations])
         for broker in self.brokers:
             broker.start()

@@ -15,8 +15,15 @@ from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 
 #: Only a controller completes these, in every mode.
-_OF_CONTROLLER = ("create-topic", "delete-topic", "elect-leader", "reassign", "unregister-broker", "add-controller",
-                  "remove-controller")
+_OF_CONTROLLER = (
+    "create-topic",
+    "delete-topic",
+    "elect-leader",
+    "reassign",
+    "unregister-broker",
+    "add-controller",
+    "remove-controller",
+)
 #: In ZooKeeper mode any broker writes these to ZooKeeper.
 _OF_KRAFT_CONTROLLER = ("alter-config", "alter-client", "create-acl", "delete-acl")
 _OF_COORDINATOR = ("commit-offsets", "fetch-offsets", "final-offsets", "subscribe")
@@ -31,8 +38,13 @@ def served_in_outages(header: dict[str, Any], events: Sequence[Event]) -> list[t
         elif event.type == OK and event.time_us > invoked[event.process].time_us:
             # One that took no time was answered by the client itself.
             call, needed = invoked[event.process], list(_services(header, invoked[event.process], event))
-            found += [(outage, call, event) for outage in reported if (outage.what, outage.key) in needed
-                      and outage.from_us < call.time_us and event.time_us < outage.until_us]
+            found += [
+                (outage, call, event)
+                for outage in reported
+                if (outage.what, outage.key) in needed
+                and outage.from_us < call.time_us
+                and event.time_us < outage.until_us
+            ]
     return found
 
 

@@ -25,18 +25,43 @@ def with_steady_workload(spec: RunSpec) -> RunSpec:
     """
     config, clients = config_of(spec), spec.shape.clients
     begin_us, end_us = phases(spec.mode, spec.duration_us, config).faults_us, spec.duration_us + _RECOVERY_US
-    workload: list[dict[str, Any]] = [*(spec.workload or ()), {
-        "at_us": begin_us * 3 // 10, "client": 0, "f": "create-topic", "key": "orders", "partitions": 2, "retry": True,
-        "replication_factor": min(config.kafka.default_replication_factor, spec.shape.brokers),
-        "configs": spec.topic_config}]
+    workload: list[dict[str, Any]] = [
+        *(spec.workload or ()),
+        {
+            "at_us": begin_us * 3 // 10,
+            "client": 0,
+            "f": "create-topic",
+            "key": "orders",
+            "partitions": 2,
+            "retry": True,
+            "replication_factor": min(config.kafka.default_replication_factor, spec.shape.brokers),
+            "configs": spec.topic_config,
+        },
+    ]
     for at_us in range(begin_us * 6 // 10, end_us, _EVERY_US):
         workload += [
-            {"at_us": at_us, "client": index % clients, "f": "produce", "topic": topic, "partition": index, "count": 1,
-             "acks": -1, "idempotent": False} for topic, index in _PARTITIONS]
-        workload += [{"at_us": at_us, "client": client, "f": f, **_MEMBER}
-                     for client in (2, 3) if client < clients for f in ("poll", "commit-offsets")]
-    workload += [{"at_us": end_us, "client": index % clients, "f": "final-read", "topic": topic, "partition": index}
-                 for topic, index in _PARTITIONS]
+            {
+                "at_us": at_us,
+                "client": index % clients,
+                "f": "produce",
+                "topic": topic,
+                "partition": index,
+                "count": 1,
+                "acks": -1,
+                "idempotent": False,
+            }
+            for topic, index in _PARTITIONS
+        ]
+        workload += [
+            {"at_us": at_us, "client": client, "f": f, **_MEMBER}
+            for client in (2, 3)
+            if client < clients
+            for f in ("poll", "commit-offsets")
+        ]
+    workload += [
+        {"at_us": end_us, "client": index % clients, "f": "final-read", "topic": topic, "partition": index}
+        for topic, index in _PARTITIONS
+    ]
     if spec.producer_properties:
         workload = sent_as_configured(workload, config.producer)
     return replace(with_required_quorum(spec), workload=sorted(workload, key=lambda operation: operation["at_us"]))

@@ -11,7 +11,11 @@ HEADER = {"controllers": [101, 102, 103], "brokers": [1, 2, 3], "clients": [1001
 
 
 def because(
-    header: dict[str, Any], events: Sequence[Event], time_us: int, node: int | None, key: str | None,
+    header: dict[str, Any],
+    events: Sequence[Event],
+    time_us: int,
+    node: int | None,
+    key: str | None,
     indexes: Sequence[int],
 ) -> list[str]:
     violation = {"rule": "Any", "time_us": time_us, "node": node, "key": key, "events": indexes}
@@ -29,8 +33,9 @@ def faulty_history() -> Recorder:
     recorder.fault(5_000_000, "power-loss", 2, {"fault": 3, "nodes": [2], "duration_us": 1_000_000})
     recorder.observe(5_000_000, "disk-lost", 2, "orders-0/x", {"from_offset": 57, "end_offset": 58}, None, None)
     recorder.observe(6_000_000, "node-started", 2, None, None, None, {"incarnation": 3})
-    recorder.observe(6_100_000, "leader-start", 2, "orders-0", {"isr": [2], "epoch_start_offset": 57}, None,
-                     {"leader_epoch": 5})
+    recorder.observe(
+        6_100_000, "leader-start", 2, "orders-0", {"isr": [2], "epoch_start_offset": 57}, None, {"leader_epoch": 5}
+    )
     recorder.observe(6_200_000, "leader-start", 2, "orders-1", {"isr": [2]}, None, {"leader_epoch": 9})
     recorder.observe(12_390_000, "node-resumed", 101, None, None, None, None)
     recorder.observe(12_404_000, "request-accepted", 2, None, None, None, {"controller_epoch": 3})

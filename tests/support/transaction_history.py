@@ -17,7 +17,8 @@ def micro_operations(text: str) -> list[list[Any]]:
     """`append x 1, r y [1, 2]` as micro-operations; the third part may be missing."""
     return [
         [f, key, json.loads(rest) if rest else None]
-        for f, key, rest in re.findall(r"(append|r|w) (\w+) ?(null|\[[^]]*\]|-?\d+)?", text)]
+        for f, key, rest in re.findall(r"(append|r|w) (\w+) ?(null|\[[^]]*\]|-?\d+)?", text)
+    ]
 
 
 def invoked(operations: list[list[Any]]) -> list[list[Any]]:

@@ -19,9 +19,15 @@ class TransactionalCluster(LiveCluster):
     """Each internal topic has one partition. `version` is the protocol of the requests and of the cluster."""
 
     def __init__(self, version: int = 2, bugs: tuple[str, ...] = (), **properties: str) -> None:
-        super().__init__(bugs, **{
-            "transaction_version": str(version), "transaction_state_log_num_partitions": "1",
-            "offsets_topic_num_partitions": "1", **properties})
+        super().__init__(
+            bugs,
+            **{
+                "transaction_version": str(version),
+                "transaction_state_log_num_partitions": "1",
+                "offsets_topic_num_partitions": "1",
+                **properties,
+            },
+        )
         self.version = version
         self.ask(1, FindCoordinatorRequest(ID, for_transactions=True))
         self.ask(1, FindCoordinatorRequest(GROUP))
@@ -40,7 +46,9 @@ class TransactionalCluster(LiveCluster):
         for _ in range(100):
             response = self.ask(self.leader(partition), request)
             if response.error not in (
-                errors.COORDINATOR_LOAD_IN_PROGRESS, errors.CONCURRENT_TRANSACTIONS, errors.NOT_COORDINATOR
+                errors.COORDINATOR_LOAD_IN_PROGRESS,
+                errors.CONCURRENT_TRANSACTIONS,
+                errors.NOT_COORDINATOR,
             ):
                 break
             self.run(20 * MS)
@@ -59,8 +67,16 @@ class TransactionalCluster(LiveCluster):
         if self.version < 2:
             assert self.add(producer).error is None
         request = ProduceRequest(
-            *ORDERS, (value,), -1, SECOND, "User:admin", *producer, sequence, transactional_id=ID,
-            transaction_version=self.version)
+            *ORDERS,
+            (value,),
+            -1,
+            SECOND,
+            "User:admin",
+            *producer,
+            sequence,
+            transactional_id=ID,
+            transaction_version=self.version,
+        )
         assert self.ask_patiently(request, "orders-0").error is None
 
     def end(self, producer: Producer, commit: bool) -> Any:

@@ -33,12 +33,14 @@ def history(random: Random, model: Model, propose: Propose, most: int = 8) -> li
                 operations.append(operation)
                 continue
         else:
-            fitting = [result for result in results if not isinstance(
-                model.step(state, Operation(0, 1, f, argument, result)), Inconsistent)]
+            fitting = [
+                result
+                for result in results
+                if not isinstance(model.step(state, Operation(0, 1, f, argument, result)), Inconsistent)
+            ]
             if not fitting:
                 continue
-            operation = Operation(call, moment + random.randrange(wide), f, argument,
-                                  random.choice(fitting), number)
+            operation = Operation(call, moment + random.randrange(wide), f, argument, random.choice(fitting), number)
         operations.append(operation)
         after = model.step(state, operation)
         state = state if isinstance(after, Inconsistent) else after

@@ -33,8 +33,12 @@ _ZEROS = {"string": "", "bytes": b"", "bool": False, "timedelta_i32": timedelta(
 def request_frame(api: str, version: int, correlation_id: int = 1, /, **values: Any) -> bytes:
     """Return a request with its length. It takes those values that its version has; durations are milliseconds."""
     kind, out = load_request_schema(KEYS[api], version), BytesIO()
-    header = {"request_api_key": KEYS[api], "request_api_version": version, "correlation_id": correlation_id,
-              "client_id": "test"}
+    header = {
+        "request_api_key": KEYS[api],
+        "request_api_version": version,
+        "correlation_id": correlation_id,
+        "client_id": "test",
+    }
     entity_writer(kind.__header_schema__)(out, _built(kind.__header_schema__, header))
     entity_writer(kind)(out, _built(kind, values))
     return framed(out.getvalue())
@@ -106,14 +110,27 @@ def _sized(data: bytes | None) -> bytes:
 
 
 def batch(
-    count: int = 1, *, records: bytes | None = None, producer: tuple[int, int, int] = (-1, -1, -1), attributes: int = 0,
-    time_ms: int = 1_000_000, max_time_ms: int | None = None, base_offset: int = 0, last_delta: int | None = None,
-    magic: int = 2, is_gzip: bool = False,
+    count: int = 1,
+    *,
+    records: bytes | None = None,
+    producer: tuple[int, int, int] = (-1, -1, -1),
+    attributes: int = 0,
+    time_ms: int = 1_000_000,
+    max_time_ms: int | None = None,
+    base_offset: int = 0,
+    last_delta: int | None = None,
+    magic: int = 2,
+    is_gzip: bool = False,
 ) -> bytes:
     """Return a record batch. By default record n has the timestamp `time_ms` + n."""
     data = b"".join(record(index, delta_ms=index) for index in range(count)) if records is None else records
     checked = struct.pack(
-        ">hiqqqhii", attributes | is_gzip, count - 1 if last_delta is None else last_delta, time_ms,
-        time_ms + count - 1 if max_time_ms is None else max_time_ms, *producer, count,
+        ">hiqqqhii",
+        attributes | is_gzip,
+        count - 1 if last_delta is None else last_delta,
+        time_ms,
+        time_ms + count - 1 if max_time_ms is None else max_time_ms,
+        *producer,
+        count,
     ) + (gzip.compress(data, mtime=0) if is_gzip else data)
     return struct.pack(">qiibI", base_offset, len(checked) + 9, -1, magic, crc32c(checked)) + checked

@@ -37,15 +37,32 @@ class Workload(NamedTuple):
 
 def calls_of(steps: list[Step]) -> list[Call]:
     """The steps, one after the other."""
-    return [Call(10 * n, None if step.type == INFO else 10 * n + 5, step.type, step.process, step.f, step.key,
-                 step.argument, step.result, None, {}, dict(step.extra), n, n + 1) for n, step in enumerate(steps)]
+    return [
+        Call(
+            10 * n,
+            None if step.type == INFO else 10 * n + 5,
+            step.type,
+            step.process,
+            step.f,
+            step.key,
+            step.argument,
+            step.result,
+            None,
+            {},
+            dict(step.extra),
+            n,
+            n + 1,
+        )
+        for n, step in enumerate(steps)
+    ]
 
 
 def _one(role: str, change: Callable[[Random, Any], Any]) -> Corruption:
     """Change the result of one step with this role."""
+
     def corrupt(random: Random, steps: list[Step]) -> list[Step]:
         at = random.choice([at for at, step in enumerate(steps) if step.role == role])
-        return [*steps[:at], steps[at]._replace(result=change(random, steps[at].result)), *steps[at + 1:]]
+        return [*steps[:at], steps[at]._replace(result=change(random, steps[at].result)), *steps[at + 1 :]]
 
     return corrupt
 
@@ -53,18 +70,22 @@ def _one(role: str, change: Callable[[Random, Any], Any]) -> Corruption:
 def _every(f: str, change: Callable[[Any], Any]) -> Corruption:
     """Change the result of every successful operation of a function."""
     return lambda _, steps: [
-        step._replace(result=change(step.result)) if (step.f, step.type) == (f, OK) else step for step in steps]
+        step._replace(result=change(step.result)) if (step.f, step.type) == (f, OK) else step for step in steps
+    ]
 
 
 def _copied(source: str, target: str, swap: bool = False) -> Corruption:
     """Give a step the result of the last step with the role `source` before it."""
+
     def corrupt(random: Random, steps: list[Step]) -> list[Step]:
         first = next(at for at, step in enumerate(steps) if step.role == source)
         to = random.choice([at for at, step in enumerate(steps) if step.role == target and at > first])
         of = max(at for at in range(to) if steps[at].role == source)
         sources = {to: of, of: to} if swap else {to: of}
-        return [step._replace(result=steps[sources[at]].result, extra=steps[sources[at]].extra) if at in sources
-                else step for at, step in enumerate(steps)]
+        return [
+            step._replace(result=steps[sources[at]].result, extra=steps[sources[at]].extra) if at in sources else step
+            for at, step in enumerate(steps)
+        ]
 
     return corrupt
 
@@ -77,6 +98,7 @@ def _outcome(random: Random, number: int) -> tuple[str, bool]:
 
 def _collection(add: str, read: str) -> Callable[[Random, int], Iterator[Step]]:
     """Inserts of 1, 2, ...; lagging reads of the first few; a final read, or a drain."""
+
     def valid(random: Random, rounds: int) -> Iterator[Step]:
         held: list[int] = []
         for value in range(1, rounds + 1):
@@ -84,7 +106,7 @@ def _collection(add: str, read: str) -> Callable[[Random, int], Iterator[Step]]:
             held += [value] * happens
             yield Step(f"w{value}", add, value, value, type_)
             if read == "read":
-                yield Step("r", read, None, held[:random.randint(0, 3)])
+                yield Step("r", read, None, held[: random.randint(0, 3)])
         yield Step("r", read, None, held, role="final")
 
     return valid
@@ -101,8 +123,12 @@ def _invent(random: Random, held: list[int]) -> list[int]:
 
 
 def _of_collections(read: str) -> dict[str, Corruption]:
-    return {"lose": _one("final", _lose_early), "invent": _one("final", _invent),
-            "lose everything": _every(read, lambda _: []), "lose everything, as nil": _every(read, lambda _: None)}
+    return {
+        "lose": _one("final", _lose_early),
+        "invent": _one("final", _invent),
+        "lose everything": _every(read, lambda _: []),
+        "lose everything, as nil": _every(read, lambda _: None),
+    }
 
 
 def _bank(random: Random, rounds: int) -> Iterator[Step]:
@@ -139,8 +165,13 @@ def _long_fork(random: Random, rounds: int) -> Iterator[Step]:
             write = [["w", keys[written - 1], 1]]
             yield Step(f"w{group}-{written}", "write", write, write, random.choice([OK, OK, INFO]))
             asked = keys + [-1 - group] * (random.random() < 0.5)
-            yield Step("r", "read", [["r", key, None] for key in asked],
-                       [["r", key, 1 if at < written else None] for at, key in enumerate(asked)], role=role)
+            yield Step(
+                "r",
+                "read",
+                [["r", key, None] for key in asked],
+                [["r", key, 1 if at < written else None] for at, key in enumerate(asked)],
+                role=role,
+            )
 
 
 def _subkeys(random: Random, rounds: int) -> Iterator[Step]:
@@ -180,11 +211,23 @@ def _registers(random: Random, rounds: int) -> Iterator[Step]:
         old = latest.get(key, 0)
         latest[key] = old + 2
         for process, f, value, role in (
-            (writer, "read", old, "old"), (writer, "write", old + 1, ""), (writer, "read", old + 1, "own"),
-            ("r", "read", old + 1, "first"), (writer, "write", old + 2, ""), ("r", "read", old + 2, "second"),
+            (writer, "read", old, "old"),
+            (writer, "write", old + 1, ""),
+            (writer, "read", old + 1, "own"),
+            ("r", "read", old + 1, "first"),
+            (writer, "write", old + 2, ""),
+            ("r", "read", old + 2, "second"),
         ):
-            yield Step(process, f, value if f == "write" else None, value, OK, role, key,
-                       {"version": value} if versioned else {})
+            yield Step(
+                process,
+                f,
+                value if f == "write" else None,
+                value,
+                OK,
+                role,
+                key,
+                {"version": value} if versioned else {},
+            )
         yield Step(f"x{number}", "write", -1 - number, None, FAIL, key=key)
 
 
@@ -194,11 +237,18 @@ def _initial_values(_: Random, steps: list[Step]) -> list[Step]:
 
 def _register_model(*names: str, permits_total_loss: bool = True, **options: Any) -> Workload:
     corruptions = {
-        "lose": _copied("old", "own"), "duplicate": _copied("old", "second"),
-        "reorder": _copied("first", "second", swap=True), "invent": _one("second", lambda *_: INVENTED),
-        "lose everything": _initial_values}
-    return Workload(_registers, {name: corruptions[name] for name in (*names, "invent", "lose everything")},
-                    {"initial": 0, **options}, permits_total_loss)
+        "lose": _copied("old", "own"),
+        "duplicate": _copied("old", "second"),
+        "reorder": _copied("first", "second", swap=True),
+        "invent": _one("second", lambda *_: INVENTED),
+        "lose everything": _initial_values,
+    }
+    return Workload(
+        _registers,
+        {name: corruptions[name] for name in (*names, "invent", "lose everything")},
+        {"initial": 0, **options},
+        permits_total_loss,
+    )
 
 
 def _log(random: Random, rounds: int) -> Iterator[Step]:
@@ -209,8 +259,13 @@ def _log(random: Random, rounds: int) -> Iterator[Step]:
         type_, happens = _outcome(random, value)
         offset = 2 * value
         given = offset if type_ == OK and (value <= 3 or random.random() < 0.8) else random.choice([None, -1])
-        yield Step(f"w{value}", "txn", [["send", key, value] for key in logs],
-                   [["send", key, [given, value]] for key in logs], type_)
+        yield Step(
+            f"w{value}",
+            "txn",
+            [["send", key, value] for key in logs],
+            [["send", key, [given, value]] for key in logs],
+            type_,
+        )
         for log in logs.values():
             log += [[offset, value]] * happens
         if len(logs["x"]) - position == 3 or value == rounds:
@@ -224,52 +279,90 @@ def _in_a_poll(change: Callable[[Random, list[list[int]]], list[list[int]]]) -> 
 
 
 WORKLOADS: dict[str, Workload] = {
-    "kafka": Workload(_log, {
-        "lose": _in_a_poll(lambda random, records: sorted(random.sample(records, 2))),
-        "duplicate": _in_a_poll(lambda _, records: [*records, [records[-1][0] + 1, records[0][1]]]),
-        "deliver twice": _in_a_poll(lambda _, records: [*records, records[-1]]),
-        "reorder": _in_a_poll(lambda _, records: records[::-1]),
-        "invent": _in_a_poll(lambda _, records: [*records, [records[-1][0] + 1, INVENTED]]),
-        "lose one log": _every("poll", lambda result: [["poll", {"x": result[0][1]["x"]}]]),
-        "lose everything": _every("poll", lambda _: [["poll", {}]])}),
+    "kafka": Workload(
+        _log,
+        {
+            "lose": _in_a_poll(lambda random, records: sorted(random.sample(records, 2))),
+            "duplicate": _in_a_poll(lambda _, records: [*records, [records[-1][0] + 1, records[0][1]]]),
+            "deliver twice": _in_a_poll(lambda _, records: [*records, records[-1]]),
+            "reorder": _in_a_poll(lambda _, records: records[::-1]),
+            "invent": _in_a_poll(lambda _, records: [*records, [records[-1][0] + 1, INVENTED]]),
+            "lose one log": _every("poll", lambda result: [["poll", {"x": result[0][1]["x"]}]]),
+            "lose everything": _every("poll", lambda _: [["poll", {}]]),
+        },
+    ),
     "sequential": _register_model("lose", "duplicate", "reorder", permits_total_loss=False),
     "monotonic-reads": _register_model("duplicate", "reorder"),
     "read-your-writes": _register_model("lose", permits_total_loss=False),
     "monotonic-writes": _register_model("reorder"),
     "writes-follow-reads": _register_model("reorder"),
     "bounded-staleness": _register_model("lose", "duplicate", "reorder", permits_total_loss=False, staleness=1),
-    "bank": Workload(_bank, {
-        "lose": _one("read", lambda _, found: {**found, 0: found[0] - 1}),
-        "lose an account": _one("read", lambda _, found: {account: found[account] for account in range(3)}),
-        "duplicate": _one("read", lambda _, found: {**found, 0: 2 * found[0]}),
-        "invent": _one("read", lambda _, found: {**found, INVENTED: 1}),
-        "lose everything": lambda _, steps: [
-            step._replace(result={}) if step.f == "read" and at else step for at, step in enumerate(steps)]}),
-    "long-fork": Workload(_long_fork, {
-        "reorder": _one("full", lambda _, parts: [[*parts[0][:2], None], *parts[1:]]),
-        "invent": _one("half", lambda _, parts: [[*parts[0][:2], INVENTED], *parts[1:]]),
-        "lose everything": _every("read", lambda parts: [[*part[:2], None] for part in parts])},
-        permits_total_loss=True),
-    "set-full": Workload(_collection("add", "read"), {
-        **_of_collections("read"), "duplicate": _one("final", lambda random, held: [*held, random.choice(held)])}),
+    "bank": Workload(
+        _bank,
+        {
+            "lose": _one("read", lambda _, found: {**found, 0: found[0] - 1}),
+            "lose an account": _one("read", lambda _, found: {account: found[account] for account in range(3)}),
+            "duplicate": _one("read", lambda _, found: {**found, 0: 2 * found[0]}),
+            "invent": _one("read", lambda _, found: {**found, INVENTED: 1}),
+            "lose everything": lambda _, steps: [
+                step._replace(result={}) if step.f == "read" and at else step for at, step in enumerate(steps)
+            ],
+        },
+    ),
+    "long-fork": Workload(
+        _long_fork,
+        {
+            "reorder": _one("full", lambda _, parts: [[*parts[0][:2], None], *parts[1:]]),
+            "invent": _one("half", lambda _, parts: [[*parts[0][:2], INVENTED], *parts[1:]]),
+            "lose everything": _every("read", lambda parts: [[*part[:2], None] for part in parts]),
+        },
+        permits_total_loss=True,
+    ),
+    "set-full": Workload(
+        _collection("add", "read"),
+        {**_of_collections("read"), "duplicate": _one("final", lambda random, held: [*held, random.choice(held)])},
+    ),
     "total-queue": Workload(_collection("enqueue", "drain"), _of_collections("drain")),
     "causal-reverse": Workload(_collection("write", "read"), _of_collections("read"), permits_total_loss=True),
-    "subkeys": Workload(_subkeys, {
-        "lose": _one("read", lambda _, found: [found[0], [*found[1][:2], None]]),
-        "reorder": _one("read", lambda _, found: [found[0], found[1][::-1]]),
-        "invent": _one("read", lambda _, found: [INVENTED, found[1]]),
-        "lose everything": _every("read", lambda found: [found[0], [None] * 3])}, permits_total_loss=True),
-    "unique-ids": Workload(_ids, {
-        "lose": _one("id", lambda *_: None), "duplicate": _copied("id", "id"),
-        "lose everything": _every("generate", lambda _: None)}),
-    "g2": Workload(_g2, {
-        "duplicate": _both_succeed,
-        "lose everything": lambda _, steps: [step._replace(type=OK) for step in steps]}),
-    "pn-counter": Workload(_counter, {
-        "lose": _one("final", lambda _, total: total - 500), "duplicate": _one("final", lambda _, total: total + 500),
-        "invent": _one("final", lambda *_: -INVENTED), "lose everything": _every("read", lambda _: 0)}),
-    "echo": Workload(_echoes, {
-        "lose": _one("echo", lambda *_: None), "duplicate": _copied("echo", "echo"),
-        "reorder": _copied("echo", "echo", swap=True), "invent": _one("echo", lambda *_: INVENTED),
-        "lose everything": _every("echo", lambda _: None)}),
+    "subkeys": Workload(
+        _subkeys,
+        {
+            "lose": _one("read", lambda _, found: [found[0], [*found[1][:2], None]]),
+            "reorder": _one("read", lambda _, found: [found[0], found[1][::-1]]),
+            "invent": _one("read", lambda _, found: [INVENTED, found[1]]),
+            "lose everything": _every("read", lambda found: [found[0], [None] * 3]),
+        },
+        permits_total_loss=True,
+    ),
+    "unique-ids": Workload(
+        _ids,
+        {
+            "lose": _one("id", lambda *_: None),
+            "duplicate": _copied("id", "id"),
+            "lose everything": _every("generate", lambda _: None),
+        },
+    ),
+    "g2": Workload(
+        _g2,
+        {"duplicate": _both_succeed, "lose everything": lambda _, steps: [step._replace(type=OK) for step in steps]},
+    ),
+    "pn-counter": Workload(
+        _counter,
+        {
+            "lose": _one("final", lambda _, total: total - 500),
+            "duplicate": _one("final", lambda _, total: total + 500),
+            "invent": _one("final", lambda *_: -INVENTED),
+            "lose everything": _every("read", lambda _: 0),
+        },
+    ),
+    "echo": Workload(
+        _echoes,
+        {
+            "lose": _one("echo", lambda *_: None),
+            "duplicate": _copied("echo", "echo"),
+            "reorder": _copied("echo", "echo", swap=True),
+            "invent": _one("echo", lambda *_: INVENTED),
+            "lose everything": _every("echo", lambda _: None),
+        },
+    ),
 }

@@ -11,9 +11,12 @@ from fencepost.histories.recorder import Recorder
 
 FETCH_TIMEOUT_US = 200_000
 #: The checkers of partition replicas are left out, because these histories have no replicas.
-CONTROL_PLANE = [checker for checker in CHECKERS
-                 if checker.__module__.split(".")[3] in ("quorum", "metadata", "recovery")
-                 or checker.name in ("zk-write-fencing", "eligible-members")]
+CONTROL_PLANE = [
+    checker
+    for checker in CHECKERS
+    if checker.__module__.split(".")[3] in ("quorum", "metadata", "recovery")
+    or checker.name in ("zk-write-fencing", "eligible-members")
+]
 
 
 class WrittenHistory:
@@ -24,13 +27,24 @@ class WrittenHistory:
         self.now_us = 0
         ids = list(range(1, voters + 1))
         self.header = {
-            "mode": "kraft", "controllers": ids, "voters": ids, "brokers": [11, 12, 13],
-            "timing": {"controller_quorum_fetch_timeout_us": FETCH_TIMEOUT_US}, "excuses": True, **header,
+            "mode": "kraft",
+            "controllers": ids,
+            "voters": ids,
+            "brokers": [11, 12, 13],
+            "timing": {"controller_quorum_fetch_timeout_us": FETCH_TIMEOUT_US},
+            "excuses": True,
+            **header,
         }
 
     def observe(
-        self, f: str, node: int, value: Any = None, key: str | None = None, error: str | None = None,
-        at_us: int | None = None, **epochs: int,
+        self,
+        f: str,
+        node: int,
+        value: Any = None,
+        key: str | None = None,
+        error: str | None = None,
+        at_us: int | None = None,
+        **epochs: int,
     ) -> Event:
         self.recorder.observe(self._tick(at_us), f, node, key, value, error, epochs or None)
         return self.recorder.events[-1]
@@ -40,7 +54,13 @@ class WrittenHistory:
         return self.recorder.events[-1]
 
     def client(
-        self, type_: str, f: str, key: str | None, value: Any, process: int = 0, error: str | None = None,
+        self,
+        type_: str,
+        f: str,
+        key: str | None,
+        value: Any,
+        process: int = 0,
+        error: str | None = None,
         at_us: int | None = None,
     ) -> Event:
         """Add a client's invocation or completion."""
@@ -85,7 +105,12 @@ class WrittenHistory:
     # --- the controllers ----------------------------------------------------------------------------------------------
 
     def applied(
-        self, node: int, end: int, digest: str, *records: tuple[int, str, dict[str, Any]], role: str = "controller",
+        self,
+        node: int,
+        end: int,
+        digest: str,
+        *records: tuple[int, str, dict[str, Any]],
+        role: str = "controller",
         epoch: int = 1,
     ) -> Event:
         """A node applied committed metadata."""

@@ -1,6 +1,5 @@
 """Metadata records and actions of controllers, for a `WrittenHistory`."""
 
-
 from written_history import WrittenHistory
 
 REGISTRATION = {"in_controlled_shutdown": False, "fenced": True}
@@ -8,7 +7,11 @@ REGISTRATION = {"in_controlled_shutdown": False, "fenced": True}
 
 def register(broker: int, incarnation: str, epoch: int) -> tuple[str, dict]:
     return "RegisterBrokerRecord", {
-        "broker_id": broker, "incarnation_id": incarnation, "broker_epoch": epoch, **REGISTRATION}
+        "broker_id": broker,
+        "incarnation_id": incarnation,
+        "broker_epoch": epoch,
+        **REGISTRATION,
+    }
 
 
 def unregister(broker: int, epoch: int) -> tuple[str, dict]:
@@ -21,8 +24,14 @@ def topic(name: str, topic_id: str) -> tuple[str, dict]:
 
 def partition(topic_id: str, leader_epoch: int = 0, partition_epoch: int = 0) -> tuple[str, dict]:
     return "PartitionRecord", {
-        "topic_id": topic_id, "partition": 0, "replicas": [11, 12], "isr": [11, 12], "leader": 11,
-        "leader_epoch": leader_epoch, "partition_epoch": partition_epoch}
+        "topic_id": topic_id,
+        "partition": 0,
+        "replicas": [11, 12],
+        "isr": [11, 12],
+        "leader": 11,
+        "leader_epoch": leader_epoch,
+        "partition_epoch": partition_epoch,
+    }
 
 
 def committed(*records: tuple[str, dict]) -> WrittenHistory:

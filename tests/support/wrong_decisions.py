@@ -44,10 +44,13 @@ def _running_node(component: Any) -> int | None:
     while frame is not None:
         owners.append(frame.f_locals.get("self"))
         frame = frame.f_back
-    nodes = (node for owner in owners if type(owner).__module__.startswith("fencepost.model")
-             for holder in (
-                 owner, *(getattr(owner, name, None) for name in ("peer", "_client", "client", "_consumer")))
-             for node in (holder, getattr(holder, "_node", None), getattr(holder, "node", None)))
+    nodes = (
+        node
+        for owner in owners
+        if type(owner).__module__.startswith("fencepost.model")
+        for holder in (owner, *(getattr(owner, name, None) for name in ("peer", "_client", "client", "_consumer")))
+        for node in (holder, getattr(holder, "_node", None), getattr(holder, "node", None))
+    )
     return next((node.node_id for node in nodes if isinstance(node, Node)), None)
 
 
@@ -66,8 +69,11 @@ def _watched(
     running: list[Execution] = []
 
     def spy(wrong: Callable[..., Any], correct: Callable[..., Any]) -> Callable[..., Any]:
-        has_result = (compares and inspect.signature(correct).return_annotation not in (None, "None")
-                      and "super" not in wrong.__code__.co_names)
+        has_result = (
+            compares
+            and inspect.signature(correct).return_annotation not in (None, "None")
+            and "super" not in wrong.__code__.co_names
+        )
 
         def method(self: Any, *arguments: Any, **named: Any) -> Any:
             now_us = running[0].cluster.now_us if running else 0
@@ -79,6 +85,7 @@ def _watched(
             if has_result and _differ(result, correct(self, *arguments, **named)):
                 decisions.append(Decision(now_us, _running_node(self), wrong.__name__, True))
             return result
+
         method.__name__ = wrong.__name__
         return method
 
@@ -115,8 +122,10 @@ def is_first_harmful(bug: KnownBug, spec: RunSpec, rule: str, time_us: int, unti
 
     Both are found by experiment. until_us: the time of the violation.
     """
+
     def breaks(is_on: Callable[[int], bool]) -> bool:
         run, _ = _watched(bug, spec, until_us + _GRACE_US, is_on=is_on)
         results = check_events(run.header, run.recorder.events, NO_PROGRESS)
         return any(violation["rule"] == rule for violation in violations_of(results))
+
     return breaks(lambda now_us: now_us >= time_us) and not breaks(lambda now_us: now_us < time_us)

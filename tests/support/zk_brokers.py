@@ -37,7 +37,8 @@ A_WHILE_US = 1_000_000
 SESSION_US = 5_000_000
 
 _RESPONSES: dict[type, Any] = {
-    LeaderAndIsrRequest: LeaderAndIsrResponse, UpdateMetadataRequest: UpdateMetadataResponse,
+    LeaderAndIsrRequest: LeaderAndIsrResponse,
+    UpdateMetadataRequest: UpdateMetadataResponse,
     StopReplicaRequest: StopReplicaResponse,
 }
 
@@ -95,7 +96,8 @@ class ZkBrokerNode(Node):
         response = _RESPONSES[type(request)](error)
         if self.refuses_deletions and isinstance(request, StopReplicaRequest):
             response.partition_errors = tuple(
-                ((each.topic, each.partition), errors.KAFKA_STORAGE_ERROR) for each in request.partitions)
+                ((each.topic, each.partition), errors.KAFKA_STORAGE_ERROR) for each in request.partitions
+            )
         reply.send(response)
 
     # --- accepted requests ------------------------------------------------------------------------------------------
@@ -103,9 +105,12 @@ class ZkBrokerNode(Node):
     def roles(self, topic: str = "orders", partition: int = 0) -> list[Any]:
         """Return a partition's states from the accepted LeaderAndIsr requests, in order."""
         return [
-            state for request in self.accepted if isinstance(request, LeaderAndIsrRequest)
+            state
+            for request in self.accepted
+            if isinstance(request, LeaderAndIsrRequest)
             for state in request.partitions
-            if (state.topic, state.partition) == (topic, partition)]
+            if (state.topic, state.partition) == (topic, partition)
+        ]
 
     def stops(self) -> list[Any]:
         """Return the contents of the accepted StopReplica requests."""
@@ -114,9 +119,12 @@ class ZkBrokerNode(Node):
     def metadata(self, topic: str = "orders", partition: int = 0) -> list[Any]:
         """Return a partition's states from the accepted UpdateMetadata requests."""
         return [
-            state for request in self.accepted if isinstance(request, UpdateMetadataRequest)
+            state
+            for request in self.accepted
+            if isinstance(request, UpdateMetadataRequest)
             for state in request.partitions
-            if (state.topic, state.partition) == (topic, partition)]
+            if (state.topic, state.partition) == (topic, partition)
+        ]
 
 
 class CapturedReply(Reply):
@@ -138,7 +146,11 @@ class ZkWorld:
     """Brokers 1 to `count` on a fake ZooKeeper; broker 1 starts first and is the controller."""
 
     def __init__(
-        self, count: int = 3, config: KafkaConfig = CONFIG, patches: tuple[type, ...] = (), start: bool = True,
+        self,
+        count: int = 3,
+        config: KafkaConfig = CONFIG,
+        patches: tuple[type, ...] = (),
+        start: bool = True,
     ) -> None:
         self.recorder = Recorder()
         self.simulation = Simulation(1, Physics(), self.recorder)
@@ -215,8 +227,12 @@ class ZkWorld:
         state = self.state()
         leader = changes.pop("broker_id", state.leader)
         fields: dict[str, Any] = {
-            "broker_id": leader, "broker_epoch": self[leader].registrar.broker_epoch, "topic_id": "orders@1",
-            "partition": 0, "leader_epoch": state.leader_epoch, "partition_epoch": self.version(),
+            "broker_id": leader,
+            "broker_epoch": self[leader].registrar.broker_epoch,
+            "topic_id": "orders@1",
+            "partition": 0,
+            "leader_epoch": state.leader_epoch,
+            "partition_epoch": self.version(),
             "new_isr": tuple((member, -1) for member in isr),
         }
         return AlterPartitionRequest(**{**fields, **changes})

@@ -11,11 +11,30 @@ from fencepost.histories.store import read_json
 from fencepost.model.configuration.shape import Shape
 
 _WORKLOAD: list[dict[str, Any]] = [
-    {"at_us": 1_000_000, "client": 0, "f": "create-topic", "key": "orders", "partitions": 2, "replication_factor": 3,
-     "configs": {}},
-    *({"at_us": 1_500_000 + 200_000 * place, "client": 0, "f": "produce", "topic": "orders", "partition": place % 2,
-       "count": 1, "acks": -1, "idempotent": False} for place in range(6)),
-    {"at_us": 3_000_000, "client": 0, "f": "poll", "group": "billing", "instance": None, "topics": ["orders"]}]
+    {
+        "at_us": 1_000_000,
+        "client": 0,
+        "f": "create-topic",
+        "key": "orders",
+        "partitions": 2,
+        "replication_factor": 3,
+        "configs": {},
+    },
+    *(
+        {
+            "at_us": 1_500_000 + 200_000 * place,
+            "client": 0,
+            "f": "produce",
+            "topic": "orders",
+            "partition": place % 2,
+            "count": 1,
+            "acks": -1,
+            "idempotent": False,
+        }
+        for place in range(6)
+    ),
+    {"at_us": 3_000_000, "client": 0, "f": "poll", "group": "billing", "instance": None, "topics": ["orders"]},
+]
 
 
 def zombie_run(store: Path) -> Path:
@@ -23,6 +42,12 @@ def zombie_run(store: Path) -> Path:
     schedule = examples()["zombie-controller"]
     faults = read_schedule(read_json(schedule), str(schedule))
     spec = RunSpec(
-        8, mode="zk", shape=Shape(3, 3, 1, zookeepers=3), duration_us=10_000_000, faults=faults, bugs=("ZOMBIE-CTRL",),
-        workload=_WORKLOAD)
+        8,
+        mode="zk",
+        shape=Shape(3, 3, 1, zookeepers=3),
+        duration_us=10_000_000,
+        faults=faults,
+        bugs=("ZOMBIE-CTRL",),
+        workload=_WORKLOAD,
+    )
     return runs.store_run(runs.run(spec), store)

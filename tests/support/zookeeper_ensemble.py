@@ -25,7 +25,6 @@ MS = 1_000
 SECOND = 1_000_000
 
 
-
 def campaign_config(**changes: Any) -> ZooKeeperConfig:
     """The campaign profile's configuration, with changes."""
     campaign = ZooKeeperConfig(**{each.name: each.metadata["campaign"] for each in fields(ZooKeeperConfig)})
@@ -37,8 +36,14 @@ class ClientHost(Node):
 
     client: ZooKeeperClient
 
-    def __init__(self, node_id: int, ensemble: "Ensemble", servers: tuple[int, ...], chroot: str,
-                 identities: tuple[Identity, ...]) -> None:
+    def __init__(
+        self,
+        node_id: int,
+        ensemble: "Ensemble",
+        servers: tuple[int, ...],
+        chroot: str,
+        identities: tuple[Identity, ...],
+    ) -> None:
         super().__init__(node_id, f"client {node_id}", ensemble.simulation, ensemble.network)
         self.servers = servers
         self.chroot = chroot
@@ -65,8 +70,14 @@ class Ensemble:
     """Servers 1..n and clients from 101 on, driven by the test."""
 
     def __init__(
-        self, servers: int = 3, seed: int = 1, patches: Sequence[type] = (), session_timeout_us: int = 1000 * MS,
-        physics: Physics | None = None, snapshot: Snapshot | None = None, **changes: Any,
+        self,
+        servers: int = 3,
+        seed: int = 1,
+        patches: Sequence[type] = (),
+        session_timeout_us: int = 1000 * MS,
+        physics: Physics | None = None,
+        snapshot: Snapshot | None = None,
+        **changes: Any,
     ) -> None:
         self.recorder = Recorder()
         physics = physics or Physics(retransmission_us=20_000, dirty_expire_us=3 * SECOND)
@@ -78,7 +89,8 @@ class Ensemble:
         composer = Composer(patches)
         self.servers = {
             node_id: ZooKeeperServer(node_id, self.simulation, self.network, self.config, composer, ids)
-            for node_id in ids}
+            for node_id in ids
+        }
         self.hosts: list[ClientHost] = []
         for node in self.servers.values():
             if snapshot is not None:
@@ -112,8 +124,12 @@ class Ensemble:
 
     def settle(self) -> ZooKeeperServer:
         """Run until there is a leader and every running server serves."""
-        self.run_until(lambda: self.leader() and all(
-            node.peer.service.upstream is not None for node in self.servers.values() if node.running))
+        self.run_until(
+            lambda: (
+                self.leader()
+                and all(node.peer.service.upstream is not None for node in self.servers.values() if node.running)
+            )
+        )
         found = self.leader()
         assert found is not None
         return found
@@ -123,7 +139,10 @@ class Ensemble:
         return [node for node in self.servers.values() if node is not leader]
 
     def client(
-        self, servers: tuple[int, ...] | None = None, chroot: str = "", identities: tuple[Identity, ...] = (),
+        self,
+        servers: tuple[int, ...] | None = None,
+        chroot: str = "",
+        identities: tuple[Identity, ...] = (),
         connected: bool = True,
     ) -> ClientHost:
         """Return a new host with a client of these servers. By default the client is already connected."""
@@ -174,5 +193,4 @@ class Ensemble:
 
     def digests(self) -> list[tuple[int, str]]:
         """Each running server's last zxid and tree."""
-        return [
-            (node.peer.tree.last_zxid, node.peer.tree.digest) for node in self.servers.values() if node.running]
+        return [(node.peer.tree.last_zxid, node.peer.tree.digest) for node in self.servers.values() if node.running]

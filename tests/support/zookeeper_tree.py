@@ -37,7 +37,10 @@ class Leader:
         self.applied: list[Applied] = []
 
     def prepare(
-        self, operation: WriteOp, session_id: int = SESSION, identities: tuple[Identity, ...] = (),
+        self,
+        operation: WriteOp,
+        session_id: int = SESSION,
+        identities: tuple[Identity, ...] = (),
         session_error: str | None = None,
     ) -> Transaction:
         """Make a transaction of a write and leave it outstanding."""
@@ -107,11 +110,15 @@ class ClientHost(Node):
         self.seen: list[Any] = []
 
     def begin(
-        self, servers: tuple[int, ...], chroot: str = "", session_timeout_us: int = 600_000,
+        self,
+        servers: tuple[int, ...],
+        chroot: str = "",
+        session_timeout_us: int = 600_000,
         channel: str = CLIENT_CHANNEL,
     ) -> ZooKeeperClient:
         self.client = ZooKeeperClient(
-            self, ClientTimeouts(session_timeout_us, 100_000), servers, chroot, self, channel=channel)
+            self, ClientTimeouts(session_timeout_us, 100_000), servers, chroot, self, channel=channel
+        )
         self.client.connect()
         return self.client
 

@@ -59,8 +59,7 @@ class Worker:
         draw = stream.below(10)
         if draw < 4:
             expected = self.version.get(key, 0) if stream.bits(1) else -1
-            host.client.set_data(
-                key, f"{host.node_id}", expected, self._written, key, expected, host.now_us)
+            host.client.set_data(key, f"{host.node_id}", expected, self._written, key, expected, host.now_us)
         elif draw < 6:
             host.client.get_data(key, self._read, key, watch=bool(stream.bits(1)))
         elif draw == 6:
@@ -69,7 +68,8 @@ class Worker:
             host.client.create("/r/e-", "", self._done, ephemeral=True, sequential=True)
         elif draw == 8:
             host.client.multi(
-                (CheckOp(key, self.version.get(key, 0)), CreateOp(f"/r/lock-{stream.bits(1)}", "", True)), self._done)
+                (CheckOp(key, self.version.get(key, 0)), CreateOp(f"/r/lock-{stream.bits(1)}", "", True)), self._done
+            )
         else:
             host.client.sync(key, self._done)
 
@@ -78,8 +78,11 @@ class Worker:
             self.version[key] = result.stat.version
         outcome = result.error or result.stat.version
         returned = None if outcome in ("CONNECTIONLOSS", "SESSIONEXPIRED") else self.host.now_us
-        self.writes.append(Operation(
-            call_us, returned, "write", (key, expected), None if returned is None else outcome, self.host.node_id))
+        self.writes.append(
+            Operation(
+                call_us, returned, "write", (key, expected), None if returned is None else outcome, self.host.node_id
+            )
+        )
         self._done(result)
 
     def _read(self, result: ZkResult, key: str) -> None:
@@ -120,9 +123,18 @@ class Faults:
                 each.power_off()
         elif kind == "leader":
             self.ensemble.inject_at(
-                self.stream.choice(("zookeeper.leading", "zookeeper.proposed", "zookeeper.committed",
-                                    "zookeeper.new-leader-acknowledged", "zookeeper.proposal-acknowledged")),
-                None, node.power_off)
+                self.stream.choice(
+                    (
+                        "zookeeper.leading",
+                        "zookeeper.proposed",
+                        "zookeeper.committed",
+                        "zookeeper.new-leader-acknowledged",
+                        "zookeeper.proposal-acknowledged",
+                    )
+                ),
+                None,
+                node.power_off,
+            )
         else:
             self._cut(kind, node.node_id)
 
@@ -162,8 +174,9 @@ class WorkloadResult:
     workers: list[Worker]
 
 
-def run_with_faults(seed: int, servers: int = 3, clients: int = 3, duration_us: int = 8 * SECOND, **options: Any
-                    ) -> WorkloadResult:
+def run_with_faults(
+    seed: int, servers: int = 3, clients: int = 3, duration_us: int = 8 * SECOND, **options: Any
+) -> WorkloadResult:
     """Run with faults, then heal them and leave time for all nodes to recover."""
     ensemble = Ensemble(servers, seed, **{"snap_count": 20, **options})
     ensemble.settle()
@@ -172,7 +185,8 @@ def run_with_faults(seed: int, servers: int = 3, clients: int = 3, duration_us: 
         assert ensemble.ask(setter, "create", path, "").error is None
     writes: list[Operation] = []
     workers = [
-        Worker(ensemble.client(), ensemble.simulation.streams(f"worker {index}"), writes) for index in range(clients)]
+        Worker(ensemble.client(), ensemble.simulation.streams(f"worker {index}"), writes) for index in range(clients)
+    ]
     for worker in workers:
         worker.next()
     Faults(ensemble).run(duration_us)

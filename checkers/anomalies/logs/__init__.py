@@ -54,8 +54,12 @@ DETECTORS: dict[str, Callable[[LogView], Iterator[Anomaly]]] = {
 
 
 def analyse(
-    calls: Iterable[Call], *, read_uncommitted: bool = False, final_polls: bool = True,
-    write_dependencies: bool = False, budget: Budget | None = None,
+    calls: Iterable[Call],
+    *,
+    read_uncommitted: bool = False,
+    final_polls: bool = True,
+    write_dependencies: bool = False,
+    budget: Budget | None = None,
 ) -> AnomalyReport:
     """Find the anomalies of a send/poll history.
 
@@ -72,8 +76,10 @@ def analyse(
     evidence = Evidence()
     uncommitted = "consumers read uncommitted records" if read_uncommitted else None
     contract = Contract(
-        uncommitted, None if final_polls else "the history does not end with polls of every log",
-        uncommitted or ("sends are never isolated" if write_dependencies else None))
+        uncommitted,
+        None if final_polls else "the history does not end with polls of every log",
+        uncommitted or ("sends are never isolated" if write_dependencies else None),
+    )
     found: list[Anomaly] = []
     try:
         view = LogView(log_operations(metered(calls, meter), evidence, meter.spend), contract, meter.spend)
@@ -112,24 +118,32 @@ def _count(view: LogView, evidence: Evidence, budget: Budget) -> None:
 
 def _find_gaps(view: LogView, found: list[Anomaly], evidence: Evidence) -> None:
     if not any(operation.type == OK and operation.has_poll for operation in view.operations):
-        evidence.gap("nothing was tested: no poll succeeded" if view.writers else
-                     "nothing was tested: the history has no send and no successful poll")
+        evidence.gap(
+            "nothing was tested: no poll succeeded"
+            if view.writers
+            else "nothing was tested: the history has no send and no successful poll"
+        )
     elif not any(view.polled.values()) and all(anomaly.allowed is not None for anomaly in found):
         evidence.gap("nothing was tested: no poll returned a record")
     elif any(anomaly.allowed == NO_FINAL_POLL for anomaly in found):
-        evidence.gap(f"some records were never polled, but {NO_FINAL_POLL}: end the test with polls of every log, or "
-                     "give --option final_polls=no")
+        evidence.gap(
+            f"some records were never polled, but {NO_FINAL_POLL}: end the test with polls of every log, or "
+            "give --option final_polls=no"
+        )
     if view.unsent:
         key, record, operation = view.unsent[0]
         evidence.gap(
             f"polled records that no operation sent: {len(view.unsent)}, first {shown([record])} of log {key} by "
-            f"{operation.words()}: either the history lacks the sends, or the log is corrupt")
+            f"{operation.words()}: either the history lacks the sends, or the log is corrupt"
+        )
     resent = [(key, value, sends) for key, values in view.resent.items() for value, sends in values.items()]
     if resent:
         key, value, (first, second, *_) = resent[0]
         more = f" (one of {len(resent)} such values)" if len(resent) > 1 else ""
-        evidence.gap(f"{value!r} was sent to log {key} by {first.words()} and again by {second.words()}{more}: a poll "
-                     "does not show which send it saw, so send each value only once")
+        evidence.gap(
+            f"{value!r} was sent to log {key} by {first.words()} and again by {second.words()}{more}: a poll "
+            "does not show which send it saw, so send each value only once"
+        )
 
 
 MODEL = AnomalyModel(
@@ -137,9 +151,11 @@ MODEL = AnomalyModel(
     analyse,
     {
         "read_uncommitted": "consumers ran at read_uncommitted, which allows G1a, G1c, precommitted-read and "
-                            "torn-transaction",
+        "torn-transaction",
         "final_polls": "the history ends with polls that caught up with every log (default); `no` allows unseen and "
-                       "torn-transaction",
+        "torn-transaction",
         "write_dependencies": "also look for cycles through the order of sends",
     },
-    KINDS, FUNCTIONS)
+    KINDS,
+    FUNCTIONS,
+)

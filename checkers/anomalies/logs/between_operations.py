@@ -32,8 +32,13 @@ def poll_skips(view: LogView) -> Iterator[Anomaly]:
                 f"{later.words()}, continued with {first.words()}: it skipped "
                 f"{shown(skipped, log.distance(last, first) - 1)}",
                 (earlier.number, later.number),
-                {"key": key, "values": [plain_value(last.value), plain_value(first.value)],
-                 "skipped": [plain_value(record.value) for record in skipped]}, allowed)
+                {
+                    "key": key,
+                    "values": [plain_value(last.value), plain_value(first.value)],
+                    "skipped": [plain_value(record.value) for record in skipped],
+                },
+                allowed,
+            )
 
 
 def nonmonotonic_polls(view: LogView) -> Iterator[Anomaly]:
@@ -46,7 +51,9 @@ def nonmonotonic_polls(view: LogView) -> Iterator[Anomaly]:
                 f"{earlier.words()} polled log {key} up to {last.words()}, and the next poll of the process, "
                 f"{later.words()}, went back to {first.words()}",
                 (earlier.number, later.number),
-                {"key": key, "values": [plain_value(last.value), plain_value(first.value)]}, allowed)
+                {"key": key, "values": [plain_value(last.value), plain_value(first.value)]},
+                allowed,
+            )
 
 
 def nonmonotonic_sends(view: LogView) -> Iterator[Anomaly]:
@@ -74,7 +81,9 @@ def _nonmonotonic_send(key: str, earlier: LogOperation, later: LogOperation, las
         "nonmonotonic-send",
         f"{later.words()} sent {first.words()} to log {key}, which lies before {last.words()}, sent by the same "
         f"process in {earlier.words()}",
-        (earlier.number, later.number), {"key": key, "values": [plain_value(last.value), plain_value(first.value)]})
+        (earlier.number, later.number),
+        {"key": key, "values": [plain_value(last.value), plain_value(first.value)]},
+    )
 
 
 def _successive_polls(view: LogView) -> Iterator[tuple[str, KnownLog, LogOperation, LogOperation, str | None]]:

@@ -29,7 +29,8 @@ def aborted_reads(view: LogView) -> Iterator[Anomaly]:
                             f"{writer.words()}, failed and must never be seen",
                             (writer.number, operation.number),
                             {"key": key, "value": plain_value(record.value), "offset": record.offset},
-                            view.contract.uncommitted_reads)
+                            view.contract.uncommitted_reads,
+                        )
 
 
 def precommitted_reads(view: LogView) -> Iterator[Anomaly]:
@@ -51,4 +52,7 @@ def _precommitted(operation: LogOperation, key: str, value: object, allowed: str
         "precommitted-read",
         f"{operation.words()} polled {value!r} from log {key}, which the same operation sent: a consumer sees a record "
         "only once its transaction has committed",
-        (operation.number,), {"key": key, "value": plain_value(value)}, allowed)
+        (operation.number,),
+        {"key": key, "value": plain_value(value)},
+        allowed,
+    )

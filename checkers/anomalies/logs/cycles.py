@@ -24,8 +24,8 @@ INTERLEAVED = "Kafka does not isolate sends, so the records of concurrent produc
 def dependency_cycles(view: LogView, write_dependencies: bool, budget: Budget) -> Iterator[Anomaly]:
     """Yield the explained cycles. Raises Exhausted, after the cycles found so far, when the budget runs out."""
     operations = [
-        operation for operation in view.operations
-        if operation.type != FAIL and (operation.sends or operation.polls)]
+        operation for operation in view.operations if operation.type != FAIL and (operation.sends or operation.polls)
+    ]
     graph = DependencyGraph(operations, budget.spend)
     place = {operation.number: node for node, operation in enumerate(operations)}
     _link_polls(view, graph, metered(operations, budget), place)

@@ -43,7 +43,8 @@ def _lost(view: LogView, key: str, log: KnownLog, value: object, furthest: objec
         f"{lost.words()} of log {key}, sent by {writer.words()}, {certainty}, but no poll ever returned it, though "
         f"{reader.words()} polled {further.words()}",
         (writer.number, reader.number),
-        {"key": key, "value": plain_value(value), "offset": lost.offset, "furthest_offset": further.offset})
+        {"key": key, "value": plain_value(value), "offset": lost.offset, "furthest_offset": further.offset},
+    )
 
 
 def unseen(view: LogView) -> Iterator[Anomaly]:
@@ -65,9 +66,13 @@ def unseen(view: LogView) -> Iterator[Anomaly]:
             f"no poll returned {len(records)} acknowledged record{'s' if len(records) > 1 else ''} of log {key} by the "
             f"end of the history: {shown(records)}",
             tuple(dict.fromkeys(sender.number for sender in senders.values())),
-            {"key": key, "count": len(records),
-             "values": [plain_value(record.value) for record in records[:KEPT_VALUES]]},
-            view.contract.unseen or (None if is_due else NO_FINAL_POLL))
+            {
+                "key": key,
+                "count": len(records),
+                "values": [plain_value(record.value) for record in records[:KEPT_VALUES]],
+            },
+            view.contract.unseen or (None if is_due else NO_FINAL_POLL),
+        )
 
 
 def torn_transactions(view: LogView) -> Iterator[Anomaly]:
@@ -88,12 +93,21 @@ def torn_transactions(view: LogView) -> Iterator[Anomaly]:
                 f"{seen_key}, but no poll ever returned {len(missing)} of its records, first {missing[0][1].words()} "
                 f"of log {key}",
                 (operation.number, reader.number),
-                {"key": key, "count": len(missing),
-                 "missing": [[log, plain_value(lost.value)] for log, lost in missing[:KEPT_VALUES]]},
-                view.contract.unseen or view.contract.uncommitted_reads
-                or (None if view.precedes_final_poll(operation) else NO_FINAL_POLL))
+                {
+                    "key": key,
+                    "count": len(missing),
+                    "missing": [[log, plain_value(lost.value)] for log, lost in missing[:KEPT_VALUES]],
+                },
+                view.contract.unseen
+                or view.contract.uncommitted_reads
+                or (None if view.precedes_final_poll(operation) else NO_FINAL_POLL),
+            )
 
 
 def _never_polled(view: LogView, operation: LogOperation) -> list[tuple[str, Record]]:
-    return [(key, record) for key, records in operation.sends.items() for record in records
-            if record.value not in view.polled.get(key, {})]
+    return [
+        (key, record)
+        for key, records in operation.sends.items()
+        for record in records
+        if record.value not in view.polled.get(key, {})
+    ]

@@ -15,9 +15,11 @@ def inconsistent_offsets(view: LogView) -> Iterator[Anomaly]:
             if len(values) > 1:
                 seen = "; ".join([f"{value!r} by {witness.words()}" for value, witness in values.items()])
                 yield Anomaly(
-                    "inconsistent-offsets", f"different values were seen at offset {offset} of log {key}: {seen}",
+                    "inconsistent-offsets",
+                    f"different values were seen at offset {offset} of log {key}: {seen}",
                     tuple([witness.number for witness in values.values()]),
-                    {"key": key, "offset": offset, "values": plain_value(tuple(values))})
+                    {"key": key, "offset": offset, "values": plain_value(tuple(values))},
+                )
 
 
 def duplicates(view: LogView) -> Iterator[Anomaly]:
@@ -33,7 +35,10 @@ def duplicates(view: LogView) -> Iterator[Anomaly]:
                 witnesses = [log.values[position][value] for position in positions]
                 yield Anomaly(
                     "duplicate",
-                    f"{value!r} lies at {len(offsets)} offsets of log {key}: " + "; ".join([
-                        f"{offset} by {witness.words()}" for offset, witness in zip(offsets, witnesses, strict=True)]),
+                    f"{value!r} lies at {len(offsets)} offsets of log {key}: "
+                    + "; ".join(
+                        [f"{offset} by {witness.words()}" for offset, witness in zip(offsets, witnesses, strict=True)]
+                    ),
                     tuple([witness.number for witness in witnesses]),
-                    {"key": key, "value": plain_value(value), "offsets": offsets})
+                    {"key": key, "value": plain_value(value), "offsets": offsets},
+                )

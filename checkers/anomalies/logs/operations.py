@@ -28,8 +28,11 @@ _ASSIGNMENTS = ("assign", SUBSCRIBE)
 _SPELLINGS = {"send": ("produce", "publish"), "poll": ("consume", "fetch", "receive")}
 _PARTS = Functions("a log", _SPELLINGS)
 FUNCTIONS = Functions(
-    "a log", {**_SPELLINGS, "txn": TRANSACTIONS, "assign": (), SUBSCRIBE: ()},
-    harmless=("crash", "debug-topic-partitions", "flush"), parts=_PARTS)
+    "a log",
+    {**_SPELLINGS, "txn": TRANSACTIONS, "assign": (), SUBSCRIBE: ()},
+    harmless=("crash", "debug-topic-partitions", "flush"),
+    parts=_PARTS,
+)
 
 #: How many values an anomaly keeps in its data. The rest are only counted.
 KEPT_VALUES = 32
@@ -77,10 +80,14 @@ class LogOperation(NamedTuple):
 
     def content(self) -> str:
         """Describe what it sent and polled."""
-        return ", ".join([
-            f"{did} {shown(records)} {to} log {key}"
-            for did, to, by_key in (("sent", "to", self.sends), ("polled", "from", self.polls))
-            for key, records in by_key.items() if records])
+        return ", ".join(
+            [
+                f"{did} {shown(records)} {to} log {key}"
+                for did, to, by_key in (("sent", "to", self.sends), ("polled", "from", self.polls))
+                for key, records in by_key.items()
+                if records
+            ]
+        )
 
 
 def shown(records: list[Record], total: int | None = None, limit: int = 8) -> str:
@@ -95,9 +102,11 @@ def log_operations(calls: Iterable[Call], evidence: Evidence, spend: Spend) -> l
 
     Raises HistoryError for an unknown function or micro-operation, or a value of the wrong shape.
     """
-    return [_assignment(call) if call.f in _ASSIGNMENTS else _transaction(call)
-            for call in paced(FUNCTIONS.read(calls, evidence), spend)
-            if call.f not in _ASSIGNMENTS or call.type != FAIL]
+    return [
+        _assignment(call) if call.f in _ASSIGNMENTS else _transaction(call)
+        for call in paced(FUNCTIONS.read(calls, evidence), spend)
+        if call.f not in _ASSIGNMENTS or call.type != FAIL
+    ]
 
 
 def _assignment(call: Call) -> LogOperation:
@@ -107,8 +116,18 @@ def _assignment(call: Call) -> LogOperation:
     keys = value if isinstance(value, list | tuple) else [] if value is None else [value]
     rewinds = any(extra.get("seek-to-beginning?") for extra in (call.extra_invoke, call.extra_ok))
     return LogOperation(
-        call.index, call.process, call.type, call.call, call.ret, call.f, {}, {},
-        tuple([str(hashable(key)) for key in keys]), (), rewinds)
+        call.index,
+        call.process,
+        call.type,
+        call.call,
+        call.ret,
+        call.f,
+        {},
+        {},
+        tuple([str(hashable(key)) for key in keys]),
+        (),
+        rewinds,
+    )
 
 
 def _transaction(call: Call) -> LogOperation:
@@ -124,8 +143,19 @@ def _transaction(call: Call) -> LogOperation:
     if call.f == "send" and call.type != FAIL and not sends and not has_poll:
         raise wrong_shape(call, 'have a value such as [["send", key, value]]', value)
     return LogOperation(
-        call.index, call.process, call.type, call.call, call.ret, call.f, sends, polls, None,
-        tuple(_rebalanced(call.extra_ok.get("rebalance-log"))), False, has_poll or (call.f == "poll" and not sends))
+        call.index,
+        call.process,
+        call.type,
+        call.call,
+        call.ret,
+        call.f,
+        sends,
+        polls,
+        None,
+        tuple(_rebalanced(call.extra_ok.get("rebalance-log"))),
+        False,
+        has_poll or (call.f == "poll" and not sends),
+    )
 
 
 def _micro_operations(call: Call) -> Any:
@@ -161,10 +191,12 @@ def _read(call: Call, value: Any) -> tuple[dict[str, list[Record]], dict[str, li
         except (TypeError, ValueError, AttributeError):
             raise HistoryError(
                 f"line {call.line}, operation {call.index}: {micro_operation!r:.80} is not a log micro-operation; "
-                'write ["send", key, [offset, value]] or ["poll", {key: [[offset, value], ...]}]') from None
+                'write ["send", key, [offset, value]] or ["poll", {key: [[offset, value], ...]}]'
+            ) from None
         if f is None:
             raise HistoryError(
-                f"line {call.line}, operation {call.index}: {_PARTS.refusal(spelling, 'micro-operation')}")
+                f"line {call.line}, operation {call.index}: {_PARTS.refusal(spelling, 'micro-operation')}"
+            )
     return sends, polls, has_poll
 
 

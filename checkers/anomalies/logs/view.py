@@ -90,12 +90,16 @@ class LogView:
         for operation in paced(operations, spend):
             self._index(operation)
         self._proven = {
-            operation.number for operation in operations if operation.type == INFO and self.first_polled(operation)}
+            operation.number for operation in operations if operation.type == INFO and self.first_polled(operation)
+        }
         self.logs = {key: KnownLog(held, self.resent.get(key, {})) for key, held in self._held(spend).items()}
         self.unsent = [
-            (key, record, operation) for operation in paced(operations, spend)
+            (key, record, operation)
+            for operation in paced(operations, spend)
             for key, records in operation.polls.items()
-            for record in records if record.value not in self.writers.get(key, {})]
+            for record in records
+            if record.value not in self.writers.get(key, {})
+        ]
         #: The start of the latest successful poll that is the last poll of its process; None if there is none.
         last_polls = {operation.process: operation for operation in operations if operation.has_poll}
         self._final_poll = max((poll.call for poll in last_polls.values() if poll.type == OK), default=None)
@@ -106,9 +110,15 @@ class LogView:
 
     def first_polled(self, operation: LogOperation) -> tuple[str, Record] | None:
         """Return (key, record) of the first record that only this operation sent and that an `ok` poll returned."""
-        return next((
-            (key, record) for key, records in operation.sends.items() for record in records
-            if record.value in self.polled.get(key, {}) and not self.is_resent(key, record.value)), None)
+        return next(
+            (
+                (key, record)
+                for key, records in operation.sends.items()
+                for record in records
+                if record.value in self.polled.get(key, {}) and not self.is_resent(key, record.value)
+            ),
+            None,
+        )
 
     def is_resent(self, key: str, value: object) -> bool:
         """Whether the value was sent to this log more than once."""

@@ -62,7 +62,13 @@ def _sent_pairs(view: LogView) -> Iterator[tuple[LogOperation, str, Record, Reco
 
 
 def _skip(
-    kind: str, did: str, view: LogView, operation: LogOperation, key: str, earlier: Record, later: Record,
+    kind: str,
+    did: str,
+    view: LogView,
+    operation: LogOperation,
+    key: str,
+    earlier: Record,
+    later: Record,
     allowed: str | None,
 ) -> Anomaly:
     skipped = view.logs[key].between(earlier, later)
@@ -71,12 +77,20 @@ def _skip(
         f"{operation.words()} {did} {earlier.words()} and then {later.words()} of log {key}, between which lies "
         f"{shown(skipped, view.logs[key].distance(earlier, later) - 1)}",
         (operation.number,),
-        {"key": key, "values": [plain_value(earlier.value), plain_value(later.value)],
-         "skipped": [plain_value(record.value) for record in skipped]}, allowed)
+        {
+            "key": key,
+            "values": [plain_value(earlier.value), plain_value(later.value)],
+            "skipped": [plain_value(record.value) for record in skipped],
+        },
+        allowed,
+    )
 
 
 def _backwards(kind: str, did: str, operation: LogOperation, key: str, earlier: Record, later: Record) -> Anomaly:
     return Anomaly(
-        kind, f"{operation.words()} {did} {earlier.words()} of log {key} and then {later.words()}, which is not later "
-        "in the log", (operation.number,),
-        {"key": key, "values": [plain_value(earlier.value), plain_value(later.value)]})
+        kind,
+        f"{operation.words()} {did} {earlier.words()} of log {key} and then {later.words()}, which is not later "
+        "in the log",
+        (operation.number,),
+        {"key": key, "values": [plain_value(earlier.value), plain_value(later.value)]},
+    )

@@ -15,11 +15,12 @@ _OPTIONS = {
     "consistency_models": "the [isolation levels](isolation-levels.md) to check (default: strict-serializable)",
     "anomalies": "further anomalies that count",
     "exact": "`no` skips the [exact search](isolation-levels.md#exact), and accepts a history in which no anomaly was "
-             "found, as Elle does",
+    "found, as Elle does",
 }
 
 LIST_APPEND = AnomalyModel(
-    "transactions that append to lists and read them (Elle's list-append)", list_append.analyse, _OPTIONS, LIST_KINDS)
+    "transactions that append to lists and read them (Elle's list-append)", list_append.analyse, _OPTIONS, LIST_KINDS
+)
 
 RW_REGISTER = AnomalyModel(
     "transactions that write and read registers (Elle's rw-register)",
@@ -33,6 +34,7 @@ RW_REGISTER = AnomalyModel(
         "implied_keys": "assume the `_keys` options that the isolation levels imply (the command line's default)",
         "initial": "the value of every key before its first write (default: null)",
         "all_anomalies": "also in a [long history](isolation-levels.md#long-histories), list the anomalies that the "
-                         "verdict does not depend on",
+        "verdict does not depend on",
     },
-    REGISTER_KINDS)
+    REGISTER_KINDS,
+)

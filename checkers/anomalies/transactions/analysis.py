@@ -91,8 +91,10 @@ class AnalysisState:
         self.add(explain(graph, cycle, wording) for cycle in find_cycles(graph, self.budget))
         if self.anomalies and not self.violated:
             read_only = {
-                node for node, transaction in enumerate(history.possible)
-                if all(operation.f == READ for operation in transaction.operations)}
+                node
+                for node, transaction in enumerate(history.possible)
+                if all(operation.f == READ for operation in transaction.operations)
+            }
             cycles = restricted_cycles(graph, self.forbidden, read_only, self.budget.spend)
             self.add(explain(graph, cycle, wording) for cycle in cycles)
         self.has_searched_cycles = True

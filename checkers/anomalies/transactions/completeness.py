@@ -32,12 +32,19 @@ _NOT_LOOKED_FOR = {
 }
 #: Levels at which the order of the writes to a key matters beyond what is visible to each read.
 _SNAPSHOTS = (
-    "consistent-view", "forward-consistent-view", "update-serializable", "prefix", "strong-session-prefix",
-    "strong-prefix", "parallel-snapshot-isolation", "snapshot-isolation", "strong-session-snapshot-isolation",
-    "strong-snapshot-isolation")
+    "consistent-view",
+    "forward-consistent-view",
+    "update-serializable",
+    "prefix",
+    "strong-session-prefix",
+    "strong-prefix",
+    "parallel-snapshot-isolation",
+    "snapshot-isolation",
+    "strong-session-snapshot-isolation",
+    "strong-snapshot-isolation",
+)
 #: Complete for lists: unread appends can take any order that the graph permits.
-_SERIAL = (
-    "repeatable-read", "view-serializable", "serializable", "strong-session-serializable", "strict-serializable")
+_SERIAL = ("repeatable-read", "view-serializable", "serializable", "strong-session-serializable", "strict-serializable")
 
 
 def not_looked_for(levels: Iterable[str], anomalies: Iterable[str] = (), *, lists: bool) -> dict[str, str]:

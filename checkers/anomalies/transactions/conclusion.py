@@ -45,11 +45,13 @@ def conclude(findings: AnalysisState, models: Sequence[str], also: Sequence[str]
     exact: whether an incomplete check prevents VALID.
     """
     unchecked = [model for model in models if not forbidden([model])] + [
-        anomaly for anomaly in also if not forbidden((), [anomaly])]
+        anomaly for anomaly in also if not forbidden((), [anomaly])
+    ]
     if unchecked or not findings.forbidden:
         findings.evidence.gap(
             f"{' and '.join(unchecked) or 'an empty list of levels'} cannot be checked on transactions: name an "
-            "isolation level, such as consistency_models=strong-session-causal, serializable or strict-serializable")
+            "isolation level, such as consistency_models=strong-session-causal, serializable or strict-serializable"
+        )
     permits = f"{' and '.join(map(canonical, models))} does not forbid it"
     if not forbidden(models):
         permits = "no level that can be checked was named"
@@ -60,10 +62,11 @@ def conclude(findings: AnalysisState, models: Sequence[str], also: Sequence[str]
     general = set[str]().union(*map(implied, sorted(special))) - findings.forbidden
     found = [
         anomaly if anomaly.kind in findings.forbidden else replace(anomaly, allowed=permits)
-        for anomaly in findings.anomalies if anomaly.kind not in general]
+        for anomaly in findings.anomalies
+        if anomaly.kind not in general
+    ]
     incomplete = {} if findings.violated else findings.incomplete
-    limits = [
-        f"the check of {level} is incomplete; not looked for: {missing}" for level, missing in incomplete.items()]
+    limits = [f"the check of {level} is incomplete; not looked for: {missing}" for level, missing in incomplete.items()]
     if exact:
         if not findings.evidence.gaps:  # otherwise a gap says already why the check did not finish
             findings.evidence.gap(*limits)

@@ -40,7 +40,11 @@ _WEAKER = {
     "strong-session-read-uncommitted": ("read-uncommitted",),
     "update-serializable": ("forward-consistent-view",),
     "snapshot-isolation": (
-        "forward-consistent-view", "monotonic-snapshot-read", "parallel-snapshot-isolation", "prefix"),
+        "forward-consistent-view",
+        "monotonic-snapshot-read",
+        "parallel-snapshot-isolation",
+        "prefix",
+    ),
     "parallel-snapshot-isolation": ("causal-cerone", "update-atomic"),
     "prefix": ("causal-cerone",),
     "causal-cerone": ("read-atomic",),
@@ -57,22 +61,46 @@ _WEAKER = {
 }
 
 _ALIASES = {
-    "pl-1": "read-uncommitted", "pl-2": "read-committed", "pl-2l": "monotonic-view", "pl-cs": "cursor-stability",
-    "pl-2+": "consistent-view", "pl-fcv": "forward-consistent-view", "pl-msr": "monotonic-snapshot-read",
-    "pl-si": "snapshot-isolation", "pl-2.99": "repeatable-read", "pl-3u": "update-serializable",
-    "pl-3": "serializable", "conflict-serializable": "serializable", "pl-ss": "strict-serializable",
-    "strong-serializable": "strict-serializable", "strict-serialisable": "strict-serializable",
-    "serialisable": "serializable", "1sr": "serializable", "session-serializable": "strong-session-serializable",
-    "strong-session-pl-1": "strong-session-read-uncommitted", "strong-session-pl-2": "strong-session-read-committed",
-    "strong-pl-1": "strong-read-uncommitted", "strong-pl-2": "strong-read-committed",
-    "causal": "strong-session-causal", "causal-consistency": "strong-session-causal", "prefix-consistency": "prefix",
-    "serializability": "serializable", "strict-serializability": "strict-serializable", "si": "snapshot-isolation",
+    "pl-1": "read-uncommitted",
+    "pl-2": "read-committed",
+    "pl-2l": "monotonic-view",
+    "pl-cs": "cursor-stability",
+    "pl-2+": "consistent-view",
+    "pl-fcv": "forward-consistent-view",
+    "pl-msr": "monotonic-snapshot-read",
+    "pl-si": "snapshot-isolation",
+    "pl-2.99": "repeatable-read",
+    "pl-3u": "update-serializable",
+    "pl-3": "serializable",
+    "conflict-serializable": "serializable",
+    "pl-ss": "strict-serializable",
+    "strong-serializable": "strict-serializable",
+    "strict-serialisable": "strict-serializable",
+    "serialisable": "serializable",
+    "1sr": "serializable",
+    "session-serializable": "strong-session-serializable",
+    "strong-session-pl-1": "strong-session-read-uncommitted",
+    "strong-session-pl-2": "strong-session-read-committed",
+    "strong-pl-1": "strong-read-uncommitted",
+    "strong-pl-2": "strong-read-committed",
+    "causal": "strong-session-causal",
+    "causal-consistency": "strong-session-causal",
+    "prefix-consistency": "prefix",
+    "serializability": "serializable",
+    "strict-serializability": "strict-serializable",
+    "si": "snapshot-isolation",
 }
 
 #: Models of single objects, which Elle knows too. They forbid none of the anomalies of transactions.
 SINGLE_OBJECT = (
-    "linearizable", "sequential", "pram", "monotonic-reads", "monotonic-writes", "read-your-writes",
-    "writes-follow-reads")
+    "linearizable",
+    "sequential",
+    "pram",
+    "monotonic-reads",
+    "monotonic-writes",
+    "read-your-writes",
+    "writes-follow-reads",
+)
 
 PROCESS, REALTIME = "-process", "-realtime"
 VARIANTS = ("", PROCESS, REALTIME)
@@ -116,15 +144,25 @@ _FORBIDS = {
 
 #: Anomaly -> the anomalies of which it is a special case. The entries of cycles also hold for their variants.
 _SPECIAL_CASE_OF = {
-    "G0": ("G1c",), "G-single": ("G-nonadjacent",), "G-nonadjacent": ("G2-item",), "future-read": ("G1c",),
-    "incompatible-order": ("G1a",), "dirty-update": ("G1a",), "lost-update": ("G2-item",),
-    NON_PREFIX: ("G-nonadjacent",), G_UPDATE: ("G2-item",),
-    NO_PREFIX_ORDER: (NO_SNAPSHOT_ORDER,), NO_SNAPSHOT_ORDER: (NO_SERIAL_ORDER, "G-nonadjacent"),
+    "G0": ("G1c",),
+    "G-single": ("G-nonadjacent",),
+    "G-nonadjacent": ("G2-item",),
+    "future-read": ("G1c",),
+    "incompatible-order": ("G1a",),
+    "dirty-update": ("G1a",),
+    "lost-update": ("G2-item",),
+    NON_PREFIX: ("G-nonadjacent",),
+    G_UPDATE: ("G2-item",),
+    NO_PREFIX_ORDER: (NO_SNAPSHOT_ORDER,),
+    NO_SNAPSHOT_ORDER: (NO_SERIAL_ORDER, "G-nonadjacent"),
     NO_SERIAL_ORDER: ("G2-item",),
     # Whatever the order of versions, a read that misses a visible write closes a cycle with one anti-dependency.
-    NONMONOTONIC: (FRACTURED, NONMONOTONIC + PROCESS), NONMONOTONIC + PROCESS: (FRACTURED + PROCESS,),
-    FRACTURED: (CAUSALITY, FRACTURED + PROCESS), FRACTURED + PROCESS: (CAUSALITY + PROCESS,),
-    CAUSALITY: ("G-single", CAUSALITY + PROCESS), CAUSALITY + PROCESS: ("G-single" + PROCESS,),
+    NONMONOTONIC: (FRACTURED, NONMONOTONIC + PROCESS),
+    NONMONOTONIC + PROCESS: (FRACTURED + PROCESS,),
+    FRACTURED: (CAUSALITY, FRACTURED + PROCESS),
+    FRACTURED + PROCESS: (CAUSALITY + PROCESS,),
+    CAUSALITY: ("G-single", CAUSALITY + PROCESS),
+    CAUSALITY + PROCESS: ("G-single" + PROCESS,),
 }
 
 #: Elle's and Adya's other names for these anomalies or groups of them. An empty entry (GSIa, ...) cannot be seen in a
@@ -133,17 +171,29 @@ OTHER_NAMES: dict[str, tuple[str, ...]] = {
     **{f"G1{variant}": ("G1a", "G1b", f"G1c{variant}") for variant in VARIANTS},
     **{f"G2{variant}": (f"G2-item{variant}",) for variant in VARIANTS},
     **{f"{name}-item{variant}": (name + variant,) for name in ("G-single", "G-nonadjacent") for variant in VARIANTS},
-    "GSI": ("G-single",), "GSIb": ("G-single",), "G-SI": ("G-single",), "G-SIb": ("G-single",),
-    "G-cursor": ("lost-update",), "write-skew": ("G2-item", "lost-update"),
-    "PL-1-cycle-exists": ("G0",), "PL-2-cycle-exists": ("G1c",), "PL-2.99-cycle-exists": ("G2-item",),
-    "PL-3-cycle-exists": ("G2-item",), "PL-SI-cycle-exists": ("G-nonadjacent",),
+    "GSI": ("G-single",),
+    "GSIb": ("G-single",),
+    "G-SI": ("G-single",),
+    "G-SIb": ("G-single",),
+    "G-cursor": ("lost-update",),
+    "write-skew": ("G2-item", "lost-update"),
+    "PL-1-cycle-exists": ("G0",),
+    "PL-2-cycle-exists": ("G1c",),
+    "PL-2.99-cycle-exists": ("G2-item",),
+    "PL-3-cycle-exists": ("G2-item",),
+    "PL-SI-cycle-exists": ("G-nonadjacent",),
     "PL-SS-cycle-exists": ("G2-item-realtime",),
-    "strong-session-PL-1-cycle-exists": ("G0-process",), "strong-session-PL-2-cycle-exists": ("G1c-process",),
-    "strong-PL-1-cycle-exists": ("G0-realtime",), "strong-PL-2-cycle-exists": ("G1c-realtime",),
+    "strong-session-PL-1-cycle-exists": ("G0-process",),
+    "strong-session-PL-2-cycle-exists": ("G1c-process",),
+    "strong-PL-1-cycle-exists": ("G0-realtime",),
+    "strong-PL-2-cycle-exists": ("G1c-realtime",),
     "strong-session-snapshot-isolation-cycle-exists": ("G-nonadjacent-process",),
     "strong-snapshot-isolation-cycle-exists": ("G-nonadjacent-realtime",),
     "strong-session-serializable-cycle-exists": ("G2-item-process",),
-    "GSIa": (), "G-monotonic": (), "G-MSR": (), "predicate-read-miss": (),
+    "GSIa": (),
+    "G-monotonic": (),
+    "G-MSR": (),
+    "predicate-read-miss": (),
 }
 #: Names that stand for exactly the listed anomalies, without their special cases.
 _EXACT = ("write-skew",)
@@ -189,8 +239,10 @@ def canonical(model: str) -> str:
     name = name.lstrip(":")
     name = _ALIASES.get(name, name)
     if name not in _models() and name not in SINGLE_OBJECT:
-        raise InputError(f"{model!r} is not a known consistency model; choose from "
-                         f"{', '.join((*models(), *SINGLE_OBJECT, *_ALIASES))}")
+        raise InputError(
+            f"{model!r} is not a known consistency model; choose from "
+            f"{', '.join((*models(), *SINGLE_OBJECT, *_ALIASES))}"
+        )
     return name
 
 
@@ -243,8 +295,10 @@ def weakest(consistency_models: Iterable[str]) -> list[str]:
     """Return the given models that imply none of the other given models."""
     named = set(consistency_models)
     return [
-        model for model in models()
-        if model in named and named.intersection(_with_descendants(_models(), model)) == {model}]
+        model
+        for model in models()
+        if model in named and named.intersection(_with_descendants(_models(), model)) == {model}
+    ]
 
 
 @cache

@@ -67,7 +67,8 @@ def find_cycles(graph: DependencyGraph, budget: Budget) -> Iterator[Cycle]:
         members = set(component)
         edges = {
             before: {after: kinds for after, kinds in graph.edges.get(before, {}).items() if after in members}
-            for before in component}
+            for before in component
+        }
         yield from _Component(edges, graph, budget).cycles()
 
 
@@ -87,9 +88,13 @@ class _Component:
                 self.kinds |= kinds
 
     def cycles(self) -> Iterator[Cycle]:
-        searches = dict(zip(CYCLES, (
-            self._write_cycles, self._information_cycles, self._single, self._nonadjacent, self._any_cycle),
-            strict=True))
+        searches = dict(
+            zip(
+                CYCLES,
+                (self._write_cycles, self._information_cycles, self._single, self._nonadjacent, self._any_cycle),
+                strict=True,
+            )
+        )
         for self.variant, self.order in _VARIANTS.items():
             if self.order and not self.kinds & _NEEDS[self.variant]:
                 continue
@@ -147,8 +152,10 @@ class _Component:
         adjacency = self._adjacency(WW | WR | RW | self.order)
         group = self._groups(adjacency)
         on_cycles = [
-            (before, after) for before, after in self._anti_dependencies()
-            if before in group and group[before] == group.get(after)]
+            (before, after)
+            for before, after in self._anti_dependencies()
+            if before in group and group[before] == group.get(after)
+        ]
         best = _shortest_return(adjacency, on_cycles)
         if best:
             yield best
@@ -159,19 +166,23 @@ class _Component:
         return {node: place for place, nodes in enumerate(components) for node in nodes}
 
     def _adjacency(self, kinds: int) -> Adjacency:
-        return {
-            before: [after for after, has in out.items() if has & kinds] for before, out in self.edges.items()}
+        return {before: [after for after, has in out.items() if has & kinds] for before, out in self.edges.items()}
 
     def _anti_dependencies(self) -> list[tuple[int, int]]:
         """Return the rw edges that have no other kind usable in this variant."""
         milder = WW | WR | self.order
         return [
-            (before, after) for before, out in self.edges.items() for after, has in out.items()
-            if has & RW and not has & milder]
+            (before, after)
+            for before, out in self.edges.items()
+            for after, has in out.items()
+            if has & RW and not has & milder
+        ]
 
     def _is_ordered(self, before: int, after: int) -> bool:
-        return not self._graph.is_junction(before) and order_between(
-            self._transactions[before], self._transactions[after], self.order) != 0
+        return (
+            not self._graph.is_junction(before)
+            and order_between(self._transactions[before], self._transactions[after], self.order) != 0
+        )
 
     def _classify(self, nodes: list[int], reading: int) -> Cycle:
         """Classify a cycle, preferring any other kind of edge to rw. `reading` is WR if wr edges may be used, or 0."""

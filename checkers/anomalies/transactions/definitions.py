@@ -22,33 +22,33 @@ _CYCLES = {
     "G1c": "Circular information flow: a cycle of ww and wr edges, with at least one wr edge.",
     "G-single": "Read skew: a cycle with exactly one rw edge. Elle calls it G-single-item.",
     "G-nonadjacent": "A cycle with several rw edges, no two of them adjacent. Snapshot isolation forbids it. Elle "
-                     "calls it G-nonadjacent-item.",
+    "calls it G-nonadjacent-item.",
     "G2-item": "A cycle with two adjacent rw edges, such as write skew. Snapshot isolation permits it; repeatable "
-               "read does not.",
+    "read does not.",
 }
 _MISSED_WRITES = {
     NONMONOTONIC: "A transaction saw another, and a later read missed one of the other's writes. "
-                  "`monotonic-atomic-view` forbids it.",
+    "`monotonic-atomic-view` forbids it.",
     FRACTURED: "A transaction saw one write of another and missed a second, in either order. `read-atomic` forbids it.",
     CAUSALITY: "A transaction saw a write, but missed a write that it depends on. `causal-cerone` forbids it.",
 }
 _SHARED = {
     "G1a": "Aborted read: a transaction read a write of a failed transaction.",
     "G1b": "Intermediate read: a transaction read a version that another transaction wrote and replaced before "
-           "committing.",
+    "committing.",
     "lost-update": "Several `ok` transactions read the same version of a key and then wrote the key.",
     "internal": "A read contradicts an earlier read or write of the same transaction.",
     "future-read": "A transaction read a value that it wrote later.",
     **_CYCLES,
     NON_PREFIX: "A G-nonadjacent in which every rw edge follows a wr edge, such as a long fork. `prefix` forbids it. "
-                "Reported only if G-nonadjacent is allowed.",
+    "Reported only if G-nonadjacent is allowed.",
     G_UPDATE: "A cycle with rw edges among transactions that all write. `update-serializable` forbids it. Reported "
-              "only if G2-item is allowed.",
+    "only if G2-item is allowed.",
     **_MISSED_WRITES,
     NO_PREFIX_ORDER: "Under every order of the writes, some transaction saw no prefix of the commits. `prefix` forbids "
-                     "it.",
+    "it.",
     NO_SNAPSHOT_ORDER: "Under every order of the writes, some transaction saw no prefix of the commits, or two "
-                       "concurrent transactions wrote the same key. `snapshot-isolation` forbids it.",
+    "concurrent transactions wrote the same key. `snapshot-isolation` forbids it.",
     NO_SERIAL_ORDER: "Every order of the writes closes a cycle. `serializable` forbids it.",
     **{kind + PROCESS: f"{kind}, with process edges." for kind in (*_CYCLES, *_MISSED_WRITES, *NO_ORDER)},
     **{kind + REALTIME: f"{kind}, with realtime edges." for kind in (*_CYCLES, *NO_ORDER)},
@@ -57,13 +57,16 @@ _SHARED = {
 LIST_KINDS = {
     # Lists show the commit order, so they have this variant only together with a plain case or a G1c-process.
     # A history of lists without a serial order has a cycle, which is reported instead.
-    **{kind: definition for kind, definition in _SHARED.items()
-       if kind != NONMONOTONIC + PROCESS and not kind.startswith(NO_SERIAL_ORDER)},
+    **{
+        kind: definition
+        for kind, definition in _SHARED.items()
+        if kind != NONMONOTONIC + PROCESS and not kind.startswith(NO_SERIAL_ORDER)
+    },
     "duplicate-elements": "A read shows an element twice, although it was appended once.",
     "incompatible-order": "Neither of two reads of a list is a prefix of the other: `[1, 2]` and `[1, 3, 2]`.",
     "dirty-update": "An `ok` transaction appended to a list that held an element of a failed transaction.",
     "garbage-read": "A list holds an element that no transaction appended, after one that the history appended. "
-                    "Unknown elements at the start may be older than the history and give UNKNOWN.",
+    "Unknown elements at the start may be older than the history and give UNKNOWN.",
     "misordered-appends": "A list holds an append that is not preceded by the same transaction's earlier append.",
 }
 

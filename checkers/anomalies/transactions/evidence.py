@@ -23,12 +23,18 @@ def evidence_of(history: Observations, spend: Spend) -> Evidence:
             observing += any(writers.get(element, place) != place for element in reversed(history.seen(value)))
         elif source != INITIAL:
             observing += 1
-    evidence.leave_out("transactions without micro-operations", sum(
-        transaction.type == OK and not transaction.operations for transaction in history.possible))
+    evidence.leave_out(
+        "transactions without micro-operations",
+        sum(transaction.type == OK and not transaction.operations for transaction in history.possible),
+    )
     evidence.gap(*history.unwritten())
-    evidence.gap(*[
-        f"{transaction.words()} completed with other micro-operations than it was invoked with: {transaction.mismatch}"
-        for transaction in history.possible if transaction.mismatch][:1])
+    evidence.gap(
+        *[
+            f"{transaction.words()} completed with other micro-operations than it was invoked with: {transaction.mismatch}"
+            for transaction in history.possible
+            if transaction.mismatch
+        ][:1]
+    )
     if not reads:
         evidence.gap("nothing was tested: no `ok` transaction has a read")
     elif not observing:
@@ -59,7 +65,9 @@ def _without_observed_writes(history: Observations) -> list[str]:
         if writer is None:
             continue
         if reader.number not in updating or (writer.ret or 0) < reader.call or writer.process == reader.process:
-            return [f"no read shows a write of another transaction (for example, {reader.words()} missed the write of "
-                    f"{writer.words()} to {key}): a database that loses every write gives the same history"]
+            return [
+                f"no read shows a write of another transaction (for example, {reader.words()} missed the write of "
+                f"{writer.words()} to {key}): a database that loses every write gives the same history"
+            ]
         skewed = True
     return [] if skewed else ["no read shows a write of another transaction: nothing was tested"]

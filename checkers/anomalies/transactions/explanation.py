@@ -19,7 +19,8 @@ def explain(graph: DependencyGraph, cycle: Cycle, wording: Wording) -> Anomaly:
     names = [f"T{place + 1}" for place in range(len(transactions))]
     lines = [
         f"{name} is {transaction.words()}: {transaction.content()}"
-        for name, transaction in zip(names, transactions, strict=True)]
+        for name, transaction in zip(names, transactions, strict=True)
+    ]
     steps: list[dict[str, Any]] = []
     for place, kind in enumerate(cycle.edges):
         following = (place + 1) % len(names)
@@ -33,11 +34,20 @@ def explain(graph: DependencyGraph, cycle: Cycle, wording: Wording) -> Anomaly:
             why = wording(kind, evidence, before, after)
         end = "." if following else ": a contradiction."
         lines.append(f"{before} came before {after}, because {why}{end}")
-        steps.append({
-            "kind": EDGE_NAMES[kind], "from": transactions[place].number, "to": transactions[following].number,
-            "key": plain_value(evidence.key), "value": plain_value(evidence.value),
-            "following": plain_value(evidence.following)})
+        steps.append(
+            {
+                "kind": EDGE_NAMES[kind],
+                "from": transactions[place].number,
+                "to": transactions[following].number,
+                "key": plain_value(evidence.key),
+                "value": plain_value(evidence.value),
+                "following": plain_value(evidence.following),
+            }
+        )
     headline = f"{len(names)} transactions depend on each other in a cycle"
     return Anomaly(
-        cycle.kind, "\n  ".join(map(printable, [headline, *lines])),
-        tuple([transaction.number for transaction in transactions]), {"steps": steps})
+        cycle.kind,
+        "\n  ".join(map(printable, [headline, *lines])),
+        tuple([transaction.number for transaction in transactions]),
+        {"steps": steps},
+    )

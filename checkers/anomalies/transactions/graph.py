@@ -110,7 +110,7 @@ class DependencyGraph:
     def _link_each_other(self, nodes: list[int], evidence: Mapping[int, Evidence]) -> None:
         """Link the nodes half against half, because a single junction would link each node to itself."""
         if len(nodes) > 1:
-            halves = nodes[:len(nodes) // 2], nodes[len(nodes) // 2:]
+            halves = nodes[: len(nodes) // 2], nodes[len(nodes) // 2 :]
             for half, other in (halves, halves[::-1]):
                 self._link_disjoint(half, other, evidence)
                 self._link_each_other(half, evidence)

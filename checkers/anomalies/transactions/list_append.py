@@ -42,8 +42,12 @@ from fencepost.histories.pairing import Call
 
 
 def analyse(
-    calls: Iterable[Call], *, consistency_models: Sequence[str] = DEFAULT_MODELS, anomalies: Sequence[str] = (),
-    budget: Budget | None = None, exact: bool = True,
+    calls: Iterable[Call],
+    *,
+    consistency_models: Sequence[str] = DEFAULT_MODELS,
+    anomalies: Sequence[str] = (),
+    budget: Budget | None = None,
+    exact: bool = True,
 ) -> IsolationReport:
     """Find the anomalies of a history of list transactions.
 
@@ -63,10 +67,23 @@ def analyse(
         if findings.admit(history):
             order = ListOrder(history)
             graph = _graph(order, findings.budget)
-            findings.search(history, graph, (
-                duplicate_elements(order), incompatible_orders(order), dirty_updates(order), garbage_reads(order),
-                misordered_appends(order), aborted_reads(history), intermediate_reads(history),
-                internal_inconsistencies(history), future_reads(history), lost_updates(history)), wording)
+            findings.search(
+                history,
+                graph,
+                (
+                    duplicate_elements(order),
+                    incompatible_orders(order),
+                    dirty_updates(order),
+                    garbage_reads(order),
+                    misordered_appends(order),
+                    aborted_reads(history),
+                    intermediate_reads(history),
+                    internal_inconsistencies(history),
+                    future_reads(history),
+                    lost_updates(history),
+                ),
+                wording,
+            )
             _check_visibility(history, graph, findings)
             _decide(order, findings, exact)
     return conclude(findings, consistency_models, anomalies, exact=exact)
@@ -92,8 +109,11 @@ def _check_visibility(history: Observations, graph: DependencyGraph, findings: A
     no cycle, or if G-single is forbidden.
     """
     kinds = [
-        kind for kind in VISIBILITY if kind in findings.forbidden
-        and "G-single" + (PROCESS if kind.endswith(PROCESS) else "") not in findings.forbidden]
+        kind
+        for kind in VISIBILITY
+        if kind in findings.forbidden
+        and "G-single" + (PROCESS if kind.endswith(PROCESS) else "") not in findings.forbidden
+    ]
     if kinds and findings.anomalies:
         overwritten: dict[int, list[int]] = {}
         for before, after, kind in graph.evidence:
@@ -149,9 +169,12 @@ def internal_inconsistencies(history: Observations) -> Iterator[Anomaly]:
             if wrong is not None:
                 (_, key, value), expected = wrong
                 yield Anomaly(
-                    "internal", f"{transaction.words()} read {key} = {shown(value)}, but after its own earlier reads "
+                    "internal",
+                    f"{transaction.words()} read {key} = {shown(value)}, but after its own earlier reads "
                     f"and appends it should have read {expected}",
-                    (transaction.number,), {"key": plain_value(key), "value": plain_value(value), "expected": expected})
+                    (transaction.number,),
+                    {"key": plain_value(key), "value": plain_value(value), "expected": expected},
+                )
 
 
 def _contradiction(transaction: Transaction) -> tuple[MicroOperation, str] | None:
@@ -166,7 +189,7 @@ def _contradiction(transaction: Transaction) -> tuple[MicroOperation, str] | Non
         else:
             if key in whole and whole[key] + end != value:
                 return operation, shown(whole[key] + end)
-            if value[len(value) - len(end):] != end or len(value) < len(end):
+            if value[len(value) - len(end) :] != end or len(value) < len(end):
                 return operation, f"[..., {shown(end)[1:]}"
             whole[key] = value
             appended.pop(key, None)
@@ -183,6 +206,9 @@ def future_reads(history: Observations) -> Iterator[Anomaly]:
                     read.setdefault(key, set()).update(value)
                 elif value in read.get(key, ()):
                     yield Anomaly(
-                        "future-read", f"{transaction.words()} read {value!r} in {key} before it appended it",
-                        (transaction.number,), {"key": plain_value(key), "value": plain_value(value)})
+                        "future-read",
+                        f"{transaction.words()} read {value!r} in {key} before it appended it",
+                        (transaction.number,),
+                        {"key": plain_value(key), "value": plain_value(value)},
+                    )
                     break

@@ -46,13 +46,14 @@ class ListOrder:
             following[key] = {earlier: [later] for earlier, later in pairwise(read)}
             if read:
                 following[key][next(reversed(read))] = [
-                    writer for writer in dict.fromkeys(writers.values()) if writer not in read]
+                    writer for writer in dict.fromkeys(writers.values()) if writer not in read
+                ]
         return following
 
 
 def _preceding(elements: Elements) -> dict[Any, Elements]:
     distinct = list(dict.fromkeys(elements))
-    return {element: tuple(distinct[max(place - 1, 0):place]) for place, element in enumerate(distinct)}
+    return {element: tuple(distinct[max(place - 1, 0) : place]) for place, element in enumerate(distinct)}
 
 
 def incompatible_orders(order: ListOrder) -> Iterator[Anomaly]:
@@ -65,13 +66,15 @@ def incompatible_orders(order: ListOrder) -> Iterator[Anomaly]:
         for f, key, value in transaction.operations:
             if f == READ and value and key not in reported:
                 longest, reader = order.longest[key]
-                if longest[:len(value)] != value:
+                if longest[: len(value)] != value:
                     reported.add(key)
                     yield Anomaly(
-                        "incompatible-order", f"{transaction.words()} read {key} = {shown(value)} and {reader.words()} "
+                        "incompatible-order",
+                        f"{transaction.words()} read {key} = {shown(value)} and {reader.words()} "
                         f"read {shown(longest)}: no order of appends gives both",
                         (transaction.number, reader.number),
-                        {"key": plain_value(key), "values": [plain_value(value), plain_value(longest)]})
+                        {"key": plain_value(key), "values": [plain_value(value), plain_value(longest)]},
+                    )
 
 
 def duplicate_elements(order: ListOrder) -> Iterator[Anomaly]:
@@ -81,9 +84,12 @@ def duplicate_elements(order: ListOrder) -> Iterator[Anomaly]:
             if f == READ and len(set(value)) != len(value):
                 repeated = [element for element, times in Counter(value).items() if times > 1]
                 yield Anomaly(
-                    "duplicate-elements", f"{transaction.words()} read {key} = {shown(value)}, with "
+                    "duplicate-elements",
+                    f"{transaction.words()} read {key} = {shown(value)}, with "
                     f"{', '.join(map(repr, repeated))} more than once",
-                    (transaction.number,), {"key": plain_value(key), "elements": plain_value(repeated)})
+                    (transaction.number,),
+                    {"key": plain_value(key), "elements": plain_value(repeated)},
+                )
 
 
 def dirty_updates(order: ListOrder) -> Iterator[Anomaly]:
@@ -100,10 +106,12 @@ def dirty_updates(order: ListOrder) -> Iterator[Anomaly]:
             elif writer is not None and writer.type == OK:
                 if failed is not None:
                     yield Anomaly(
-                        "dirty-update", f"{writer.words()} appended {element!r} to {key} after {failed.words()} had "
+                        "dirty-update",
+                        f"{writer.words()} appended {element!r} to {key} after {failed.words()} had "
                         f"appended to it and failed: {reader.words()} read {shown(elements)}",
                         (failed.number, writer.number, reader.number),
-                        {"key": plain_value(key), "element": plain_value(element)})
+                        {"key": plain_value(key), "element": plain_value(element)},
+                    )
                 failed = None
 
 
@@ -119,8 +127,12 @@ def garbage_reads(order: ListOrder) -> Iterator[Anomaly]:
                 appended = True
             elif appended:
                 yield Anomaly(
-                    "garbage-read", f"{reader.words()} read {key} = {shown(elements)}, but no transaction appended "
-                    f"{element!r} to {key}", (reader.number,), {"key": plain_value(key), "value": plain_value(element)})
+                    "garbage-read",
+                    f"{reader.words()} read {key} = {shown(elements)}, but no transaction appended "
+                    f"{element!r} to {key}",
+                    (reader.number,),
+                    {"key": plain_value(key), "value": plain_value(element)},
+                )
                 break
 
 
@@ -135,9 +147,12 @@ def misordered_appends(order: ListOrder) -> Iterator[Anomaly]:
             if element in previous and previous[element] not in earlier:
                 writer = order.history.possible[order.history.writers[key][element]]
                 yield Anomaly(
-                    "misordered-appends", f"{writer.words()} appended {previous[element]!r} and then {element!r} to "
-                    f"{key}, but {reader.words()} read {shown(elements)}", (writer.number, reader.number),
-                    {"key": plain_value(key), "elements": plain_value((previous[element], element))})
+                    "misordered-appends",
+                    f"{writer.words()} appended {previous[element]!r} and then {element!r} to "
+                    f"{key}, but {reader.words()} read {shown(elements)}",
+                    (writer.number, reader.number),
+                    {"key": plain_value(key), "elements": plain_value((previous[element], element))},
+                )
                 break
             earlier.add(element)
 

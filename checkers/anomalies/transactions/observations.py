@@ -74,11 +74,13 @@ class Observations:
         if value == self.initial and f == "w":
             self.repeated.append(
                 f"{transaction.words()} wrote {'null' if value is None else shown(value)} to {key}, which stands for "
-                "the initial state: nothing can be inferred unless each write has a unique value")
+                "the initial state: nothing can be inferred unless each write has a unique value"
+            )
         elif earlier is not None:
             self.repeated.append(
                 f"{value!r} was written to {key} by {earlier.words()} and by {transaction.words()}: unless each "
-                "value is written once, nothing can be inferred")
+                "value is written once, nothing can be inferred"
+            )
 
     @cached_property
     def reads(self) -> list[tuple[int, Any, Any, int | None]]:
@@ -89,8 +91,11 @@ class Observations:
         seen, writers = self.seen, self.writers
         return [
             (place, key, value, writers.get(key, _NOBODY).get(elements[-1]) if (elements := seen(value)) else INITIAL)
-            for place, transaction in enumerate(self.possible) if transaction.type == OK
-            for f, key, value in transaction.operations if f == READ]
+            for place, transaction in enumerate(self.possible)
+            if transaction.type == OK
+            for f, key, value in transaction.operations
+            if f == READ
+        ]
 
     def unwritten(self) -> list[str]:
         """Return the gap for values that were read but never written, if there are any.
@@ -111,8 +116,10 @@ class Observations:
             return []
         (key, value), place = next(iter(found.items()))
         number = "one value was" if len(found) == 1 else f"{len(found)} values were"
-        return [f"{number} read but never written, first {shown(value)} in {key} by {self.possible[place].words()}: "
-                "either the history lacks the writers, or the database returned a corrupt value"]
+        return [
+            f"{number} read but never written, first {shown(value)} in {key} by {self.possible[place].words()}: "
+            "either the history lacks the writers, or the database returned a corrupt value"
+        ]
 
     def _note_unwritten(
         self, place: int, key: Any, elements: tuple[Any, ...], found: dict[tuple[Any, Any], int]
@@ -136,9 +143,12 @@ def aborted_reads(history: Observations) -> Iterator[Anomaly]:
             if failed and element in failed:
                 reader, writer = history.possible[place], failed[element]
                 yield Anomaly(
-                    "G1a", f"{reader.words()} read {key} = {shown(value)}, but {element!r} was written by "
+                    "G1a",
+                    f"{reader.words()} read {key} = {shown(value)}, but {element!r} was written by "
                     f"{writer.words()}, which failed",
-                    (writer.number, reader.number), {"key": plain_value(key), "value": plain_value(element)})
+                    (writer.number, reader.number),
+                    {"key": plain_value(key), "value": plain_value(element)},
+                )
 
 
 def intermediate_reads(history: Observations) -> Iterator[Anomaly]:
@@ -154,9 +164,12 @@ def intermediate_reads(history: Observations) -> Iterator[Anomaly]:
         if (writer_place := history.intermediate.get(key, {}).get(elements[-1])) is not None:
             reader, writer = history.possible[place], history.possible[writer_place]
             yield Anomaly(
-                "G1b", f"{reader.words()} read {key} = {shown(value)}, an intermediate version of {writer.words()}, "
+                "G1b",
+                f"{reader.words()} read {key} = {shown(value)}, an intermediate version of {writer.words()}, "
                 f"which wrote to {key} again after {elements[-1]!r}",
-                (writer.number, reader.number), {"key": plain_value(key), "value": plain_value(elements[-1])})
+                (writer.number, reader.number),
+                {"key": plain_value(key), "value": plain_value(elements[-1])},
+            )
 
 
 def lost_updates(history: Observations) -> Iterator[Anomaly]:
@@ -177,7 +190,8 @@ def lost_updates(history: Observations) -> Iterator[Anomaly]:
                     f"{len(transactions)} transactions read {key} = {shown(value)} and then wrote {key}: "
                     f"{', '.join([transaction.words() for transaction in transactions])}",
                     tuple([transaction.number for transaction in transactions]),
-                    {"key": plain_value(key), "value": plain_value(value)})
+                    {"key": plain_value(key), "value": plain_value(value)},
+                )
 
 
 def _updated(transaction: Transaction) -> dict[Any, Any]:

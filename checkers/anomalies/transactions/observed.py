@@ -71,13 +71,15 @@ class Observed:
         """For each transaction, key -> the last value that it wrote."""
         return [
             {key: value for f, key, value in transaction.operations if f != READ}
-            for transaction in paced(self.transactions, self._spend)]
+            for transaction in paced(self.transactions, self._spend)
+        ]
 
     def parents(self, sessions: bool) -> list[list[int]]:
         """For each transaction those that it observed and, with `sessions`, the previous one of its process."""
         return [
             [*observed, previous] if sessions and previous is not None else list(observed)
-            for observed, previous in zip(self.observed, self.previous, strict=True)]
+            for observed, previous in zip(self.observed, self.previous, strict=True)
+        ]
 
     def order(self, sessions: bool, overwritten: Mapping[int, list[int]] | None = None) -> list[int]:
         """Sort the transactions so that each follows its parents and those that it overwrote; empty on a cycle.

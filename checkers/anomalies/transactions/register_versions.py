@@ -27,8 +27,12 @@ from fencepost.histories.event import OK
 Ordered = tuple[Any, Any, Any]
 
 _BECAUSE = {
-    "initial-state": "", "wfr-keys": "whose writer had read the former", "sequential-keys": "later in process order",
-    "linearizable-keys": "later in real time", "transaction-order": "later in the transaction order"}
+    "initial-state": "",
+    "wfr-keys": "whose writer had read the former",
+    "sequential-keys": "later in process order",
+    "linearizable-keys": "later in real time",
+    "transaction-order": "later in the transaction order",
+}
 
 
 class KeyAccess(NamedTuple):
@@ -61,7 +65,8 @@ def key_accesses(transaction: Transaction) -> dict[Any, KeyAccess]:
         earlier = accesses.get(key)
         if f != READ:
             accesses[key] = KeyAccess(
-                earlier is not None and earlier.reads, earlier and earlier.first_read, True, value)
+                earlier is not None and earlier.reads, earlier and earlier.first_read, True, value
+            )
         elif earlier is None:
             accesses[key] = KeyAccess(True, value, False, None)
     return accesses
@@ -98,7 +103,9 @@ class VersionOrders:
             writers = self.history.writers.get(key, {})
             following[key] = {
                 writers[version]: [writers[one] for one in versions if one in writers]
-                for version, versions in later.items() if version in writers}
+                for version, versions in later.items()
+                if version in writers
+            }
         return following
 
     def _assume(self, source: str, ordered: Iterator[Ordered]) -> None:
@@ -126,7 +133,9 @@ class VersionOrders:
             "cyclic-versions",
             f"the versions {', '.join(map(shown, cycle))} of {key} form a cycle in the order given by "
             f"{', '.join(sources)}",
-            tuple(numbers), {"key": plain_value(key), "values": plain_value(tuple(cycle)), "sources": sources})
+            tuple(numbers),
+            {"key": plain_value(key), "values": plain_value(tuple(cycle)), "sources": sources},
+        )
 
     def _initial_states(self) -> Iterator[Ordered]:
         for accesses in self.accesses:

@@ -36,7 +36,8 @@ def _snapshots(graph: DependencyGraph, spend: Spend) -> _States:
     states: _States = {}
     for before, out in paced(graph.edges.items(), spend):
         states[2 * before] = {2 * after: WW for after, has in out.items() if has & WW} | {
-            2 * after + 1: WR for after, has in out.items() if has & WR}
+            2 * after + 1: WR for after, has in out.items() if has & WR
+        }
         states[2 * before + 1] = {2 * before: 0} | {2 * after: RW for after, has in out.items() if has & RW}
     return states
 
@@ -46,8 +47,12 @@ def _updates(graph: DependencyGraph, read_only: Collection[int], spend: Spend) -
     return {
         2 * before: {
             2 * after: next(kind for kind in (WW, WR, RW) if has & kind)
-            for after, has in out.items() if has & (WW | WR | RW)}
-        for before, out in paced(graph.edges.items(), spend) if before not in read_only}
+            for after, has in out.items()
+            if has & (WW | WR | RW)
+        }
+        for before, out in paced(graph.edges.items(), spend)
+        if before not in read_only
+    }
 
 
 def _cycles(kind: str, graph: DependencyGraph, states: _States, spend: Spend) -> Iterator[Cycle]:

@@ -48,12 +48,15 @@ from fencepost.histories.pairing import Call
 
 #: Assumption about the order of versions -> the weakest model that implies it.
 _IMPLIED_BY = {
-    "wfr-keys": "serializable", "sequential-keys": "strong-session-serializable",
-    "linearizable-keys": "strict-serializable"}
+    "wfr-keys": "serializable",
+    "sequential-keys": "strong-session-serializable",
+    "linearizable-keys": "strict-serializable",
+}
 _PROMISES = {
     "wfr-keys": "a transaction's write of a key is later than the version that it read",
     "sequential-keys": "each process sees the versions of a key in order",
-    "linearizable-keys": "the versions of each key follow each other in real time"}
+    "linearizable-keys": "the versions of each key follow each other in real time",
+}
 #: In a history with more transactions, only what decides the verdict is looked for.
 LONG_HISTORY = 20_000
 #: The number of transactions up to which options are proposed. That takes four more searches.
@@ -61,10 +64,19 @@ _MOST_FOR_PROPOSALS = 2_000
 
 
 def analyse(
-    calls: Iterable[Call], *, consistency_models: Sequence[str] = DEFAULT_MODELS, anomalies: Sequence[str] = (),
-    wfr_keys: bool = False, sequential_keys: bool = False, linearizable_keys: bool = False, implied_keys: bool = False,
-    budget: Budget | None = None, transaction_order: Sequence[str] = (), initial: Any = None,
-    exact: bool = True, all_anomalies: bool = False,
+    calls: Iterable[Call],
+    *,
+    consistency_models: Sequence[str] = DEFAULT_MODELS,
+    anomalies: Sequence[str] = (),
+    wfr_keys: bool = False,
+    sequential_keys: bool = False,
+    linearizable_keys: bool = False,
+    implied_keys: bool = False,
+    budget: Budget | None = None,
+    transaction_order: Sequence[str] = (),
+    initial: Any = None,
+    exact: bool = True,
+    all_anomalies: bool = False,
 ) -> IsolationReport:
     """Find the anomalies of a history of register transactions.
 
@@ -88,8 +100,13 @@ def analyse(
     findings.incomplete = not_looked_for(consistency_models, anomalies, lists=False)
     chosen = zip(_IMPLIED_BY, (wfr_keys, sequential_keys, linearizable_keys), strict=True)
     requested = [name for name, is_requested in chosen if is_requested]
-    implied = [name for name, model in _IMPLIED_BY.items() if implied_keys and name not in requested and any(
-        canonical(one) in implying(model) for one in consistency_models)]
+    implied = [
+        name
+        for name, model in _IMPLIED_BY.items()
+        if implied_keys
+        and name not in requested
+        and any(canonical(one) in implying(model) for one in consistency_models)
+    ]
     contradicted = None
     with findings.within_budget():
         field = transaction_order if isinstance(transaction_order, str) else ",".join(transaction_order)
@@ -138,8 +155,10 @@ def _decide_directly(history: Observations, findings: AnalysisState, exact: bool
     if direct.evidence.gaps and not direct.violated:
         return False
     findings.incomplete = {}
-    findings.notes.append("the history is long, so only what decides the verdict was looked for; --option "
-                          "all_anomalies lists further anomalies, including allowed ones")
+    findings.notes.append(
+        "the history is long, so only what decides the verdict was looked for; --option "
+        "all_anomalies lists further anomalies, including allowed ones"
+    )
     return True
 
 
@@ -151,8 +170,13 @@ def _may_have_cycles(seen: Observed, kinds: set[str]) -> bool:
 
 
 def _direct_anomalies(history: Observations) -> list[Iterator[Anomaly]]:
-    return [aborted_reads(history), intermediate_reads(history), internal_inconsistencies(history),
-            future_reads(history), lost_updates(history)]
+    return [
+        aborted_reads(history),
+        intermediate_reads(history),
+        internal_inconsistencies(history),
+        future_reads(history),
+        lost_updates(history),
+    ]
 
 
 def _decide(seen: Observed, known: KnownOrders, findings: AnalysisState, exact: bool) -> None:
@@ -175,7 +199,8 @@ def _search_with_implied(
         return None
     for number, name in enumerate(implied[:-1], 1):  # report the weakest model that is contradicted
         with_some = _search(
-            history, [*requested, *implied[:number]], AnalysisState(findings.forbidden, findings.budget))
+            history, [*requested, *implied[:number]], AnalysisState(findings.forbidden, findings.budget)
+        )
         if with_some.violated:
             findings.anomalies = with_some.anomalies
             return name
@@ -188,6 +213,7 @@ def _proposals(history: Observations, assumed: Sequence[str], findings: Analysis
 
     The verdict does not depend on them, so an exhausted budget gives a note, not a gap.
     """
+
     def is_invalid_with(*further: str) -> bool:
         return _search(history, [*assumed, *further], AnalysisState(findings.forbidden, findings.budget)).violated
 
@@ -198,10 +224,14 @@ def _proposals(history: Observations, assumed: Sequence[str], findings: Analysis
         deciding = [name for name in open_ if is_invalid_with(name)]
     except Exhausted as exhausted:
         return [f"further options might make it invalid; that search did not finish within {exhausted}"]
-    return [f"with --option {name.replace('-', '_')} this is invalid: use it if the database promises that "
-            f"{_PROMISES[name]}" for name in deciding] or [
+    return [
+        f"with --option {name.replace('-', '_')} this is invalid: use it if the database promises that "
+        f"{_PROMISES[name]}"
+        for name in deciding
+    ] or [
         f"with {' and '.join('--option ' + name.replace('-', '_') for name in open_)} this is invalid: use them if the "
-        f"database promises that {' and '.join(_PROMISES[name] for name in open_)}"]
+        f"database promises that {' and '.join(_PROMISES[name] for name in open_)}"
+    ]
 
 
 def _search(history: Observations, assumptions: Sequence[str], findings: AnalysisState) -> AnalysisState:
@@ -242,8 +272,12 @@ def _graph(orders: VersionOrders, budget: Budget) -> DependencyGraph:
 
 
 def _link_versions(
-    graph: DependencyGraph, key: Any, later: dict[Any, dict[Any, str]], writers: dict[Any, int],
-    readers: dict[Any, list[int]], initial: Any,
+    graph: DependencyGraph,
+    key: Any,
+    later: dict[Any, dict[Any, str]],
+    writers: dict[Any, int],
+    readers: dict[Any, list[int]],
+    initial: Any,
 ) -> None:
     """Add the ww and rw edges of one key.
 
@@ -283,10 +317,12 @@ def internal_inconsistencies(history: Observations) -> Iterator[Anomaly]:
             for f, key, value in transaction.operations:
                 if f == READ and state.get(key, value) != value:
                     yield Anomaly(
-                        "internal", f"{transaction.words()} read {key} = {shown(value)}, but had read or written "
+                        "internal",
+                        f"{transaction.words()} read {key} = {shown(value)}, but had read or written "
                         f"{shown(state[key])} just before",
                         (transaction.number,),
-                        {"key": plain_value(key), "value": plain_value(value), "expected": plain_value(state[key])})
+                        {"key": plain_value(key), "value": plain_value(value), "expected": plain_value(state[key])},
+                    )
                     break
                 state[key] = value
 
@@ -301,6 +337,9 @@ def future_reads(history: Observations) -> Iterator[Anomaly]:
                     read.setdefault(key, set()).add(value)
                 elif value in read.get(key, ()):
                     yield Anomaly(
-                        "future-read", f"{transaction.words()} read {key} = {shown(value)} before it wrote it",
-                        (transaction.number,), {"key": plain_value(key), "value": plain_value(value)})
+                        "future-read",
+                        f"{transaction.words()} read {key} = {shown(value)} before it wrote it",
+                        (transaction.number,),
+                        {"key": plain_value(key), "value": plain_value(value)},
+                    )
                     break

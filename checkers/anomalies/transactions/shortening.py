@@ -38,7 +38,7 @@ def shortened(
     last = next((place for place, edge in enumerate(edges) if edge == RW), None)
     if last is None:
         last = next(place for place, edge in enumerate(edges) if not edge & _ORDERS)
-    nodes, edges = nodes[last + 1:] + nodes[:last + 1], edges[last + 1:] + edges[:last + 1]
+    nodes, edges = nodes[last + 1 :] + nodes[: last + 1], edges[last + 1 :] + edges[: last + 1]
     kept_nodes, kept_edges = [], []
     place = 0
     while place < len(nodes):

@@ -70,9 +70,17 @@ class Transaction(NamedTuple):
         if keys is not None and len(kept) > _MOST_DESCRIBED:
             kept = [operation for operation in kept if operation.key in keys] or kept[:1]
         others = [f"and {len(self.operations) - len(kept)} more"] if len(kept) < len(self.operations) else []
-        return ", ".join([
-            f"read {key} = {shown(value)}" if f == READ else f"append {value!r} to {key}" if f == "append"
-            else f"write {key} = {shown(value)}" for f, key, value in kept] + others)
+        return ", ".join(
+            [
+                f"read {key} = {shown(value)}"
+                if f == READ
+                else f"append {value!r} to {key}"
+                if f == "append"
+                else f"write {key} = {shown(value)}"
+                for f, key, value in kept
+            ]
+            + others
+        )
 
 
 def shown(value: Any, limit: int = 12) -> str:
@@ -81,7 +89,7 @@ def shown(value: Any, limit: int = 12) -> str:
         return "nothing" if value is None else repr(value)
     elements = [repr(element) for element in value]
     if len(elements) > limit:
-        elements = [*elements[:2], "...", *elements[2 - limit:]]
+        elements = [*elements[:2], "...", *elements[2 - limit :]]
     return f"[{', '.join(elements)}]"
 
 
@@ -98,7 +106,8 @@ def transactions(calls: Iterable[Call], write: str, order_field: str = "") -> li
     if order_field and found and all(transaction.position is None for transaction in found):
         raise HistoryError(
             f"--option transaction_order={order_field}: no completion has this field; name the one that holds the "
-            "commit timestamp")
+            "commit timestamp"
+        )
     return found
 
 
@@ -137,8 +146,9 @@ def _micro_operations(call: Call, value: Any, write: str, *, with_reads: bool) -
     if not isinstance(value, _SEQUENCES):
         raise HistoryError(
             f"line {call.line}, operation {call.index}: {call.f} has the value {value!r}, which is not a list of "
-            f'micro-operations such as ["r", key, ...] and ["{write}", key, ...]; if it is not a transaction, ' +
-            ignoring(f"--function {call.f}", "it neither reads nor writes"))
+            f'micro-operations such as ["r", key, ...] and ["{write}", key, ...]; if it is not a transaction, '
+            + ignoring(f"--function {call.f}", "it neither reads nor writes")
+        )
     operations = []
     usual = (write, READ) if with_reads and not lists else (write,)
     for micro_operation in value:
@@ -162,8 +172,9 @@ def _micro_operations(call: Call, value: Any, write: str, *, with_reads: bool) -
                 operations.append(MicroOperation(f, hashable(key), () if lists and third is None else third))
         except (TypeError, ValueError):
             raise HistoryError(
-                f"line {call.line}, operation {call.index}: {micro_operation!r} is neither a read [\"r\", key, value] "
-                f"nor a write [\"{write}\", key, value]") from None
+                f'line {call.line}, operation {call.index}: {micro_operation!r} is neither a read ["r", key, value] '
+                f'nor a write ["{write}", key, value]'
+            ) from None
     return operations
 
 

@@ -118,8 +118,7 @@ class CausalPast:
                     yield _Query(read, writers[first], writers[end - 1])
 
     def _answers(self, queries: list[_Query], begin: int) -> Iterator[Visible]:
-        """Yield the pairs whose writer is in the block that starts at `begin`, except ancestors of other such writers.
-        """
+        """Yield the pairs whose writer is in the block that starts at `begin`, except ancestors of other such writers."""
         place = self._place
         past = self._past(begin, max(place[query.read.reader] for query in queries))
         masks: dict[Any, int] = {}
@@ -127,7 +126,7 @@ class CausalPast:
         for read, first, last in paced(queries, self._spend):
             if read.key not in masks:
                 writers = self._writers[read.key]
-                within = writers[bisect_left(writers, begin):bisect_left(writers, begin + BLOCK)]
+                within = writers[bisect_left(writers, begin) : bisect_left(writers, begin + BLOCK)]
                 masks[read.key] = sum(1 << (at - begin) for at in within)
             low, high = max(first - begin, 0), min(last - begin + 1, BLOCK)
             bits = past.get(read.reader, 0) & masks[read.key] & ((1 << high) - (1 << low))
@@ -143,7 +142,7 @@ class CausalPast:
         """For each transaction up to position `last`, return a bit set of itself and its ancestors in the block."""
         past: dict[int, int] = {}
         self._spend(last - begin)
-        for offset, node in enumerate(paced(self._order[begin:last + 1], self._spend)):
+        for offset, node in enumerate(paced(self._order[begin : last + 1], self._spend)):
             bits = 1 << offset if offset < BLOCK else 0
             for parent in self._parents[node]:
                 if parent in past:

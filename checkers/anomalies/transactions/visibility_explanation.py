@@ -22,6 +22,7 @@ _HEADLINES = {
     CAUSALITY: "a transaction saw an effect, but missed its cause",
 }
 
+
 class VisibilityExplanation:
     """The explanation of one case. Transactions are named T1, T2, ... as the sentences mention them."""
 
@@ -36,20 +37,24 @@ class VisibilityExplanation:
         """Explain a read that misses the write of a visible transaction."""
         self._visible(writer, read.reader)
         written = self._seen.written[writer][read.key]
-        lacks = f"without {written!r}, which {self._name(writer)} appended" if self._lists else (
-            f"although {self._name(writer)} wrote {shown(written)}")
+        lacks = (
+            f"without {written!r}, which {self._name(writer)} appended"
+            if self._lists
+            else (f"although {self._name(writer)} wrote {shown(written)}")
+        )
         self._lines.append(f"But {self._name(read.reader)} read {read.key} = {shown(read.value)}, {lacks}.")
         self._step("rw", read.reader, writer, read.key, read.value, written)
         return self._anomaly()
 
     def cycle(self, nodes: list[int], why: Mapping[tuple[int, int], Visible]) -> Anomaly:
         """Explain a cycle of register writes. `why` has the edges that reads require; the rest are `parents`."""
+
         def is_constraint(before: int, after: int) -> bool:
             return before not in self._parents[after]
 
         start = next(at for at, node in enumerate(nodes) if is_constraint(nodes[at - 1], node))
         path = [nodes[start]]
-        for before, after in pairwise([*nodes[start:], *nodes[:start + 1]]):
+        for before, after in pairwise([*nodes[start:], *nodes[: start + 1]]):
             if is_constraint(before, after):
                 self._follow(path, "{before} came before {after}, because {why}.")
                 self._overwritten(*why[before, after])
@@ -64,7 +69,8 @@ class VisibilityExplanation:
         name, source = self._name(writer), self._name(read.source)
         self._lines.append(
             f"{self._name(read.reader)} read {read.key} = {shown(read.value)} of {source}, not {shown(written)} of "
-            f"{name}, so {name} came before {source}.")
+            f"{name}, so {name} came before {source}."
+        )
         self._step("ww", writer, read.source, read.key, written, read.value)
 
     def _visible(self, writer: int, reader: int) -> None:
@@ -96,7 +102,8 @@ class VisibilityExplanation:
                 _, key, value, _ = self._seen.reads[after][index]
                 written = self._seen.written[before][key]
                 why = f"{second} read {key} = {shown(value)}, " + (
-                    f"with {written!r}, which {first} appended" if self._lists else f"which {first} wrote")
+                    f"with {written!r}, which {first} appended" if self._lists else f"which {first} wrote"
+                )
                 self._step("wr", before, after, key, written, None)
             self._lines.append(sentence.format(before=first, after=second, why=why))
 
@@ -106,14 +113,24 @@ class VisibilityExplanation:
     def _step(self, kind: str, before: int, after: int, key: Any, value: Any, following: Any) -> None:
         transactions = self._seen.transactions
         self._keys.add(key)
-        self._steps.append({
-            "kind": kind, "from": transactions[before].number, "to": transactions[after].number,
-            "key": plain_value(key), "value": plain_value(value), "following": plain_value(following)})
+        self._steps.append(
+            {
+                "kind": kind,
+                "from": transactions[before].number,
+                "to": transactions[after].number,
+                "key": plain_value(key),
+                "value": plain_value(value),
+                "following": plain_value(following),
+            }
+        )
 
     def _anomaly(self) -> Anomaly:
         named = {name: self._seen.transactions[node] for node, name in self._names.items()}
         lines = [f"{name} is {one.words()}: {one.content(self._keys)}" for name, one in named.items()]
         headline = _HEADLINES[self._kind.removesuffix(PROCESS)]
         return Anomaly(
-            self._kind, "\n  ".join(map(printable, [headline, *lines, *self._lines])),
-            tuple([transaction.number for transaction in named.values()]), {"steps": self._steps})
+            self._kind,
+            "\n  ".join(map(printable, [headline, *lines, *self._lines])),
+            tuple([transaction.number for transaction in named.values()]),
+            {"steps": self._steps},
+        )

@@ -35,7 +35,9 @@ _EFFORT = 100_000
 
 
 def check_weak_levels(
-    seen: Observed, findings: AnalysisState, kinds: Iterable[str],
+    seen: Observed,
+    findings: AnalysisState,
+    kinds: Iterable[str],
     overwritten: Mapping[int, list[int]] | None = None,
 ) -> None:
     """Record the cases of the first of these `kinds`, in the order of `VISIBILITY`, that the history has.
@@ -97,7 +99,8 @@ class _Check:
             pairs = causal.visible()
         else:
             pairs = directly_visible(
-                self._seen, atomic=self._kind.startswith(FRACTURED), sessions=self._sessions, spend=self._spend)
+                self._seen, atomic=self._kind.startswith(FRACTURED), sessions=self._sessions, spend=self._spend
+            )
         missed: dict[int, Visible] = {}
         constraints: list[Visible] = []
         for writer, read in paced(pairs, self._spend):
@@ -129,7 +132,7 @@ class _Check:
             if high > max(low, end):
                 if low > end:
                     start, end = low, low - 1
-                floors.update(dict.fromkeys(self.order[end + 1:high + 1], start))
+                floors.update(dict.fromkeys(self.order[end + 1 : high + 1], start))
                 end = high
         return floors
 

@@ -1,6 +1,6 @@
 """Consistency models weaker than linearizability: session guarantees, sequential consistency, bounded staleness.
 
-    WEAK_MODELS["monotonic-reads"].analyse(calls, initial=0).verdict
+WEAK_MODELS["monotonic-reads"].analyse(calls, initial=0).verdict
 """
 
 from fencepost.checkers.anomalies.report import AnomalyModel

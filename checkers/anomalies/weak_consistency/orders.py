@@ -62,14 +62,16 @@ class OrderConstraints:
         # Searching the whole graph would cost its full size for each component.
         inner = networkx.DiGraph()
         inner.add_edges_from(
-            (one, other) for one, other in paced(graph.edges, self.spend)
-            if component_of.get(one, -1) == component_of.get(other))
+            (one, other)
+            for one, other in paced(graph.edges, self.spend)
+            if component_of.get(one, -1) == component_of.get(other)
+        )
         found: dict[int, list[Step]] = {}
         for (before, after), because in paced(self._reasons.items(), self.spend):
             number = component_of.get((before,), -1)
             if not because.decisive or number < 0 or component_of.get((after,)) != number or number in found:
                 continue
-            back = [value for value, in networkx.shortest_path(inner, (after,), (before,))]
+            back = [value for (value,) in networkx.shortest_path(inner, (after,), (before,))]
             found[number] = [Step(before, after, because), *self._steps(back)]
         return list(found.values())
 

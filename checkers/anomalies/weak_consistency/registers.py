@@ -23,8 +23,10 @@ from fencepost.histories.pairing import FAIL, INFO, OK, Call
 READ, WRITE = "read", "wrote"
 
 _READS = ("read", "sync-read")
-FUNCTIONS = Functions("a register", {
-    "read": READS, "sync-read": (), "write": ("w", "put", "set"), "cas": ("compare-and-set", "compare-and-swap")})
+FUNCTIONS = Functions(
+    "a register",
+    {"read": READS, "sync-read": (), "write": ("w", "put", "set"), "cas": ("compare-and-set", "compare-and-swap")},
+)
 
 
 class Access(NamedTuple):
@@ -102,8 +104,9 @@ def read_gaps(calls: Sequence[Call], initial: Any, may_lag: bool) -> list[str]:
     reads = [call for call in calls if call.f in _READS]
     returned = [call for call in reads if call.type == OK]
     if reads and not returned:
-        return [f"nothing was tested: no {'read' if any(call.type == OK for call in calls) else 'operation'} ever "
-                "returned"]
+        return [
+            f"nothing was tested: no {'read' if any(call.type == OK for call in calls) else 'operation'} ever returned"
+        ]
     acknowledged = [call for call in calls if call.f not in _READS and call.type == OK and call.result is not False]
     if returned and not acknowledged and not _saw_a_write(returned, initial):
         return ["nothing was tested: no write succeeded"]
@@ -113,8 +116,12 @@ def read_gaps(calls: Sequence[Call], initial: Any, may_lag: bool) -> list[str]:
 
 
 def _saw_a_write(reads: Iterable[Call], initial: Any) -> bool:
-    return any(call.extra_ok["version"] if call.extra_ok.get("version") is not None
-               else hashable(call.result) not in (None, hashable(initial)) for call in reads)
+    return any(
+        call.extra_ok["version"]
+        if call.extra_ok.get("version") is not None
+        else hashable(call.result) not in (None, hashable(initial))
+        for call in reads
+    )
 
 
 def _register(key: Any, calls: list[Call], initial: Any, spend: Spend) -> Register:
@@ -175,14 +182,20 @@ def _name_values(register: Register, writers: dict[Hashable, Call]) -> None:
     register.values = dict.fromkeys(sorted(values) if register.versioned else values)
     if not register.versioned:
         register.unwritten = [
-            access for session in register.sessions.values() for access in session
-            if access.value not in writers and access.value != register.first]
+            access
+            for session in register.sessions.values()
+            for access in session
+            if access.value not in writers and access.value != register.first
+        ]
 
 
 def _wrong_values(register: Register, calls: list[Call], initial: Any) -> Iterator[Access]:
     """Yield the reads whose value matches neither the write of their version nor a write without a version."""
-    loose = {_new_value(call) for call in calls
-             if call.f not in _READS and (call.type != OK or call.extra_ok.get("version") is None)}
+    loose = {
+        _new_value(call)
+        for call in calls
+        if call.f not in _READS and (call.type != OK or call.extra_ok.get("version") is None)
+    }
     oldest = next((version for version in register.values if version in register.writers), None)
     for access in (one for session in register.sessions.values() for one in session):
         value = hashable(access.call.result)

@@ -103,8 +103,10 @@ def _checker(
             known = FUNCTIONS.read(paced(calls, spend), evidence)
             for register in registers(known, initial, spend, evidence):
                 if register.undecidable:
-                    evidence.gap(f"{_where(register)}undecided: {register.undecidable}, so a read of it does not "
-                                 "show which write it saw")
+                    evidence.gap(
+                        f"{_where(register)}undecided: {register.undecidable}, so a read of it does not "
+                        "show which write it saw"
+                    )
                     continue
                 chains = _chains(register) if name == SEQUENTIAL else {}
                 for anomaly in paced(_anomalies(register, chains), spend):
@@ -142,8 +144,10 @@ def _count(
     """Count the model's constraints as evidence, if the history shows the order of the values involved."""
     sessions = register.sessions.values()
     if register.unversioned:
-        evidence.gap(f"{_where(register)}operations without a version were not checked, first that of line "
-                     f"{register.unversioned[0].line}: give every successful operation a version, or none")
+        evidence.gap(
+            f"{_where(register)}operations without a version were not checked, first that of line "
+            f"{register.unversioned[0].line}: give every successful operation a version, or none"
+        )
     reads = sum(access.kind == READ for session in sessions for access in session)
     if name == SEQUENTIAL:
         evidence.check("reads", reads)
@@ -169,8 +173,11 @@ def _required_order(
     for session in register.sessions.values():
         for found, decisive in ((constraints, True), (observed, False)):
             for first, then in paced(found(session), spend) if found is not None else ():
-                order.add(node(first.value), node(then.value), Reason(
-                    _one_after_another(register, first, then), (first.call, then.call), decisive))
+                order.add(
+                    node(first.value),
+                    node(then.value),
+                    Reason(_one_after_another(register, first, then), (first.call, then.call), decisive),
+                )
     for before, after, because in paced(_known(register), spend):
         order.add(node(before), node(after), because)
     return order
@@ -183,11 +190,19 @@ def _known(register: Register) -> Iterator[tuple[Hashable, Hashable, Reason]]:
             yield before, after, Reason("", (), False)
         return
     for value in register.values:
-        yield register.first, value, Reason(f"{register.words(register.first)} came before "
-                                             f"{register.words(value)}", (), False)
+        yield (
+            register.first,
+            value,
+            Reason(f"{register.words(register.first)} came before {register.words(value)}", (), False),
+        )
     for before, after, call in register.replaced:
-        yield before, after, Reason(f"process {call.process} replaced {register.words(before)} with "
-                                     f"{register.words(after)}", (call,), False)
+        yield (
+            before,
+            after,
+            Reason(
+                f"process {call.process} replaced {register.words(before)} with {register.words(after)}", (call,), False
+            ),
+        )
 
 
 def _add_write_times(order: OrderConstraints, register: Register) -> None:
@@ -196,7 +211,8 @@ def _add_write_times(order: OrderConstraints, register: Register) -> None:
         return
     begins = sorted(register.writers.items(), key=lambda written: written[1].call)
     returned: list[tuple[int, Hashable, Call]] = sorted(
-        ((call.ret, value, call) for value, call in begins if call.ret is not None), key=lambda entry: entry[0])
+        ((call.ret, value, call) for value, call in begins if call.ret is not None), key=lambda entry: entry[0]
+    )
     latest: list[tuple[Hashable, Call]] = []
     place = 0
     for value, call in paced(begins, order.spend):
@@ -206,9 +222,16 @@ def _add_write_times(order: OrderConstraints, register: Register) -> None:
             latest.append((earlier, writer))
             place += 1
         for earlier, writer in latest:
-            order.add(earlier, value, Reason(
-                f"process {writer.process} had written {register.words(earlier)} before process {call.process} began "
-                f"to write {register.words(value)}", (writer, call), False))
+            order.add(
+                earlier,
+                value,
+                Reason(
+                    f"process {writer.process} had written {register.words(earlier)} before process {call.process} began "
+                    f"to write {register.words(value)}",
+                    (writer, call),
+                    False,
+                ),
+            )
 
 
 # --- sequential consistency only --------------------------------------------------------------------------------------
@@ -239,8 +262,13 @@ def _compare_and_sets(register: Register) -> Iterator[Anomaly]:
     for before, after, call in register.replaced:
         other = replaced.setdefault(before, call)
         if other is not call:
-            yield _violation(SEQUENTIAL, register, f"processes {other.process} and {call.process} both replaced "
-                          f"{register.words(before)}, which was written once", [other, call])
+            yield _violation(
+                SEQUENTIAL,
+                register,
+                f"processes {other.process} and {call.process} both replaced "
+                f"{register.words(before)}, which was written once",
+                [other, call],
+            )
         following[before] = after
     seen: dict[Hashable, Hashable] = {}
     for start in following:
@@ -252,8 +280,14 @@ def _compare_and_sets(register: Register) -> Iterator[Anomaly]:
             cycle = [value]
             while following[cycle[-1]] != value:
                 cycle.append(following[cycle[-1]])
-            yield _violation(SEQUENTIAL, register, "compare-and-sets replaced " + ", ".join(map(register.words, cycle))
-                          + " with each other in a cycle, so none can be first", [replaced[one] for one in cycle])
+            yield _violation(
+                SEQUENTIAL,
+                register,
+                "compare-and-sets replaced "
+                + ", ".join(map(register.words, cycle))
+                + " with each other in a cycle, so none can be first",
+                [replaced[one] for one in cycle],
+            )
 
 
 def _inside_sessions(register: Register, chains: _Chains) -> Iterator[Anomaly]:
@@ -265,22 +299,32 @@ def _inside_sessions(register: Register, chains: _Chains) -> Iterator[Anomaly]:
                 read.setdefault(access.value, access)
             elif access.value in read:
                 before = read[access.value]
-                yield _violation(SEQUENTIAL, register, f"{_one_after_another(register, before, access)}, but the "
-                              "write must come first", [before.call, access.call])
+                yield _violation(
+                    SEQUENTIAL,
+                    register,
+                    f"{_one_after_another(register, before, access)}, but the write must come first",
+                    [before.call, access.call],
+                )
         for first, then in pairwise(session):
             (start, place), (other, later) = (chains.get(one.value, (one.value, 0)) for one in (first, then))
             if start == other and later < place:
-                yield _violation(SEQUENTIAL, register, f"{_one_after_another(register, first, then)}, but compare-and-"
-                              f"sets put {register.words(then.value)} before {register.words(first.value)}",
-                              [first.call, then.call])
+                yield _violation(
+                    SEQUENTIAL,
+                    register,
+                    f"{_one_after_another(register, first, then)}, but compare-and-"
+                    f"sets put {register.words(then.value)} before {register.words(first.value)}",
+                    [first.call, then.call],
+                )
 
 
 # --- messages ---------------------------------------------------------------------------------------------------------
 
 
 def _one_after_another(register: Register, first: Access, then: Access) -> str:
-    return (f"process {first.process} {first.kind} {register.words(first.value)} and then {then.kind} "
-            f"{register.words(then.value)}")
+    return (
+        f"process {first.process} {first.kind} {register.words(first.value)} and then {then.kind} "
+        f"{register.words(then.value)}"
+    )
 
 
 def _cycle_anomaly(name: str, register: Register, cycle: list[Step]) -> Anomaly:
@@ -302,8 +346,12 @@ def _cycle_anomaly(name: str, register: Register, cycle: list[Step]) -> Anomaly:
 
 def _unwritten(register: Register, access: Access) -> Anomaly:
     held = f"{access.call.result!r} as " if register.versioned else ""
-    return _violation(UNWRITTEN, register, f"process {access.process} read {held}{register.words(access.value)}, "
-                   "which was never written", [access.call])
+    return _violation(
+        UNWRITTEN,
+        register,
+        f"process {access.process} read {held}{register.words(access.value)}, which was never written",
+        [access.call],
+    )
 
 
 def _violation(kind: str, register: Register, message: str, calls: Sequence[Call]) -> Anomaly:
@@ -320,37 +368,54 @@ def _where(register: Register) -> str:
 _INITIAL_OPTION = {"initial": "the initial value of every key"}
 _WRITE_TIMES = {
     "write_times": "assume that a write that returned before another began comes first (default); use `no` if the "
-                   "later write may lose"}
+    "later write may lose"
+}
 
 
 def _model(
     name: str, summary: str, definition: str, analyse: Callable[..., AnomalyReport], options: Mapping[str, str] = {}
 ) -> AnomalyModel:
     return AnomalyModel(
-        summary, analyse, {**_INITIAL_OPTION, **options}, {name: definition, UNWRITTEN: _UNWRITTEN_DEFINITION},
-        FUNCTIONS)
+        summary,
+        analyse,
+        {**_INITIAL_OPTION, **options},
+        {name: definition, UNWRITTEN: _UNWRITTEN_DEFINITION},
+        FUNCTIONS,
+    )
 
 
 #: By the names that `--model` takes.
 MODELS: dict[str, AnomalyModel] = {
     SEQUENTIAL: _model(
-        SEQUENTIAL, "registers that are sequentially consistent, key by key",
+        SEQUENTIAL,
+        "registers that are sequentially consistent, key by key",
         "No order of a key's operations explains the reads and respects each process's order.",
-        _checker(SEQUENTIAL, pairwise)),
+        _checker(SEQUENTIAL, pairwise),
+    ),
     "monotonic-reads": _model(
-        "monotonic-reads", "registers whose reads never go back in time within a process",
+        "monotonic-reads",
+        "registers whose reads never go back in time within a process",
         "A process read 1, then 2, then 1 again.",
-        _checker_with_write_times("monotonic-reads", _reads_then_reads), _WRITE_TIMES),
+        _checker_with_write_times("monotonic-reads", _reads_then_reads),
+        _WRITE_TIMES,
+    ),
     "read-your-writes": _model(
-        "read-your-writes", "registers in which each process sees its own writes",
+        "read-your-writes",
+        "registers in which each process sees its own writes",
         "A process wrote 1, then 2, and then read 1.",
-        _checker_with_write_times("read-your-writes", _writes_then_reads), _WRITE_TIMES),
+        _checker_with_write_times("read-your-writes", _writes_then_reads),
+        _WRITE_TIMES,
+    ),
     "monotonic-writes": _model(
-        "monotonic-writes", "registers in which the writes of a process are seen in order",
+        "monotonic-writes",
+        "registers in which the writes of a process are seen in order",
         "A process wrote 1, then 2; another read 2, then 1.",
-        _checker("monotonic-writes", _writes_then_writes, _reads_then_reads)),
+        _checker("monotonic-writes", _writes_then_writes, _reads_then_reads),
+    ),
     "writes-follow-reads": _model(
-        "writes-follow-reads", "registers in which a write is seen after the values that its process had read",
+        "writes-follow-reads",
+        "registers in which a write is seen after the values that its process had read",
         "A process read 1, then wrote 2; another read 2, then 1.",
-        _checker("writes-follow-reads", _reads_then_writes, _reads_then_reads)),
+        _checker("writes-follow-reads", _reads_then_writes, _reads_then_reads),
+    ),
 }

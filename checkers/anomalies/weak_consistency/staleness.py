@@ -31,8 +31,10 @@ def within(operations: Iterable[Operation], bound: int, unit: int = 1) -> list[O
     """Return the operations with each read starting `bound` earlier. For `unit`, see `Clock`."""
     if not bound:
         return list(operations)
-    return [operation._replace(call=(operation.call // unit - bound) * unit) if operation.f in _READS else operation
-            for operation in operations]
+    return [
+        operation._replace(call=(operation.call // unit - bound) * unit) if operation.f in _READS else operation
+        for operation in operations
+    ]
 
 
 def analyse(
@@ -118,19 +120,29 @@ def _anomalies(analysis: Analysis, calls: Sequence[Call], staleness: int | None)
     for key, counterexample in analysis.counterexamples:
         words = f"is older than {staleness}" if staleness is not None else "is impossible with any staleness"
         where = "" if key is None else f"key {key!r}: "
-        culprit = next((operation for operation in (counterexample.operation, *reversed(counterexample.related))
-                        if operation.f in _READS), counterexample.operation)
+        culprit = next(
+            (
+                operation
+                for operation in (counterexample.operation, *reversed(counterexample.related))
+                if operation.f in _READS
+            ),
+            counterexample.operation,
+        )
         reasons = "; ".join(counterexample.reasons)
         returned = None if culprit.ret is None else calls[0].clock.time(culprit.ret)
-        message = (f"{where}{culprit.words()} by process {culprit.process}, returned at {returned}, {words}: "
-                   f"{reasons}")
+        message = f"{where}{culprit.words()} by process {culprit.process}, returned at {returned}, {words}: {reasons}"
         found = indexes.get((culprit.process, culprit.ret), ())
         anomalies.append(Anomaly(NAME, message, tuple(found), {"key": plain_value(key)}).in_one_line())
     return anomalies
 
 
 MODEL = AnomalyModel(
-    "registers whose reads may be stale, up to a bound", analyse,
-    {"initial": "the initial value of every key",
-     "staleness": "the bound, in the history's time unit; without it, the oldest read's age is reported"},
-    {NAME: "The history is not linearizable even if every read begins earlier by the bound."}, FUNCTIONS)
+    "registers whose reads may be stale, up to a bound",
+    analyse,
+    {
+        "initial": "the initial value of every key",
+        "staleness": "the bound, in the history's time unit; without it, the oldest read's age is reported",
+    },
+    {NAME: "The history is not linearizable even if every read begins earlier by the bound."},
+    FUNCTIONS,
+)

@@ -20,7 +20,13 @@ from fencepost.checkers.anomalies.workloads import (
 
 #: By the names that `--model` takes.
 WORKLOADS: dict[str, AnomalyModel] = {
-    "bank": bank.MODEL, "long-fork": long_fork.MODEL, "set-full": set_full.MODEL, "total-queue": total_queue.MODEL,
-    "unique-ids": unique_ids.MODEL, **insertion_order.MODELS, "g2": g2.MODEL, "pn-counter": eventual_counter.MODEL,
+    "bank": bank.MODEL,
+    "long-fork": long_fork.MODEL,
+    "set-full": set_full.MODEL,
+    "total-queue": total_queue.MODEL,
+    "unique-ids": unique_ids.MODEL,
+    **insertion_order.MODELS,
+    "g2": g2.MODEL,
+    "pn-counter": eventual_counter.MODEL,
     "echo": echo.MODEL,
 }

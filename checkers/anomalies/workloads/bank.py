@@ -26,7 +26,10 @@ _Balances = dict[Any, int | None]
 
 
 def analyse(
-    calls: Iterable[Call], *, total_amount: int | None = None, allow_negative_balances: bool = False,
+    calls: Iterable[Call],
+    *,
+    total_amount: int | None = None,
+    allow_negative_balances: bool = False,
     budget: Budget | None = None,
 ) -> AnomalyReport:
     """Find the reads whose balances are impossible.
@@ -55,13 +58,15 @@ def _findings(total: int | None, overdrawn: bool, calls: list[Call], check: Chec
             check.evidence.check("reads")
             yield from _wrong(call, found, balances, due, because, overdrawn)
         if total is None and len(reads) == 1:
-            check.evidence.gap("only one read returned, so its total was compared with nothing: give --option "
-                               "total_amount=N")
+            check.evidence.gap(
+                "only one read returned, so its total was compared with nothing: give --option total_amount=N"
+            )
         elif not any(any(found.values()) for _, found in reads):
             check.evidence.gap("nothing was tested: no read shows any money")
         elif all(found == balances for _, found in reads) and _moves_money(own, reads[0][0], reads[-1][0]):
-            check.evidence.gap("transfers were acknowledged, but every read shows the same balances: the transfers "
-                               "may be lost")
+            check.evidence.gap(
+                "transfers were acknowledged, but every read shows the same balances: the transfers may be lost"
+            )
 
 
 def _balances(call: Call) -> _Balances:
@@ -93,25 +98,40 @@ def _wrong(
     total = sum(balance or 0 for balance in found.values())
     negative = {account: balance for account, balance in found.items() if (balance or 0) < 0}
     if unexpected:
-        yield Anomaly("unexpected-key", f"{named(call)} read unknown accounts: {listed(unexpected)}",
-                      (call.index,), data)
+        yield Anomaly(
+            "unexpected-key", f"{named(call)} read unknown accounts: {listed(unexpected)}", (call.index,), data
+        )
     elif unknown:
         yield Anomaly("nil-balance", f"{named(call)} read nil in accounts {listed(unknown)}", (call.index,), data)
     elif total != due:
-        yield Anomaly("wrong-total", f"{named(call)} read a total of {total}, but {because} {due}: transfers must "
-                      "keep the sum", (call.index,), {**data, "total": total, "expected": due})
+        yield Anomaly(
+            "wrong-total",
+            f"{named(call)} read a total of {total}, but {because} {due}: transfers must keep the sum",
+            (call.index,),
+            {**data, "total": total, "expected": due},
+        )
     elif negative and not overdrawn:
-        yield Anomaly("negative-value", f"{named(call)} read overdrawn accounts: "
-                      f"{', '.join(f'{account} holds {balance}' for account, balance in negative.items())}",
-                      (call.index,), data)
+        yield Anomaly(
+            "negative-value",
+            f"{named(call)} read overdrawn accounts: "
+            f"{', '.join(f'{account} holds {balance}' for account, balance in negative.items())}",
+            (call.index,),
+            data,
+        )
 
 
 MODEL = AnomalyModel(
-    "transfers between accounts, whose total must not change (Jepsen's bank)", analyse,
-    {"total_amount": "the sum of all balances (default: that of the first read)",
-     "allow_negative_balances": "accounts may be overdrawn"},
-    {"wrong-total": "A read of all accounts shows a different sum.",
-     "negative-value": "An account is overdrawn.",
-     "nil-balance": "An account's balance is null.",
-     "unexpected-key": "A read shows an account that the first read did not."},
-    _FUNCTIONS)
+    "transfers between accounts, whose total must not change (Jepsen's bank)",
+    analyse,
+    {
+        "total_amount": "the sum of all balances (default: that of the first read)",
+        "allow_negative_balances": "accounts may be overdrawn",
+    },
+    {
+        "wrong-total": "A read of all accounts shows a different sum.",
+        "negative-value": "An account is overdrawn.",
+        "nil-balance": "An account's balance is null.",
+        "unexpected-key": "A read shows an account that the first read did not.",
+    },
+    _FUNCTIONS,
+)

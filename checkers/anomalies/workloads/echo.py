@@ -27,13 +27,20 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
             continue
         check.evidence.check("echoes")
         if answer != call.argument:
-            yield Anomaly("wrong-echo", f"{named(call)} asked {call.argument!r} and got {answer!r}", (call.index,),
-                          {"asked": plain_value(call.argument), "got": plain_value(answer)})
+            yield Anomaly(
+                "wrong-echo",
+                f"{named(call)} asked {call.argument!r} and got {answer!r}",
+                (call.index,),
+                {"asked": plain_value(call.argument), "got": plain_value(answer)},
+            )
     if not check.evidence.checked:
         check.evidence.gap("nothing was tested: no echo ever returned a value")
 
 
 MODEL = AnomalyModel(
-    "messages that must come back as they were sent (Maelstrom's echo)", analyse, {},
+    "messages that must come back as they were sent (Maelstrom's echo)",
+    analyse,
+    {},
     {"wrong-echo": "A response differs from its request."},
-    _FUNCTIONS)
+    _FUNCTIONS,
+)

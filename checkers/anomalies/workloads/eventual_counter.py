@@ -40,8 +40,9 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
         finals = [(call, count) for call, count in reads if call.index in final]
         check.evidence.leave_out("reads before the end", len(reads) - len(finals))
         if not finals:
-            check.evidence.gap("nothing was tested: no final read returned, and earlier reads may lag"
-                               if reads else NO_READ)
+            check.evidence.gap(
+                "nothing was tested: no final read returned, and earlier reads may lag" if reads else NO_READ
+            )
             continue
         if not adds:
             check.evidence.gap("nothing was tested: nothing was added")
@@ -56,8 +57,11 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
         for call, count in finals:
             if count not in sums:
                 yield Anomaly(
-                    "wrong-sum", f"{named(call)} is a final read of {call.result!r}, but the additions make {due}",
-                    (call.index,), {"value": call.result, "least": least, "most": most})
+                    "wrong-sum",
+                    f"{named(call)} is a final read of {call.result!r}, but the additions make {due}",
+                    (call.index,),
+                    {"value": call.result, "least": least, "most": most},
+                )
 
 
 def _final_reads(calls: list[Call]) -> set[int]:
@@ -103,7 +107,12 @@ def _count(call: Call) -> float:
 
 
 MODEL = AnomalyModel(
-    "an eventually consistent counter (Maelstrom's g-counter and pn-counter)", analyse, {},
-    {"wrong-sum": "A final read matches no possible sum of the additions. Final reads have the field `final?`. If "
-                  "none has it, a read is final if it ends its process and begins after the last add."},
-    _FUNCTIONS)
+    "an eventually consistent counter (Maelstrom's g-counter and pn-counter)",
+    analyse,
+    {},
+    {
+        "wrong-sum": "A final read matches no possible sum of the additions. Final reads have the field `final?`. If "
+        "none has it, a read is final if it ends its process and begins after the last add."
+    },
+    _FUNCTIONS,
+)

@@ -33,14 +33,22 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
         key = _key(call)
         other = inserted.setdefault(key, call)
         if other is not call:
-            yield Anomaly("G2", f"{named(other)} and {named(call)} both inserted a row of key {key!r}, though each "
-                          "does so only if there is none", (other.index, call.index), {"key": plain_value(key)})
+            yield Anomaly(
+                "G2",
+                f"{named(other)} and {named(call)} both inserted a row of key {key!r}, though each "
+                "does so only if there is none",
+                (other.index, call.index),
+                {"key": plain_value(key)},
+            )
     contested = sum(completed[key] > 1 for key in inserted)
     check.evidence.check("keys with competing inserts", contested)
     check.evidence.leave_out("keys with one completed insert", len(inserted) - contested)
     if not contested:
-        check.evidence.gap("nothing was tested: no key had a successful insert and a second insert that completed"
-                           if inserted else "nothing was tested: no insert ever succeeded")
+        check.evidence.gap(
+            "nothing was tested: no key had a successful insert and a second insert that completed"
+            if inserted
+            else "nothing was tested: no insert ever succeeded"
+        )
 
 
 def _key(call: Call) -> Hashable:
@@ -49,6 +57,9 @@ def _key(call: Call) -> Hashable:
 
 
 MODEL = AnomalyModel(
-    "pairs of inserts of which at most one may succeed (Jepsen's test of Adya's G2)", analyse, {},
+    "pairs of inserts of which at most one may succeed (Jepsen's test of Adya's G2)",
+    analyse,
+    {},
     {"G2": "Both transactions of a pair found no row and inserted one."},
-    _FUNCTIONS)
+    _FUNCTIONS,
+)

@@ -88,8 +88,12 @@ def _require_a_seen_write(check: Check) -> None:
 def _wrong(read: Call, seen: dict[Hashable, None], writes: _Writes) -> Iterator[Anomaly]:
     unexpected = [value for value in seen if value not in writes.begun]
     if unexpected:
-        yield Anomaly("unexpected", f"{named(read)} read {listed(unexpected)}, which was never written, or whose write "
-                      "failed", (read.index,), {"elements": plain_value(tuple(unexpected))})
+        yield Anomaly(
+            "unexpected",
+            f"{named(read)} read {listed(unexpected)}, which was never written, or whose write failed",
+            (read.index,),
+            {"elements": plain_value(tuple(unexpected))},
+        )
     latest = max((writes.begun[value] for value in seen if value in writes.begun), key=_called, default=None)
     if latest is None:
         return
@@ -98,8 +102,10 @@ def _wrong(read: Call, seen: dict[Hashable, None], writes: _Writes) -> Iterator[
         yield Anomaly(
             "missing-predecessor",
             f"{named(read)} read {done(latest)!r} but not {listed(missing, count)}, which had been written before "
-            f"{named(latest)} began", (writes.acknowledged[missing[0]].index, latest.index, read.index),
-            {"missing": plain_value(tuple(missing)), "count": count})
+            f"{named(latest)} began",
+            (writes.acknowledged[missing[0]].index, latest.index, read.index),
+            {"missing": plain_value(tuple(missing)), "count": count},
+        )
 
 
 def _called(call: Call) -> int:
@@ -125,12 +131,19 @@ def _gaps(calls: list[Call], check: Check) -> Iterator[Anomaly]:
             continue
         check.evidence.check("reads")
         if written and key not in written:
-            yield Anomaly("unexpected", f"{named(call)} read {found!r} of key {key!r}, which was never written",
-                          (call.index,), {"values": plain_value(found)})
-        if False in there[there.index(True):]:
             yield Anomaly(
-                "gap", f"{named(call)} read {found!r} (newest subkey first): a subkey exists, but an earlier one is "
-                "missing", (call.index,), {"values": plain_value(found)})
+                "unexpected",
+                f"{named(call)} read {found!r} of key {key!r}, which was never written",
+                (call.index,),
+                {"values": plain_value(found)},
+            )
+        if False in there[there.index(True) :]:
+            yield Anomaly(
+                "gap",
+                f"{named(call)} read {found!r} (newest subkey first): a subkey exists, but an earlier one is missing",
+                (call.index,),
+                {"values": plain_value(found)},
+            )
     _require_a_seen_write(check)
 
 
@@ -150,13 +163,22 @@ def _subkeys(call: Call) -> tuple[Hashable, list[object]]:
 MODELS = {
     "causal-reverse": AnomalyModel(
         "inserts that must become visible in order (Jepsen's causal-reverse, elle-cli's comments)",
-        analyse, {},
-        {"missing-predecessor": "A read has a value, but lacks one that was acknowledged before that write began.",
-         "unexpected": "A read has a value that was never written, or whose write failed."},
-        _FUNCTIONS),
+        analyse,
+        {},
+        {
+            "missing-predecessor": "A read has a value, but lacks one that was acknowledged before that write began.",
+            "unexpected": "A read has a value that was never written, or whose write failed.",
+        },
+        _FUNCTIONS,
+    ),
     "subkeys": AnomalyModel(
-        "subkeys that are inserted in order and read in reverse (elle-cli's sequential)", analyse_subkeys, {},
-        {"gap": "A read has a subkey without an earlier one: `[key, [2, null]]`.",
-         "unexpected": "A read has subkeys of a key that no write, even a failed one, used."},
-        _FUNCTIONS),
+        "subkeys that are inserted in order and read in reverse (elle-cli's sequential)",
+        analyse_subkeys,
+        {},
+        {
+            "gap": "A read has a subkey without an earlier one: `[key, [2, null]]`.",
+            "unexpected": "A read has subkeys of a key that no write, even a failed one, used.",
+        },
+        _FUNCTIONS,
+    ),
 }

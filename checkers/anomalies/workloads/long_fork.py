@@ -23,7 +23,8 @@ from fencepost.histories.pairing import FAIL, INFO, OK, Call
 
 _PARTS = Functions("a long-fork transaction", {"r": ("read", "get"), "w": ("write", "put")})
 _FUNCTIONS = Functions(
-    "a long-fork workload", {"read": READS, "write": ("w", "put"), "txn": TRANSACTIONS}, parts=_PARTS)
+    "a long-fork workload", {"read": READS, "write": ("w", "put"), "txn": TRANSACTIONS}, parts=_PARTS
+)
 _ONCE = "nothing can be inferred unless each key is written once"
 
 #: A read, and the value of each key that it found written.
@@ -71,8 +72,11 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
 
 def _parts(call: Call) -> list[tuple[str, Hashable, Hashable]]:
     value = call.result if call.type == OK and call.result is not None and call.result is not True else call.argument
-    if isinstance(value, list | tuple) and value and all(
-            isinstance(part, list | tuple) and len(part) in (2, 3) and isinstance(part[0], str) for part in value):
+    if (
+        isinstance(value, list | tuple)
+        and value
+        and all(isinstance(part, list | tuple) and len(part) in (2, 3) and isinstance(part[0], str) for part in value)
+    ):
         parts = []
         for spelling, key, *rest in value:
             f = _PARTS.name(spelling)
@@ -95,8 +99,9 @@ def _count(groups: _Groups, check: Check) -> None:
         else:
             check.evidence.leave_out("reads that share fewer than two keys with others", informative)
     if not check.evidence.checked:
-        check.evidence.gap("nothing was tested: no read saw a write and shared two keys with another read"
-                           if groups else NO_READ)
+        check.evidence.gap(
+            "nothing was tested: no read saw a write and shared two keys with another read" if groups else NO_READ
+        )
 
 
 def _unexpected(groups: _Groups, written: dict[Hashable, tuple[Call, Hashable]], check: Check) -> Iterator[Anomaly]:
@@ -104,8 +109,12 @@ def _unexpected(groups: _Groups, written: dict[Hashable, tuple[Call, Hashable]],
         for key, value in seen.items():
             if key not in written or written[key][1] != value:
                 yield Anomaly(
-                    "unexpected", f"{named(call)} read {value!r} in {key!r}, which was never written, or whose write "
-                    "failed", (call.index,), {"key": plain_value(key), "value": plain_value(value)})
+                    "unexpected",
+                    f"{named(call)} read {value!r} in {key!r}, which was never written, or whose write failed",
+                    (call.index,),
+                    {"key": plain_value(key), "value": plain_value(value)},
+                )
+
 
 def _forks_across_groups(groups: _Groups, check: Check) -> Iterator[Anomaly]:
     """A read comes after the writes that it saw and before those that it missed; a cycle of these is a fork."""
@@ -121,9 +130,11 @@ def _forks_across_groups(groups: _Groups, check: Check) -> Iterator[Anomaly]:
                 order.add(before, after, Reason(words, (call,), key in seen))
     for cycle in order.cycles():
         yield Anomaly(
-            "long-fork", "; ".join(step.because.words for step in cycle) + ": no order of the writes explains this",
+            "long-fork",
+            "; ".join(step.because.words for step in cycle) + ": no order of the writes explains this",
             tuple(step.because.calls[0].index for step in cycle[::2]),
-            {"keys": [plain_value(step.before)[1] for step in cycle[::2]]})
+            {"keys": [plain_value(step.before)[1] for step in cycle[::2]]},
+        )
 
 
 def _forks(reads: list[_Seen]) -> Iterator[Anomaly]:
@@ -133,9 +144,12 @@ def _forks(reads: list[_Seen]) -> Iterator[Anomaly]:
         if only_first:
             only_second = [key for key in later if key not in earlier]
             yield Anomaly(
-                "long-fork", f"{named(first)} saw the write of {listed(only_first)} but not of {listed(only_second)}, "
+                "long-fork",
+                f"{named(first)} saw the write of {listed(only_first)} but not of {listed(only_second)}, "
                 f"and {named(second)} saw the opposite: no order of the writes explains both",
-                (first.index, second.index), {"keys": [plain_value(only_first[0]), plain_value(only_second[0])]})
+                (first.index, second.index),
+                {"keys": [plain_value(only_first[0]), plain_value(only_second[0])]},
+            )
 
 
 def _size(seen: _Seen) -> int:
@@ -144,7 +158,11 @@ def _size(seen: _Seen) -> int:
 
 MODEL = AnomalyModel(
     "single writes, and reads of several keys that must agree on their order (Jepsen's long fork)",
-    analyse, {},
-    {"long-fork": "Two reads each saw a write that the other missed.",
-     "unexpected": "A read has a value that was never written, or whose write failed."},
-    _FUNCTIONS)
+    analyse,
+    {},
+    {
+        "long-fork": "Two reads each saw a write that the other missed.",
+        "unexpected": "A read has a value that was never written, or whose write failed.",
+    },
+    _FUNCTIONS,
+)

@@ -101,13 +101,22 @@ def _duplicated_or_unexpected(
         check.spend(0)
         twice = [element for element, times in Counter(found).items() if times > 1]
         if twice:
-            yield Anomaly("duplicated", f"{named(call)} read {listed(twice)} more than once{advice}", (call.index,),
-                          {"elements": plain_value(tuple(twice))}, repeats)
+            yield Anomaly(
+                "duplicated",
+                f"{named(call)} read {listed(twice)} more than once{advice}",
+                (call.index,),
+                {"elements": plain_value(tuple(twice))},
+                repeats,
+            )
         unexpected = [element for element in found if element not in attempted and element not in reported]
         reported.update(dict.fromkeys(unexpected))
         if unexpected:
-            yield Anomaly("unexpected", f"{named(call)} read {listed(unexpected)}, which was never added, or whose add "
-                          "failed", (call.index,), {"elements": plain_value(tuple(unexpected))})
+            yield Anomaly(
+                "unexpected",
+                f"{named(call)} read {listed(unexpected)}, which was never added, or whose add failed",
+                (call.index,),
+                {"elements": plain_value(tuple(unexpected))},
+            )
 
 
 def _known(reads: Sequence[_Read], adds: list[tuple[Hashable, Call]], check: Check) -> dict[Hashable, Call]:
@@ -124,8 +133,11 @@ def _known(reads: Sequence[_Read], adds: list[tuple[Hashable, Call]], check: Che
 
 
 def _missing(
-    element: Hashable, witness: Call, latest_first: Sequence[tuple[Call, frozenset[Hashable]]],
-    stale_is_allowed: str | None, loss_is_allowed: str | None,
+    element: Hashable,
+    witness: Call,
+    latest_first: Sequence[tuple[Call, frozenset[Hashable]]],
+    stale_is_allowed: str | None,
+    loss_is_allowed: str | None,
 ) -> Iterator[Anomaly]:
     """Report an element that a later read lacks: as lost if the last read lacks it, otherwise as stale."""
     place = next((place for place, (_, content) in enumerate(latest_first) if element not in content), None)
@@ -137,15 +149,21 @@ def _missing(
         "lost" if is_lost else "stale",
         f"{element!r} {proof} by {named(witness)}, and {named(read)}, which began later, did not find it"
         + ("; nor did any read after it" if is_lost else ", though others did later"),
-        (witness.index, read.index), {"element": plain_value(element)},
-        loss_is_allowed if is_lost else stale_is_allowed)
+        (witness.index, read.index),
+        {"element": plain_value(element)},
+        loss_is_allowed if is_lost else stale_is_allowed,
+    )
 
 
 MODEL = AnomalyModel(
     "a set that must not lose elements (Jepsen's set-full, Maelstrom's broadcast)",
-    analyse, {"linearizable": "stale elements count too", "allow_duplicates": "a read may have an element twice"},
-    {"lost": "The last read lacks an element that was added or read before it began.",
-     "stale": "An earlier read lacks such an element. Allowed unless `linearizable` is set.",
-     "duplicated": "A read has an element twice. Allowed in a history of `broadcast` operations.",
-     "unexpected": "A read has an element that was never added, or whose add failed."},
-    _FUNCTIONS)
+    analyse,
+    {"linearizable": "stale elements count too", "allow_duplicates": "a read may have an element twice"},
+    {
+        "lost": "The last read lacks an element that was added or read before it began.",
+        "stale": "An earlier read lacks such an element. Allowed unless `linearizable` is set.",
+        "duplicated": "A read has an element twice. Allowed in a history of `broadcast` operations.",
+        "unexpected": "A read has an element that was never added, or whose add failed.",
+    },
+    _FUNCTIONS,
+)

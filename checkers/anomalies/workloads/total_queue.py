@@ -22,9 +22,14 @@ from fencepost.histories.pairing import FAIL, INFO, OK, Call
 from fencepost.histories.plurals import count
 
 _REPEATED = "queues may deliver more than once"
-_FUNCTIONS = Functions("a queue", {
-    "enqueue": ("enq", "push", "put", "offer", "send", "produce", "publish"),
-    "dequeue": ("deq", "pop", "take", "poll", "receive", "consume"), "drain": ()})
+_FUNCTIONS = Functions(
+    "a queue",
+    {
+        "enqueue": ("enq", "push", "put", "offer", "send", "produce", "publish"),
+        "dequeue": ("deq", "pop", "take", "poll", "receive", "consume"),
+        "drain": (),
+    },
+)
 
 
 def analyse(calls: Iterable[Call], *, budget: Budget | None = None) -> AnomalyReport:
@@ -44,8 +49,9 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
             found = elements(call) if call.f == "drain" else () if call.result is None else (hashable(call.result),)
             taken.update(found)
             takers.update(dict.fromkeys(found, call))
-        entered = [(element_of(call), call) for call in paced(own, check.spend)
-                   if call.f == "enqueue" and call.type != FAIL]
+        entered = [
+            (element_of(call), call) for call in paced(own, check.spend) if call.f == "enqueue" and call.type != FAIL
+        ]
         acknowledged = [(element, call) for element, call in entered if call.type == OK]
         check.evidence.check("dequeued elements", taken.total())
         yield from _too_many(taken, takers, Counter(element for element, _ in entered))
@@ -71,10 +77,14 @@ def _too_many(taken: Counter[Hashable], takers: dict[Hashable, Call], attempts: 
             yield Anomaly(
                 "duplicated",
                 f"{element!r} came out {count(times, 'time')} more than it went in, last by {named(call)}",
-                (call.index,), data, _REPEATED)
+                (call.index,),
+                data,
+                _REPEATED,
+            )
         else:
             yield Anomaly(
-                "unexpected", f"{named(call)} dequeued {element!r}, which was never enqueued", (call.index,), data)
+                "unexpected", f"{named(call)} dequeued {element!r}, which was never enqueued", (call.index,), data
+            )
 
 
 def _lost(
@@ -94,20 +104,31 @@ def _lost(
         check.evidence.gap(f"elements that never came out: {missing.total()}; {named(unclear[0])} may have taken some")
         return
     if len(lost) < len(missing):
-        check.evidence.gap(f"elements that never came out: {missing.total() - total}; no dequeue or drain looked for "
-                           "them, so end the test by draining the queue")
+        check.evidence.gap(
+            f"elements that never came out: {missing.total() - total}; no dequeue or drain looked for "
+            "them, so end the test by draining the queue"
+        )
     check.evidence.check("missing elements", total)
     doubt = f" (indeterminate dequeues explain at most {len(unclear)} of {total} such elements)" if unclear else ""
     for element in lost:
         call = enqueues[element]
-        yield Anomaly("lost", f"{element!r} was enqueued by {named(call)} and never came out{doubt}", (call.index,),
-                      {"element": plain_value(element)})
+        yield Anomaly(
+            "lost",
+            f"{element!r} was enqueued by {named(call)} and never came out{doubt}",
+            (call.index,),
+            {"element": plain_value(element)},
+        )
 
 
 MODEL = AnomalyModel(
-    "a queue that is drained in the end and must not lose elements (Jepsen's total-queue)", analyse, {},
-    {"lost": "An acknowledged element was never dequeued, although a later dequeue or drain looked for it. An "
-             "indeterminate dequeue may have taken one element, and an indeterminate drain all.",
-     "unexpected": "A dequeued element was never enqueued.",
-     "duplicated": "An element was dequeued more often than it was enqueued. Allowed, as in Jepsen."},
-    _FUNCTIONS)
+    "a queue that is drained in the end and must not lose elements (Jepsen's total-queue)",
+    analyse,
+    {},
+    {
+        "lost": "An acknowledged element was never dequeued, although a later dequeue or drain looked for it. An "
+        "indeterminate dequeue may have taken one element, and an indeterminate drain all.",
+        "unexpected": "A dequeued element was never enqueued.",
+        "duplicated": "An element was dequeued more often than it was enqueued. Allowed, as in Jepsen.",
+    },
+    _FUNCTIONS,
+)

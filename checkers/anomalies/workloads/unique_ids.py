@@ -24,8 +24,12 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
         check.evidence.check("ids")
         other = given.setdefault(hashable(call.result), call)
         if other is not call:
-            yield Anomaly("duplicate-id", f"{named(other)} and {named(call)} both got {call.result!r}",
-                          (other.index, call.index), {"id": plain_value(call.result)})
+            yield Anomaly(
+                "duplicate-id",
+                f"{named(other)} and {named(call)} both got {call.result!r}",
+                (other.index, call.index),
+                {"id": plain_value(call.result)},
+            )
     if None in given:
         check.evidence.gap(f"{named(given[None])} returned no id")
     elif check.evidence.checked.get("ids", 0) < 2:
@@ -33,6 +37,9 @@ def _findings(calls: list[Call], check: Check) -> Iterator[Anomaly]:
 
 
 MODEL = AnomalyModel(
-    "generated ids that must be unique (Jepsen's and Maelstrom's unique-ids)", analyse, {},
+    "generated ids that must be unique (Jepsen's and Maelstrom's unique-ids)",
+    analyse,
+    {},
     {"duplicate-id": "Two operations got the same id."},
-    _FUNCTIONS)
+    _FUNCTIONS,
+)

@@ -36,13 +36,19 @@ class Comparison:
     def __init__(self, reader: ApplicationReader, progress: Progress, sources: list[str], sinks: list[str], end: Event):
         self._reader, self._end, self._sources, facts = reader, end, sources, reader.facts
         self.gaps: list[str] = []
-        self._outputs: dict[str, list[_Pair]] = {topic: self._pairs(topic) for topic in sinks} if sinks else {
-            IDS: [(name, None) for name in facts.output_ids or ()]}
+        self._outputs: dict[str, list[_Pair]] = (
+            {topic: self._pairs(topic) for topic in sinks}
+            if sinks
+            else {IDS: [(name, None) for name in facts.output_ids or ()]}
+        )
         self.compared = sum(map(len, self._outputs.values()))
         own = [one for one in progress.standings if any(each.topic in sources for each in one.partitions)]
         is_over = not facts.has_failed and (not facts.was_stopped or facts.must_catch_up)
-        self._is_done = all(not one.left or (is_over and not one.group.has_tried_to_commit) for one in own) and (
-            bool(own) or is_over) and (bool(sinks) or facts.output_ids is not None)
+        self._is_done = (
+            all(not one.left or (is_over and not one.group.has_tried_to_commit) for one in own)
+            and (bool(own) or is_over)
+            and (bool(sinks) or facts.output_ids is not None)
+        )
         #: Without commits, an application that was stopped only seemed to be done.
         self._is_sure = not facts.was_stopped or (bool(own) and not any(one.left for one in own))
         if not self._is_done:
@@ -57,8 +63,10 @@ class Comparison:
 
     def _pairs(self, topic: str) -> list[_Pair]:
         contents = self._reader.contents
-        return [(contents[one.send].keys[one.place], contents[one.send].values[one.place])
-                for one in stored_in(self._reader, [topic])]
+        return [
+            (contents[one.send].keys[one.place], contents[one.send].values[one.place])
+            for one in stored_in(self._reader, [topic])
+        ]
 
     def findings(self) -> Iterator[Finding]:
         """Yield the differences from the baseline. A run without faults has none."""
@@ -71,8 +79,10 @@ class Comparison:
     def _has_finished(self) -> bool:
         """Whether missing output is a violation. Otherwise it is a gap."""
         if self._is_done and not self._is_sure:
-            self.gaps.append("output is missing, but no offset commit shows that the application was done when it was "
-                             "stopped; commit offsets, or let it exit by itself")
+            self.gaps.append(
+                "output is missing, but no offset commit shows that the application was done when it was "
+                "stopped; commit offsets, or let it exit by itself"
+            )
         return self._is_done and self._is_sure
 
     def _final(self, topic: str, pairs: list[_Pair], expected: list[_Pair]) -> Iterator[Finding]:
@@ -81,8 +91,11 @@ class Comparison:
             self.gaps.append(f"{topic} has records without a key, but --expect final compares the last one of each key")
         wrong = [key for key in {**wanted, **last} if key is not None and last.get(key) != wanted.get(key)]
         if wrong and self._has_finished():
-            yield Finding(SAME_OUTPUT, self._damage(
-                f"In {topic}, the last value of {count(len(wrong), 'key')} differs from that", wrong), [topic])
+            yield Finding(
+                SAME_OUTPUT,
+                self._damage(f"In {topic}, the last value of {count(len(wrong), 'key')} differs from that", wrong),
+                [topic],
+            )
 
     def _all(self, topic: str, pairs: list[_Pair], expected: list[_Pair]) -> Iterator[Finding]:
         have, want, topics = Counter(pairs), Counter(expected), [*self._sources, topic]
@@ -98,8 +111,11 @@ class Comparison:
             what = f"{topic} has {count(extra.total() - len(new), 'record')} more often than the output"
             yield Finding(REPEATED, self._damage(what, [key for key, value in extra if (key, value) in want]), topics)
         found = by_key(pairs)
-        keys = [key for key, values in by_key(pair for pair in expected if pair not in missing).items()
-                if key is not None and not _is_subsequence(values, found.get(key, ()))]
+        keys = [
+            key
+            for key, values in by_key(pair for pair in expected if pair not in missing).items()
+            if key is not None and not _is_subsequence(values, found.get(key, ()))
+        ]
         if keys:
             what = f"In {topic}, the records of {count(len(keys), 'key')} are reordered, compared with the output"
             yield Finding(KEY_ORDER, self._damage(what, keys), topics)
@@ -107,14 +123,26 @@ class Comparison:
     def _damage(self, what: str, keys: Sequence[str | None]) -> Damage:
         reader = self._reader
         stops = [stop for listed in reader.stops.values() for stop in listed]
-        failed = [send for each in reader.finish() for send in each.sends
-                  if send.owner is not None and not send.is_acknowledged]
-        evidence = ("its output depends on whether an instance is restarted" if stops else
-                    "its output depends on whether a write fails" if failed else "")
+        failed = [
+            send
+            for each in reader.finish()
+            for send in each.sends
+            if send.owner is not None and not send.is_acknowledged
+        ]
+        evidence = (
+            "its output depends on whether an instance is restarted"
+            if stops
+            else "its output depends on whether a write fails"
+            if failed
+            else ""
+        )
         return Damage(
-            f"{what} of the runs without faults", Party.APPLICATION.blamed(evidence), self._end,
+            f"{what} of the runs without faults",
+            Party.APPLICATION.blamed(evidence),
+            self._end,
             [stop.index for stop in stops[:1]] or [index for send in failed[:1] for index in send.events],
-            records=[key for key in dict.fromkeys(keys) if key is not None][:NAMED_RECORDS])
+            records=[key for key in dict.fromkeys(keys) if key is not None][:NAMED_RECORDS],
+        )
 
 
 def _is_subsequence(values: Iterable[T], found: Iterable[T]) -> bool:

@@ -26,34 +26,51 @@ def repeated(reader: ApplicationReader, record: Stored | None, outputs: Sequence
     deliveries = [] if record is None else _deliveries(reader, record)
     is_reread = len(deliveries) > 1
     if not outputs:
-        return Party.APPLICATION.blamed(*(
-            ("the record was delivered again, and its effect was repeated", f"Make the effect idempotent, or {allow}")
-            if is_reread else ("it read the record once, and its id is there twice",)))
+        return Party.APPLICATION.blamed(
+            *(
+                (
+                    "the record was delivered again, and its effect was repeated",
+                    f"Make the effect idempotent, or {allow}",
+                )
+                if is_reread
+                else ("it read the record once, and its id is there twice",)
+            )
+        )
     one, other = (each.send for each in outputs)
     is_reread &= (one.owner, one.life) != (other.owner, other.life) or any(
-        one.sent.index < each.index < other.sent.index for each in deliveries)
+        one.sent.index < each.index < other.sent.index for each in deliveries
+    )
     is_restamped = one.stamps[outputs[0].place] != other.stamps[outputs[1].place]
     is_same = outputs[0].record == outputs[1].record and one.life == other.life and one.owner == other.owner
     if is_same and not one.is_acknowledged and not is_restamped:
-        return Party.LIBRARY.blamed("the producer is idempotent, but its retry was appended too") if (
-            one.is_idempotent) else Party.SETTING.blamed(
-            "the producer retried its output without idempotence", "Set enable.idempotence=true")
+        return (
+            Party.LIBRARY.blamed("the producer is idempotent, but its retry was appended too")
+            if (one.is_idempotent)
+            else Party.SETTING.blamed(
+                "the producer retried its output without idempotence", "Set enable.idempotence=true"
+            )
+        )
     if record is None and one.life != other.life:
         return Party.APPLICATION.blamed(
             "it was stopped after sending the record, and sent it again after its restart",
-            f"An outbox cannot avoid that; {allow}")
+            f"An outbox cannot avoid that; {allow}",
+        )
     if is_same and not one.is_acknowledged and not is_reread:
-        return Party.APPLICATION.blamed("it sent its output again after an error, but the first was written",
-                                        "Leave retries to an idempotent producer")
+        return Party.APPLICATION.blamed(
+            "it sent its output again after an error, but the first was written",
+            "Leave retries to an idempotent producer",
+        )
     if not is_reread:
         return Party.APPLICATION.blamed("it read the record once, and wrote two outputs", _NOT_ONE_TO_ONE)
     if one.is_transactional and other.is_transactional:
         return Party.APPLICATION.blamed(
             "two committed transactions have the output",
-            "Commit the offsets only in the transaction, with the consumer's group metadata")
+            "Commit the offsets only in the transaction, with the consumer's group metadata",
+        )
     return Party.APPLICATION.blamed(
         "the output was written, but its offset was not committed before the record was delivered again",
-        f"Write both in one transaction, or {allow}")
+        f"Write both in one transaction, or {allow}",
+    )
 
 
 def reordered(reader: ApplicationReader, early: Stored, passed: Stored) -> str:
@@ -61,7 +78,8 @@ def reordered(reader: ApplicationReader, early: Stored, passed: Stored) -> str:
     first = next(send for send in _partition_of(reader, passed).sends if passed.record in send.records)
     if first.number < early.send.number and not first.is_idempotent:
         return Party.SETTING.blamed(
-            "without idempotence, a failed batch was retried after a later one", "Set enable.idempotence=true")
+            "without idempotence, a failed batch was retried after a later one", "Set enable.idempotence=true"
+        )
     if early.send.owner != passed.send.owner:
         return Party.APPLICATION.blamed("two instances wrote the outputs of one key")
     return Party.APPLICATION.blamed("it sent them in that order", "Process the records of one key one after another")
@@ -72,17 +90,23 @@ def skipped(
 ) -> tuple[str, tuple[int, ...]]:
     """Explain why these inputs, by their ids, have no output. Also return the events that show it."""
     name, record = next(iter(inputs.items()))
-    tried = [send for each in reader.of_topics(sinks) for send in each.sends
-             if send in reader.contents and name in reader.contents[send].ids]
+    tried = [
+        send
+        for each in reader.of_topics(sinks)
+        for send in each.sends
+        if send in reader.contents and name in reader.contents[send].ids
+    ]
     if tried:
         return _after_attempt(tried[-1], record is None), tried[-1].events
     if record is None:
         return Party.APPLICATION.blamed(
             "no request with this id reached the cluster",
-            "Mark a row as sent only after its record is acknowledged" if reader.faults else ""), ()
+            "Mark a row as sent only after its record is acknowledged" if reader.faults else "",
+        ), ()
     if not _deliveries(reader, record):
         if all(read.answer.value["offset"] > record.offset for read in _partition_of(reader, record).reads) and (
-                not _passing_commits(reader, record, reader.facts.first_event)):
+            not _passing_commits(reader, record, reader.facts.first_event)
+        ):
             return Party.SETTING.blamed("the consumer began behind it", "Set auto.offset.reset=earliest"), ()
         return Party.APPLICATION.blamed("the group committed past it, but no consumer had fetched it"), ()
     # A crash explains the skips only if it also explains the last one of each partition. A filter goes on after it.
@@ -92,30 +116,36 @@ def skipped(
         commit, stop = crash
         return Party.APPLICATION.blamed(
             f"instance {commit.value['instance']} committed past it at {seconds(commit.time_us)}, and ended before "
-            "it had written the output", "Commit an offset only after its output is stored; auto-commit does not wait "
-            "for that"), (commit.index, stop.index)
+            "it had written the output",
+            "Commit an offset only after its output is stored; auto-commit does not wait for that",
+        ), (commit.index, stop.index)
     return Party.APPLICATION.blamed(
-        "it fetched the record and went on without an output, and no crash explains that", _NOT_ONE_TO_ONE), tuple(
-        commit.event.index for commit in _passing_commits(reader, record)[:1])
+        "it fetched the record and went on without an output, and no crash explains that", _NOT_ONE_TO_ONE
+    ), tuple(commit.event.index for commit in _passing_commits(reader, record)[:1])
 
 
 def _after_attempt(send: Send, is_outbox: bool) -> str:
     if send.is_transactional and send.promise is None:
-        return Party.APPLICATION.blamed("its transaction did not commit, and the application went on",
-                                        "" if is_outbox else "Seek to the committed offsets after an abort")
+        return Party.APPLICATION.blamed(
+            "its transaction did not commit, and the application went on",
+            "" if is_outbox else "Seek to the committed offsets after an abort",
+        )
     if send.is_acknowledged and send.acks != ACKS_ALL:
         return Party.SETTING.blamed(f"its output was written with acks={send.acks}, and then lost", "Set acks=all")
     if send.is_acknowledged:
         return "Its output was acknowledged and then lost; see NoLostWrite"
     return Party.APPLICATION.blamed(
         "its output was sent but not acknowledged, and the application went on",
-        f"Check each delivery before you {'mark the row as sent' if is_outbox else 'commit'}")
+        f"Check each delivery before you {'mark the row as sent' if is_outbox else 'commit'}",
+    )
 
 
 def _passing_commits(reader: ApplicationReader, record: Stored, before: int = NEVER) -> list[Commit]:
     commits = (one for listed in _partition_of(reader, record).commits.values() for one in listed)
-    return sorted((one for one in commits if one.offset > record.offset and one.event.index < before),
-                  key=lambda one: one.event.index)
+    return sorted(
+        (one for one in commits if one.offset > record.offset and one.event.index < before),
+        key=lambda one: one.event.index,
+    )
 
 
 def _crash_after_commit(reader: ApplicationReader, record: Stored) -> tuple[Event, Event] | None:

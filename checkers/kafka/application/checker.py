@@ -27,8 +27,18 @@ class Application(Guarantees):
 
     name = "application"
     lost_rule, duplicate_rule, order_rule = rules.LOST, rules.TWICE, rules.ORDER
-    rules = (rules.LOST, rules.TWICE, rules.ORDER, rules.SKIPPED, rules.REPEATED, rules.KEY_ORDER, rules.SAME_OUTPUT,
-             rules.CONSUMER_PROGRESS, rules.PRODUCER_PROGRESS, rules.VERIFIED)
+    rules = (
+        rules.LOST,
+        rules.TWICE,
+        rules.ORDER,
+        rules.SKIPPED,
+        rules.REPEATED,
+        rules.KEY_ORDER,
+        rules.SAME_OUTPUT,
+        rules.CONSUMER_PROGRESS,
+        rules.PRODUCER_PROGRESS,
+        rules.VERIFIED,
+    )
     views = (View.WHOLE,)
     consumes_faults = True
 
@@ -63,20 +73,37 @@ class Application(Guarantees):
         else:
             self._check_progress(progress, self._end)
         pipelines = list(self._check_pipelines(progress, self._end))
-        if facts.verified and facts.was_stopped and any(one.left and one not in progress.unseen
-                                                        for one in progress.standings):
-            self.gap(f"the command of --verify exited with code {facts.verified}, but the application was stopped "
-                     "before it had caught up; use --until-caught-up", GapKind.UNFINISHED)
+        if (
+            facts.verified
+            and facts.was_stopped
+            and any(one.left and one not in progress.unseen for one in progress.standings)
+        ):
+            self.gap(
+                f"the command of --verify exited with code {facts.verified}, but the application was stopped "
+                "before it had caught up; use --until-caught-up",
+                GapKind.UNFINISHED,
+            )
         elif facts.verified:
             self.report(rules.VERIFIED, f"The command of --verify exited with code {facts.verified}", self._end)
         has_read = any(one.advances for one in progress.standings) and facts.ended_us is not None
-        if not (coverage.own_records(losses) or has_read or pipelines or facts.verified is not None or self.gaps
-                or self.violations):
-            self.gap("the application wrote no acknowledged record and consumed none in a group, so there was nothing "
-                     "to check; if its work is outside Kafka, give --verify")
+        if not (
+            coverage.own_records(losses)
+            or has_read
+            or pipelines
+            or facts.verified is not None
+            or self.gaps
+            or self.violations
+        ):
+            self.gap(
+                "the application wrote no acknowledged record and consumed none in a group, so there was nothing "
+                "to check; if its work is outside Kafka, give --verify"
+            )
         topics = {each.topic for each in self.reader.finish()}
-        self.notes += [f"--allow {text} has no effect, because there is no such topic" for text in facts.allow
-                       if text.partition(":")[2] not in ("", *topics)]
+        self.notes += [
+            f"--allow {text} has no effect, because there is no such topic"
+            for text in facts.allow
+            if text.partition(":")[2] not in ("", *topics)
+        ]
         result = super().finish()
         result.covered = [*coverage.covered(losses, progress), *pipelines, *["--verify"] * (facts.verified is not None)]
         result.not_covered = coverage.not_covered(self.reader, losses, progress)
@@ -104,20 +131,30 @@ class Application(Guarantees):
                 self.gap(f"{partition.key} has no leader at the end, so its records were not checked")
             if any(send not in self.reader.contents for send in found.compared):
                 self.gap(f"a batch for {partition.key} cannot be read, so its records were not checked")
-            if self.header.get("requested_faults") and not self._facts.allows(rules.LOST, partition.topic) and any(
-                    send.acks == 0 and send.owner is not None for send in partition.sends):
-                self.gap(f"{partition.key} was written with acks=0, and records that were sent into a broken "
-                         "connection cannot be seen; set acks=all, or accept this with --allow losses")
+            if (
+                self.header.get("requested_faults")
+                and not self._facts.allows(rules.LOST, partition.topic)
+                and any(send.acks == 0 and send.owner is not None for send in partition.sends)
+            ):
+                self.gap(
+                    f"{partition.key} was written with acks=0, and records that were sent into a broken "
+                    "connection cannot be seen; set acks=all, or accept this with --allow losses"
+                )
             given_up.setdefault(partition.topic, set()).update(
-                record for send in partition.sends if not send.is_acknowledged and not send.is_transactional
-                for record in send.records)
+                record
+                for send in partition.sends
+                if not send.is_acknowledged and not send.is_transactional
+                for record in send.records
+            )
         for topic, records in given_up.items():
             for partition in [each for each in losses if each.topic == topic] if records else ():
                 records.difference_update(() if partition.log is None else partition.log.records())
                 records.difference_update(*(send.records for send in partition.sends if send.is_acknowledged))
             if records:
-                self.notes.append(f"{topic} lacks {count(len(records), 'record')} for which the producer got no "
-                                  "acknowledgement; the application must handle such errors")
+                self.notes.append(
+                    f"{topic} lacks {count(len(records), 'record')} for which the producer got no "
+                    "acknowledgement; the application must handle such errors"
+                )
 
     def _check_pipelines(self, progress: Progress, end: Event) -> Iterator[str]:
         """Yield a phrase for each pipeline that was compared whole."""
@@ -140,11 +177,16 @@ class Application(Guarantees):
         for gap in progress.gaps:
             self.gap(gap, GapKind.UNFINISHED)
         if self._facts.must_catch_up and progress.unread:
-            self.gap(f"the application never read {', '.join(progress.unread)}, so it has not caught up; if that is no "
-                     "input, give it a --duration instead of --until-caught-up", GapKind.UNFINISHED)
+            self.gap(
+                f"the application never read {', '.join(progress.unread)}, so it has not caught up; if that is no "
+                "input, give it a --duration instead of --until-caught-up",
+                GapKind.UNFINISHED,
+            )
         self.notes += progress.notes
         inputs = {topic for sources, _ in self._facts.topics for topic in sources}
         for standing in progress.unseen:
             if self._facts.verified is None and not inputs.issuperset(each.topic for each in standing.partitions):
-                self.gap(f"group {standing.group.name} fetched its records but committed no offset, so its progress is "
-                         "not known; commit offsets, or give --pipeline or --verify")
+                self.gap(
+                    f"group {standing.group.name} fetched its records but committed no offset, so its progress is "
+                    "not known; commit offsets, or give --pipeline or --verify"
+                )

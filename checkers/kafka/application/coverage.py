@@ -23,8 +23,11 @@ def own_records(losses: Mapping[Partition, Losses]) -> Counter[str]:
 def covered(losses: Mapping[Partition, Losses], progress: Progress) -> list[str]:
     """Return the topics and groups that were checked."""
     topics = [f"{topic} ({count(number, 'record')})" for topic, number in own_records(losses).items()]
-    groups = [f"{one.group.name} ({f'{one.left:,} left' if one.left else 'caught up'})"
-              for one in progress.standings if one.partitions and one not in progress.unseen]
+    groups = [
+        f"{one.group.name} ({f'{one.left:,} left' if one.left else 'caught up'})"
+        for one in progress.standings
+        if one.partitions and one not in progress.unseen
+    ]
     return [f"{what} {_few(names)}" for what, names in (("writes to", topics), ("progress of group", groups)) if names]
 
 
@@ -37,17 +40,31 @@ def not_covered(reader: ApplicationReader, losses: Mapping[Partition, Losses], p
     written = list(own_records(losses))
     hit = {each.topic for each in partitions if any(_met_fault(reader, send) for send in each.sends)}
     phrases = [
-        ("what became of the records read from {} (--pipeline, --output-ids)",
-         [topic for topic in read if topic not in inputs and facts.verified is None]),
-        ("records of {}, which no consumer fetched",
-         [each.key for each in partitions if each.sends and not each.reads
-          and (each.topic in read or all(send.owner is None for send in each.sends))]),
-        ("records for {} that were never sent (--input-ids)",
-         [topic for topic in written if topic not in outputs and facts.verified is None]),
-        ("writes to {} under a fault (a --schedule file can wait for application:producing:TOPIC)",
-         [topic for topic in written if topic not in hit and reader.faults]),
+        (
+            "what became of the records read from {} (--pipeline, --output-ids)",
+            [topic for topic in read if topic not in inputs and facts.verified is None],
+        ),
+        (
+            "records of {}, which no consumer fetched",
+            [
+                each.key
+                for each in partitions
+                if each.sends
+                and not each.reads
+                and (each.topic in read or all(send.owner is None for send in each.sends))
+            ],
+        ),
+        (
+            "records for {} that were never sent (--input-ids)",
+            [topic for topic in written if topic not in outputs and facts.verified is None],
+        ),
+        (
+            "writes to {} under a fault (a --schedule file can wait for application:producing:TOPIC)",
+            [topic for topic in written if topic not in hit and reader.faults],
+        ),
         ("records of {} that were deleted or compacted", [each.topic for each in losses if losses[each].unchecked]),
-        ("progress of group {}, which commits no offsets", [one.group.name for one in progress.unseen])]
+        ("progress of group {}, which commits no offsets", [one.group.name for one in progress.unseen]),
+    ]
     found = [phrase.format(_few(list(dict.fromkeys(names)))) for phrase, names in phrases if names]
     if facts.baseline is not None:
         found.append("mistakes that the runs without faults make too (--verify)")
@@ -60,8 +77,13 @@ def not_covered(reader: ApplicationReader, losses: Mapping[Partition, Losses], p
 
 def _met_fault(reader: ApplicationReader, send: Send) -> bool:
     end_us = (send.answer or send.sent).time_us
-    return send.owner is not None and (not send.is_acknowledged or send.life > 0 or any(
-        one.event.time_us <= end_us and send.sent.time_us <= end_of(one, reader) for one in reader.faults.values()))
+    return send.owner is not None and (
+        not send.is_acknowledged
+        or send.life > 0
+        or any(
+            one.event.time_us <= end_us and send.sent.time_us <= end_of(one, reader) for one in reader.faults.values()
+        )
+    )
 
 
 def _few(names: list[str]) -> str:

@@ -56,8 +56,10 @@ class Facts:
 
     def allows(self, rule: Rule, *topics: str) -> bool:
         """Whether `--allow` accepts a violation of this rule in one of these topics."""
-        return any(rule in ALLOWANCES[name] and (not topic or topic in topics)
-                   for name, _, topic in (text.partition(":") for text in self.allow))
+        return any(
+            rule in ALLOWANCES[name] and (not topic or topic in topics)
+            for name, _, topic in (text.partition(":") for text in self.allow)
+        )
 
 
 def _listed(topics: str) -> list[str]:

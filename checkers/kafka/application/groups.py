@@ -63,7 +63,8 @@ def standing_of(reader: ApplicationReader, group: Group, now_us: int, faults_end
     if last and all(event.f == "app-leave" for event in last.values()):
         standing.left_us = max(event.time_us for event in last.values())
     standing.is_restarting = any(
-        stop.index > event.index for instance, event in last.items() for stop in reader.stops.get(instance, ()))
+        stop.index > event.index for instance, event in last.items() for stop in reader.stops.get(instance, ())
+    )
     for partition in standing.partitions:
         _add_partition(standing, partition, now_us, faults_end_us)
     standing.advances.sort()
@@ -82,11 +83,18 @@ def _partitions(reader: ApplicationReader, group: Group) -> list[Partition]:
     committed = {each.topic for each in reader.partitions.values() if group.name in each.commits}
     inputs = committed.intersection(topic for sources, _ in reader.facts.topics for topic in sources)
     return [
-        partition for partition in reader.partitions.values() if partition.log is not None and not partition.is_deleted
+        partition
+        for partition in reader.partitions.values()
+        if partition.log is not None
+        and not partition.is_deleted
         and (partition.topic in subscribed or not subscribed)
-        and (partition.key in assigned or group.name in partition.commits
-             or (partition.topic in inputs and not partition.reads and not partition.commits)
-             or reader.created.get(partition.topic, 0) < subscribed.get(partition.topic, 0))]
+        and (
+            partition.key in assigned
+            or group.name in partition.commits
+            or (partition.topic in inputs and not partition.reads and not partition.commits)
+            or reader.created.get(partition.topic, 0) < subscribed.get(partition.topic, 0)
+        )
+    ]
 
 
 def _add_partition(standing: Standing, partition: Partition, now_us: int, faults_end_us: int) -> None:
@@ -96,8 +104,11 @@ def _add_partition(standing: Standing, partition: Partition, now_us: int, faults
     reads = [read for read in partition.reads if not instances or read.answer.value["instance"] in instances]
     commits = partition.commits.get(group.name, [])
     start = reads[0].answer.value["offset"] if reads else partition.log.start_offset
-    steps = [(commit.offset, commit.event.time_us) for commit in commits] if group.has_tried_to_commit else [
-        (read.offsets[-1] + 1, read.answer.time_us) for read in reads if read.offsets]
+    steps = (
+        [(commit.offset, commit.event.time_us) for commit in commits]
+        if group.has_tried_to_commit
+        else [(read.offsets[-1] + 1, read.answer.time_us) for read in reads if read.offsets]
+    )
     ends = [batch.offset + len(batch.records) for batch in batches]
     reached = start
     for offset, time_us in steps:
@@ -108,7 +119,7 @@ def _add_partition(standing: Standing, partition: Partition, now_us: int, faults
     position = commits[-1].offset if commits else start
     if position > partition.log.event.value["end_offset"]:
         standing.beyond_end.append(partition.key)
-    waiting = [batch for batch in batches[bisect_right(ends, position):] if _arrival_us(batch) <= now_us]
+    waiting = [batch for batch in batches[bisect_right(ends, position) :] if _arrival_us(batch) <= now_us]
     if not waiting or waiting[0].send is None:
         return
     place = max(0, position - waiting[0].offset)

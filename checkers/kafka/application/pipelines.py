@@ -48,8 +48,13 @@ def topic_of(record: Stored) -> str:
 def other_outputs(reader: ApplicationReader) -> list[str]:
     """Return the topics that the application has written to, and that no pipeline names."""
     named = {topic for inputs, outputs in reader.facts.topics for topic in (*inputs, *outputs)}
-    return list(dict.fromkeys(each.topic for each in reader.finish() if each.topic not in named
-                              and any(send.owner is not None for send in each.sends)))
+    return list(
+        dict.fromkeys(
+            each.topic
+            for each in reader.finish()
+            if each.topic not in named and any(send.owner is not None for send in each.sends)
+        )
+    )
 
 
 def incomplete_output(reader: ApplicationReader, topics: list[str]) -> str | None:
@@ -96,8 +101,10 @@ class Pipeline:
         facts = self._reader.facts
         ambiguous = [name for name, found in self._inputs.items() if len(found) > 1 and self._is_ambiguous(name)]
         if ambiguous:
-            self.gaps.append(f"different records of {self._source} have the same id, in {count(len(ambiguous), 'case')}"
-                             "; give a --key that names one input record, or use --expect baseline")
+            self.gaps.append(
+                f"different records of {self._source} have the same id, in {count(len(ambiguous), 'case')}"
+                "; give a --key that names one input record, or use --expect baseline"
+            )
         if not self._sinks and facts.output_ids is None:
             self.gaps.append("the ids of --output-ids were not read, so the pipeline was not tested")
             self._inputs.clear()
@@ -111,10 +118,15 @@ class Pipeline:
             self.gaps.append(f"no record of {self._sink} has the id of a record of {self._source}; check --key")
             self._inputs.clear()
         elif strangers:
-            has_aborts = any(send.is_transactional and send.promise is None
-                             for each in self._reader.of_topics(self._sources) for send in each.sends)
-            self.gaps.append(f"{self._sink} has {count(strangers, 'id')} of no committed record of {self._source}; "
-                             "check --key" + ", and that the consumer has isolation.level=read_committed" * has_aborts)
+            has_aborts = any(
+                send.is_transactional and send.promise is None
+                for each in self._reader.of_topics(self._sources)
+                for send in each.sends
+            )
+            self.gaps.append(
+                f"{self._sink} has {count(strangers, 'id')} of no committed record of {self._source}; "
+                "check --key" + ", and that the consumer has isolation.level=read_committed" * has_aborts
+            )
         for name in ambiguous:
             self._inputs.pop(name, None)
 
@@ -123,7 +135,8 @@ class Pipeline:
         inputs = list(filter(None, self._inputs[name]))
         return len({record.record for record in inputs}) > 1 or (
             0 < len(self._outputs.get(name, ())) < len(inputs)
-            and len({record.send.stamps[record.place] for record in inputs}) > 1)
+            and len({record.send.stamps[record.place] for record in inputs}) > 1
+        )
 
     def findings(self) -> Iterator[Finding]:
         """Yield the skipped, repeated and reordered inputs. Call it before reading `gaps`."""
@@ -138,9 +151,12 @@ class Pipeline:
         firsts = [(name, self._inputs[name][0]) for name in names[:NAMED_RECORDS]]
         subject = f"The pipeline to {self._sink}" if self._sinks else "By --output-ids, the pipeline"
         return Damage(
-            f"{subject} {verb} {count(len(names), 'record')} of {self._source}{how}{where}", words,
-            self._end, (*(() if record is None else record.send.events), *others),
-            records=[name if one is None else reference(one.send, one.place) for name, one in firsts])
+            f"{subject} {verb} {count(len(names), 'record')} of {self._source}{how}{where}",
+            words,
+            self._end,
+            (*(() if record is None else record.send.events), *others),
+            records=[name if one is None else reference(one.send, one.place) for name, one in firsts],
+        )
 
     def _repeated(self) -> Iterator[Finding]:
         by_topic: dict[str, list[str]] = {}
@@ -165,18 +181,24 @@ class Pipeline:
                 continue
             sink = copies[0].send.sent.key
             lane = (record.send.sent.key, key, sink)
-            later = [one for one in copies if one.send.sent.key == sink
-                     and (lane not in last or one.offset > last[lane].offset)]
+            later = [
+                one
+                for one in copies
+                if one.send.sent.key == sink and (lane not in last or one.offset > last[lane].offset)
+            ]
             if later:
                 last[lane] = later[0]
             else:
                 late.setdefault(topic_of(copies[0]), []).append((name, copies[0], last[lane]))
         for topic, found in late.items():
             _, early, passed = found[0]
-            words = (f"Its output is at offset {early.offset} of {early.send.sent.key}, and that of an earlier record "
-                     f"with the same key at offset {passed.offset}. {blame.reordered(self._reader, early, passed)}")
-            damage = self._damage("reordered", "", [name for name, *_ in found], words, *early.send.events,
-                                  *passed.send.events)
+            words = (
+                f"Its output is at offset {early.offset} of {early.send.sent.key}, and that of an earlier record "
+                f"with the same key at offset {passed.offset}. {blame.reordered(self._reader, early, passed)}"
+            )
+            damage = self._damage(
+                "reordered", "", [name for name, *_ in found], words, *early.send.events, *passed.send.events
+            )
             yield Finding(KEY_ORDER, damage, [*self._sources, topic])
 
     # --- skips --------------------------------------------------------------------------------------------------------
@@ -184,17 +206,24 @@ class Pipeline:
     def _skipped(self) -> Damage | None:
         """Return the inputs that were passed without an output. Inputs that were not reached are a gap."""
         missing = [name for name in self._inputs if name not in self._outputs]
-        if (why := incomplete_output(self._reader, self._sinks) or (missing and self._mismatch(missing))):
+        if why := incomplete_output(self._reader, self._sinks) or (missing and self._mismatch(missing)):
             self.gaps.append(why)
             return None
         passed = self._passed(missing) if self._sources else self._dropped(missing)
         if len(passed) < len(missing) and not self._progress.stalls:
             facts = self._reader.facts
-            advice = ("it was quiet, and no offset commit showed its progress; give it a --duration instead of "
-                      "--until-caught-up") if facts.must_catch_up and self._progress.unseen else (
-                "let it run until it is done")
-            self.gaps.append(f"the pipeline had not processed {count(len(missing) - len(passed), 'record')} of "
-                             f"{self._source} when the application ended; {advice}")
+            advice = (
+                (
+                    "it was quiet, and no offset commit showed its progress; give it a --duration instead of "
+                    "--until-caught-up"
+                )
+                if facts.must_catch_up and self._progress.unseen
+                else ("let it run until it is done")
+            )
+            self.gaps.append(
+                f"the pipeline had not processed {count(len(missing) - len(passed), 'record')} of "
+                f"{self._source} when the application ended; {advice}"
+            )
         if len(passed) <= self._unmatched:
             return None
         words, events = blame.skipped(self._reader, {name: self._inputs[name][0] for name in passed}, self._sinks)
@@ -206,14 +235,21 @@ class Pipeline:
         reads = [read for each in reader.of_topics(self._sources) for read in each.reads]
         if self._sources and not self._outputs and not any(read.offsets for read in reads):
             return f"the application read no record of {self._source}" + (
-                ", because it began at the end; set auto.offset.reset=earliest" if reads else
-                "; check the topics of --pipeline")
+                ", because it began at the end; set auto.offset.reset=earliest"
+                if reads
+                else "; check the topics of --pipeline"
+            )
         for topic in others:
-            ids = {reader.contents[one.send].ids[one.place] for one in stored_in(reader, [topic])
-                   if reader.contents[one.send].ids}
+            ids = {
+                reader.contents[one.send].ids[one.place]
+                for one in stored_in(reader, [topic])
+                if reader.contents[one.send].ids
+            }
             if self._sinks and self._outputs and ids.isdisjoint(self._outputs) and ids.issuperset(missing):
-                return (f"{count(len(missing), 'record')} of {self._source} went to {topic}; if that is an output, use "
-                        f"--pipeline {','.join(self._sources)}:{','.join([*self._sinks, topic])}")
+                return (
+                    f"{count(len(missing), 'record')} of {self._source} went to {topic}; if that is an output, use "
+                    f"--pipeline {','.join(self._sources)}:{','.join([*self._sinks, topic])}"
+                )
         exists = any(topic in reader.created for topic in self._sinks)
         if self._sinks and not reader.of_topics(self._sinks) and (others or not (exists or reader.stops)):
             wrote = f", but it wrote to {', '.join(others)}" if others else ""
@@ -229,8 +265,11 @@ class Pipeline:
         for partition in self._reader.of_topics(self._sources):
             if partition.commits:
                 reached[partition.key] = min(commits[-1].offset for commits in partition.commits.values())
-        return [name for name in missing
-                if (first := self._inputs[name][0]) is not None and first.offset < reached[first.send.sent.key]]
+        return [
+            name
+            for name in missing
+            if (first := self._inputs[name][0]) is not None and first.offset < reached[first.send.sent.key]
+        ]
 
     def _dropped(self, missing: list[str]) -> list[str]:
         """Return the rows of an outbox that its relay is not going to send."""

@@ -27,10 +27,22 @@ _CLUSTER_TIMEOUTS = {"kraft": "broker.session.timeout.ms", "zk": "zookeeper.sess
 #: A group that has moved on within this time, or within twice its usual time, is still working.
 _WORKING_US = 1_000_000
 #: A write that fails with one of these errors is not meant to be repeated.
-_FINAL_ERRORS = frozenset({
-    "MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE", "INVALID_RECORD", "INVALID_TIMESTAMP", "INVALID_TOPIC_EXCEPTION",
-    "CORRUPT_MESSAGE", "INVALID_REQUIRED_ACKS", "UNSUPPORTED_COMPRESSION_TYPE", "TOPIC_AUTHORIZATION_FAILED",
-    "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", "PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH"})
+_FINAL_ERRORS = frozenset(
+    {
+        "MESSAGE_TOO_LARGE",
+        "RECORD_LIST_TOO_LARGE",
+        "INVALID_RECORD",
+        "INVALID_TIMESTAMP",
+        "INVALID_TOPIC_EXCEPTION",
+        "CORRUPT_MESSAGE",
+        "INVALID_REQUIRED_ACKS",
+        "UNSUPPORTED_COMPRESSION_TYPE",
+        "TOPIC_AUTHORIZATION_FAILED",
+        "TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
+        "PRODUCER_FENCED",
+        "INVALID_PRODUCER_EPOCH",
+    }
+)
 
 
 @dataclass(slots=True)
@@ -64,8 +76,11 @@ class Progress:
             self.standings.append(standing := standing_of(self.reader, group, self.now_us, self.healed_us))
             if standing.left:
                 self._check_group(standing)
-            self.gaps += [f"group {group.name} committed an offset beyond the end of {key}, so its offsets do not show "
-                          "its progress" for key in standing.beyond_end]
+            self.gaps += [
+                f"group {group.name} committed an offset beyond the end of {key}, so its offsets do not show "
+                "its progress"
+                for key in standing.beyond_end
+            ]
         for instance in range(len(self.reader.facts.hosts)):
             self._check_producers(instance)
 
@@ -73,14 +88,23 @@ class Progress:
     def unread(self) -> list[str]:
         """The topics that the setup has filled, if the application has not begun to read any topic."""
         partitions = self.reader.finish()
-        return [] if self.standings or any(each.reads for each in partitions) else list(dict.fromkeys(
-            each.topic for each in partitions if each.sends and all(send.owner is None for send in each.sends)))
+        return (
+            []
+            if self.standings or any(each.reads for each in partitions)
+            else list(
+                dict.fromkeys(
+                    each.topic for each in partitions if each.sends and all(send.owner is None for send in each.sends)
+                )
+            )
+        )
 
     def _waited(self, since_us: int) -> str:
         after = f", although all faults had ended at {seconds(self.healed_us)}" if self.healed_us else ""
         origin = "--recover-within" if self.reader.facts.recover_within_us else "from the clients' timeouts"
-        return (f"for {rough_duration(self.now_us - since_us)}{after} (the limit is {rough_duration(self.limit_us)}, "
-                f"{origin})")
+        return (
+            f"for {rough_duration(self.now_us - since_us)}{after} (the limit is {rough_duration(self.limit_us)}, "
+            f"{origin})"
+        )
 
     # --- consumers ----------------------------------------------------------------------------------------------------
 
@@ -89,8 +113,11 @@ class Progress:
         left = f"group {group.name} had {count(standing.left, 'record')} left"
         has_quit = standing.left_us is not None
         has_gone_on = self._has_gone_on(standing) or (standing.left_us or self.now_us) < self.began_us
-        is_unseen = not group.has_tried_to_commit and standing.is_delivered and not (
-            standing.is_looping or self._lacks_output(standing))
+        is_unseen = (
+            not group.has_tried_to_commit
+            and standing.is_delivered
+            and not (standing.is_looping or self._lacks_output(standing))
+        )
         since_us = self._stalled_since_us(standing)
         is_late = self.now_us - since_us >= self.limit_us
         must_go_on = facts.was_stopped or facts.must_catch_up or facts.is_service
@@ -106,27 +133,35 @@ class Progress:
             self.notes.append(f"{left}, and was still working when the application was stopped")
         else:
             idle = "" if has_gone_on else ", and had made no progress since the last fault"
-            self.gaps.append(f"{left} when the run ended{idle}; use --until-caught-up, which waits for progress for "
-                             f"{rough_duration(self.limit_us)} (--recover-within)")
+            self.gaps.append(
+                f"{left} when the run ended{idle}; use --until-caught-up, which waits for progress for "
+                f"{rough_duration(self.limit_us)} (--recover-within)"
+            )
 
     def _lacks_output(self, standing: Standing) -> bool:
         """Whether a pipeline has fewer outputs than inputs. That shows unfinished work where no commit does."""
         reader, topics = self.reader, {each.topic for each in standing.partitions}
         return reader.facts.expect == "each" and any(
             sinks and topics.intersection(sources) and reader.count_in(sinks) < reader.count_in(sources)
-            for sources, sinks in reader.facts.topics)
+            for sources, sinks in reader.facts.topics
+        )
 
     def _has_gone_on(self, standing: Standing) -> bool:
         """Whether it has made progress since the last fault began."""
         return not self.began_us or any(
-            time_us > self.began_us for time_us in (*(one.time_us for one in standing.advances),
-                                                    *self._writes_us(standing)))
+            time_us > self.began_us
+            for time_us in (*(one.time_us for one in standing.advances), *self._writes_us(standing))
+        )
 
     def _writes_us(self, standing: Standing) -> list[int]:
         """Return when the writes of a group that never commits were acknowledged. They show that it goes on."""
         instances = () if standing.group.has_tried_to_commit or standing.is_looping else standing.group.instances
-        return [send.answer.time_us for instance in instances for send in self._sends_of(instance)
-                if send.answer is not None and send.is_acknowledged]
+        return [
+            send.answer.time_us
+            for instance in instances
+            for send in self._sends_of(instance)
+            if send.answer is not None and send.is_acknowledged
+        ]
 
     def _stalled_since_us(self, standing: Standing) -> int:
         """A step counts only if it passes old records, so that new ones cannot hide a partition that is stuck."""
@@ -146,11 +181,20 @@ class Progress:
         assert standing.oldest is not None
         (partition, record), membership = standing.oldest, standing.group.membership
         assert partition.log is not None
-        self.stalls.append((CONSUMER_PROGRESS, Damage(
-            f"Group {standing.group.name} {what}. It has {count(standing.left, 'record')} left, the first at offset "
-            f"{record.offset} of {partition.key}", self._blame(standing), partition.log.event,
-            [*record.send.events, *(event.index for event in membership[-3:])], standing.group.name,
-            records=[reference(record.send, record.place)])))
+        self.stalls.append(
+            (
+                CONSUMER_PROGRESS,
+                Damage(
+                    f"Group {standing.group.name} {what}. It has {count(standing.left, 'record')} left, the first at offset "
+                    f"{record.offset} of {partition.key}",
+                    self._blame(standing),
+                    partition.log.event,
+                    [*record.send.events, *(event.index for event in membership[-3:])],
+                    standing.group.name,
+                    records=[reference(record.send, record.place)],
+                ),
+            )
+        )
 
     def _blame(self, standing: Standing) -> str:
         since_us = self._stalled_since_us(standing)
@@ -159,7 +203,8 @@ class Progress:
         if len(assigned) > len({one.value["connection"] for one in assigned}) + 1:
             return Party.APPLICATION.blamed(
                 f"its consumers rebalanced {count(len(assigned), 'time')}, and committed nothing new",
-                "If the records of one poll take longer than max.poll.interval.ms, poll fewer or raise it")
+                "If the records of one poll take longer than max.poll.interval.ms, poll fewer or raise it",
+            )
         if len(assigned) > 2 * len(standing.group.instances):
             return Party.APPLICATION.blamed(f"{len(assigned)} new consumers joined, and none got past that record")
         if standing.is_looping:
@@ -177,13 +222,18 @@ class Progress:
     def _sends_of(self, instance: int) -> list[Send]:
         """Return the sends of the instance's latest process, in their order."""
         life = len([stop for stop in self.reader.stops.get(instance, ()) if stop.time_us <= self.now_us])
-        sends = (send for each in self.reader.partitions.values() for send in each.sends
-                 if send.owner == instance and send.life == life and not each.is_deleted)
+        sends = (
+            send
+            for each in self.reader.partitions.values()
+            for send in each.sends
+            if send.owner == instance and send.life == life and not each.is_deleted
+        )
         return sorted(sends, key=lambda send: send.number)
 
     def _check_producers(self, instance: int) -> None:
-        sends = [send for send in self._sends_of(instance)
-                 if send.answer is None or send.answer.error not in _FINAL_ERRORS]
+        sends = [
+            send for send in self._sends_of(instance) if send.answer is None or send.answer.error not in _FINAL_ERRORS
+        ]
         by_topic: dict[str, list[Send]] = {}
         for send in sends:
             by_topic.setdefault(str(send.sent.key).rpartition("-")[0], []).append(send)
@@ -192,8 +242,11 @@ class Progress:
             since_us = max(self.healed_us, failed[0].sent.time_us) if failed else self.now_us
             if failed and failed[-1].sent.time_us - since_us >= self.limit_us:
                 error = next((send.answer.error for send in reversed(failed) if send.answer), "no response")
-                self._hang(failed[-1], f"kept writing to {topic} without success {self._waited(since_us)}",
-                           f"the cluster had recovered, but the last attempt got {error}")
+                self._hang(
+                    failed[-1],
+                    f"kept writing to {topic} without success {self._waited(since_us)}",
+                    f"the cluster had recovered, but the last attempt got {error}",
+                )
                 return
         groups = [one for one in self.standings if instance in one.group.instances]
         unfinished = next(iter(_unacknowledged_tail(sends)), self.reader.open_transactions.get(instance))
@@ -207,18 +260,33 @@ class Progress:
         attempts = sum(one.sent.time_us > self.healed_us for one in sends if one.number >= send.number)
         has_succeeded = any(one.promise is not None and one.promise.time_us > self.healed_us for one in sends)
         if self.now_us - since_us >= self.limit_us:
-            self._hang(send, f"{what} at {seconds(send.sent.time_us)}, and wrote nothing {self._waited(since_us)}",
-                       "it hangs, or has given up")
+            self._hang(
+                send,
+                f"{what} at {seconds(send.sent.time_us)}, and wrote nothing {self._waited(since_us)}",
+                "it hangs, or has given up",
+            )
         elif not has_succeeded and (facts.was_stopped or not self.has_ended or attempts > 1):
             self.is_writing = True
-            self.gaps.append(f"the {send.producer} {what}, and had not succeeded again when the run ended; use "
-                             f"--until-caught-up, which waits for {rough_duration(self.limit_us)} (--recover-within)")
+            self.gaps.append(
+                f"the {send.producer} {what}, and had not succeeded again when the run ended; use "
+                f"--until-caught-up, which waits for {rough_duration(self.limit_us)} (--recover-within)"
+            )
 
     def _hang(self, send: Send, what: str, evidence: str) -> None:
         last: Event = send.answer or send.sent
-        self.stalls.append((PRODUCER_PROGRESS, Damage(
-            f"The {send.producer} {what}", f"The application or its client library is at fault: {evidence}", last,
-            send.events, send.sent.key, records=[reference(send, 0)])))
+        self.stalls.append(
+            (
+                PRODUCER_PROGRESS,
+                Damage(
+                    f"The {send.producer} {what}",
+                    f"The application or its client library is at fault: {evidence}",
+                    last,
+                    send.events,
+                    send.sent.key,
+                    records=[reference(send, 0)],
+                ),
+            )
+        )
 
 
 def end_of(window: Window, reader: ApplicationReader) -> int:

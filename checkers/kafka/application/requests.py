@@ -54,9 +54,18 @@ class ApplicationReader(Reader):
     timeouts_ms: the longest of each kind that the clients sent. commit_attempts: their invocations.
     """
 
-    CONSUMES = frozenset({
-        *APPLICATION_OPERATIONS, "app-records", "app-log", "create-topic", "delete-topic", "leader-start",
-        "node-stopped", "offset-commit-accepted"})
+    CONSUMES = frozenset(
+        {
+            *APPLICATION_OPERATIONS,
+            "app-records",
+            "app-log",
+            "create-topic",
+            "delete-topic",
+            "leader-start",
+            "node-stopped",
+            "offset-commit-accepted",
+        }
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -80,18 +89,23 @@ class ApplicationReader(Reader):
         """Whether the application made this request, and not its setup, its verification or Fencepost."""
         facts = self.facts
         return facts.first_event <= request.index < facts.last_event and (
-            facts.own_client is None or request.value["client_id"] != facts.own_client)
+            facts.own_client is None or request.value["client_id"] != facts.own_client
+        )
 
     def of_topics(self, topics: list[str]) -> list[Partition]:
         """Return the partitions of these topics. A deleted topic counts unless it was created and used again."""
         used = {each.topic for each in self.partitions.values() if each.sends}
-        return [each for each in (*self._deleted, *self.partitions.values())
-                if each.topic in topics and each.sends and not (each.is_deleted and each.topic in used)]
+        return [
+            each
+            for each in (*self._deleted, *self.partitions.values())
+            if each.topic in topics and each.sends and not (each.is_deleted and each.topic in used)
+        ]
 
     def count_in(self, topics: list[str]) -> int:
         """Return the number of committed records in these topics."""
-        return sum(len(batch.records) for each in self.of_topics(topics) if each.log is not None
-                   for batch in each.log.batches)
+        return sum(
+            len(batch.records) for each in self.of_topics(topics) if each.log is not None for batch in each.log.batches
+        )
 
     def finish(self) -> list[Partition]:
         return [*self._deleted, *self.partitions.values()]
@@ -177,11 +191,20 @@ class ApplicationReader(Reader):
         is_transactional = value["transactional_id"] is not None
         # Two producers can have one client id, but not one connection. After an abort, any order is right.
         send = self._sends[value["batch"]] = Send(
-            event, (), event.index, value["acks"], f"producer {value['client_id']!r:.60} of instance {instance}",
-            value["batch"], None if is_transactional else value["connection"], instance if self.is_own(event) else None,
+            event,
+            (),
+            event.index,
+            value["acks"],
+            f"producer {value['client_id']!r:.60} of instance {instance}",
+            value["batch"],
+            None if is_transactional else value["connection"],
+            instance if self.is_own(event) else None,
             len(self.stops.get(instance, ())) if self.is_own(event) else 0,
-            sequenced=value["producer"] and Sequenced(*value["producer"]), is_idempotent=value["producer"] is not None,
-            is_transactional=is_transactional, doubt=NEVER)
+            sequenced=value["producer"] and Sequenced(*value["producer"]),
+            is_idempotent=value["producer"] is not None,
+            is_transactional=is_transactional,
+            doubt=NEVER,
+        )
         self._partition(event.key).sends.append(send)
 
     def _on_answer(self, event: Event) -> None:
@@ -250,14 +273,27 @@ class ApplicationReader(Reader):
             if state == "committed" and (send := self._sends.get(name)) is not None:
                 send.records = send.records or [""] * send.sent.value["count"]
                 batches.append(Batch(offset, send.records, send))
-        partition.log = Log(batches, event, "The log", event.index, value["start_offset"], is_whole=True,
-                            compacted_below=value["end_offset"] if value["is_compacted"] else 0)
+        partition.log = Log(
+            batches,
+            event,
+            "The log",
+            event.index,
+            value["start_offset"],
+            is_whole=True,
+            compacted_below=value["end_offset"] if value["is_compacted"] else 0,
+        )
         partition.finals = [partition.log]
 
     def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, Event | None]:
         end_offset = NEVER if send.offset is None else send.offset + len(send.records)
-        leader = next((one for one in partition.leaders
-                       if one.index > send.sent.index and LeaderStarted(one).end_offset < end_offset), None)
+        leader = next(
+            (
+                one
+                for one in partition.leaders
+                if one.index > send.sent.index and LeaderStarted(one).end_offset < end_offset
+            ),
+            None,
+        )
         setting = setting_that_permits_loss(self.header, send.acks) if leader or send.acks != ACKS_ALL else None
         if leader is not None and send.acks == ACKS_ALL and len(leader.value["replicas"]) == 1:
             setting = "replication.factor=1"

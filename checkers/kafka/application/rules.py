@@ -2,23 +2,30 @@
 
 from fencepost.checkers.core.rule import Rule
 
-LOST = Rule("NoLostWrite", "A record that was acknowledged, or sent with `acks=0`, stays in the log.", "manual",
-            assumes=())
+LOST = Rule(
+    "NoLostWrite", "A record that was acknowledged, or sent with `acks=0`, stays in the log.", "manual", assumes=()
+)
 TWICE = Rule("NoDuplicateWrite", "A retry writes no record twice.", "KIP-98", assumes=())
 ORDER = Rule("NoReorderedWrite", "A retry does not change the order of a producer's records.", "KIP-98", assumes=())
 SKIPPED = Rule("NoSkippedInput", "A pipeline passes no input without an output.", "manual", assumes=())
 REPEATED = Rule("NoRepeatedInput", "A pipeline has at most one output for each input.", "KIP-447", assumes=())
 KEY_ORDER = Rule("NoReorderedOutput", "A pipeline keeps the order of the records of each key.", "manual", assumes=())
 SAME_OUTPUT = Rule(
-    "SameOutput", "With `--expect baseline` or `final`, the output has the values of a run without faults.", "manual",
-    assumes=())
+    "SameOutput",
+    "With `--expect baseline` or `final`, the output has the values of a run without faults.",
+    "manual",
+    assumes=(),
+)
 CONSUMER_PROGRESS = Rule(
-    "ConsumerProgress", "After the faults, each group goes on until it has reached the end of its partitions.",
-    "manual", assumes=())
+    "ConsumerProgress",
+    "After the faults, each group goes on until it has reached the end of its partitions.",
+    "manual",
+    assumes=(),
+)
 PRODUCER_PROGRESS = Rule(
-    "ProducerProgress", "After the faults, a producer with an unfinished write succeeds again.", "manual", assumes=())
+    "ProducerProgress", "After the faults, a producer with an unfinished write succeeds again.", "manual", assumes=()
+)
 VERIFIED = Rule("VerifySucceeds", "The command of `--verify` succeeds.", "manual", assumes=())
 
 #: The values of `--allow`, and the rules that each turns into a note.
-ALLOWANCES = {
-    "losses": (LOST,), "duplicates": (TWICE, REPEATED), "reordering": (ORDER, KEY_ORDER), "skips": (SKIPPED,)}
+ALLOWANCES = {"losses": (LOST,), "duplicates": (TWICE, REPEATED), "reordering": (ORDER, KEY_ORDER), "skips": (SKIPPED,)}

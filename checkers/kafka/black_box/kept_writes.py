@@ -83,11 +83,13 @@ class KeptWrites(BaseChecker):
         elif event.f == "txn" and event.type != FAIL:
             for partition, offset in event.value.get("offsets", {}).items():
                 self._writes.setdefault(("offset", event.value["group"], partition), []).append(
-                    _Write(offset, invocation, event if event.type == OK else None))
+                    _Write(offset, invocation, event if event.type == OK else None)
+                )
         elif event.f == "poll" and event.type == OK:
             for partition, records in event.value["records"].items():
                 self._writes.setdefault(("offset", event.value["group"], partition), []).append(
-                    _Write(records[-1][0] + 1, invocation, None))
+                    _Write(records[-1][0] + 1, invocation, None)
+                )
         elif event.f in _READS and event.type == OK:
             if event.f == "describe-config":
                 self._described[event.key or ""] = frozenset(event.value["entries"])
@@ -102,14 +104,21 @@ class KeptWrites(BaseChecker):
         for invocation in self._open.values():
             if invocation.f in _WRITES:
                 self._note(invocation, None)
-        deleted = {place[1] for place, writes in self._writes.items()
-                   if place[0] == "topic" and any(write.value == _ABSENT for write in writes)}
+        deleted = {
+            place[1]
+            for place, writes in self._writes.items()
+            if place[0] == "topic" and any(write.value == _ABSENT for write in writes)
+        }
         for place, (value, reading, read) in self._read.items():
             if _topic_of(place) not in deleted or place[0] == "topic":
                 self._check_read(place, value, reading, read)
         unread = [
-            place for place, writes in self._writes.items() if _topic_of(place) not in deleted
-            and any(write.answer is not None for write in writes) and self._is_unread(place)]
+            place
+            for place, writes in self._writes.items()
+            if _topic_of(place) not in deleted
+            and any(write.answer is not None for write in writes)
+            and self._is_unread(place)
+        ]
         if unread:
             more = f" and {len(unread) - 1} more" if len(unread) > 1 else ""
             self.gap(f"a write was not read back at the end: {_describe(unread[0])}{more}")
@@ -128,8 +137,14 @@ class KeptWrites(BaseChecker):
             return
         if not settled:
             if place[0] == "offset" and value != _NO_OFFSET:
-                self.report(READABLE, f"At {seconds(read.time_us)} a read returned {value} for {_describe(place)}. No "
-                            "client has committed that offset.", read, (reading.index,), key=read.key)
+                self.report(
+                    READABLE,
+                    f"At {seconds(read.time_us)} a read returned {value} for {_describe(place)}. No "
+                    "client has committed that offset.",
+                    read,
+                    (reading.index,),
+                    key=read.key,
+                )
             return
         last = max(settled, key=lambda write: write.invocation.index)
         assert last.answer is not None
@@ -138,7 +153,8 @@ class KeptWrites(BaseChecker):
             done, change = ("created", "deleted") if last.value == _PRESENT else ("deleted", "created")
         message = (
             f"At {seconds(read.time_us)} a read showed that {_describe(place)} is {value}. But it was {done}, with an "
-            f"acknowledgement at {seconds(last.answer.time_us)}, and no client is known to have {change} it since.")
+            f"acknowledgement at {seconds(last.answer.time_us)}, and no client is known to have {change} it since."
+        )
         rule = READABLE if place[0] == "offset" else ACKNOWLEDGED
         self.report(rule, message, read, (last.invocation.index, last.answer.index, reading.index), key=read.key)
 
@@ -166,8 +182,11 @@ def _values_read(read: Event, written: Iterable[Place]) -> Iterator[tuple[Place,
     elif read.f == "describe-config":
         yield from ((("setting", key, name), str(setting)) for name, setting in value["entries"].items())
     else:
-        yield from ((place, _PRESENT if place[1] in value["topics"] else _ABSENT)
-                    for place in list(written) if place[0] == "topic")
+        yield from (
+            (place, _PRESENT if place[1] in value["topics"] else _ABSENT)
+            for place in list(written)
+            if place[0] == "topic"
+        )
 
 
 def _topic_of(place: Place) -> str:

@@ -19,8 +19,8 @@ from fencepost.histories.event import Event
 FORWARD = Rule(
     "MetadataGoesForward",
     "Until it restarts, a broker never reports an older leader epoch of a partition than it reported before.",
-    "KIP-320")
-
+    "KIP-320",
+)
 
 
 class ReportedLeaders(BaseChecker):
@@ -42,9 +42,13 @@ class ReportedLeaders(BaseChecker):
         first = self._named.setdefault((event.key, event.value.get("topic_id") or "", epoch), event)
         if first.node != event.node:
             self.report(
-                ONE_LEADER, f"At {seconds(event.time_us)} broker {event.value['told_by']} reported {event.node} as the "
+                ONE_LEADER,
+                f"At {seconds(event.time_us)} broker {event.value['told_by']} reported {event.node} as the "
                 f"leader of {event.key} in epoch {epoch}. At {seconds(first.time_us)} broker {first.value['told_by']} "
-                f"had reported {first.node}. An epoch must have only one leader.", event, (first.index,))
+                f"had reported {first.node}. An epoch must have only one leader.",
+                event,
+                (first.index,),
+            )
 
 
 class ReportedEpochs(BaseChecker):
@@ -73,7 +77,11 @@ class ReportedEpochs(BaseChecker):
             reports[about] = event
             return
         self.report(
-            FORWARD, f"At {seconds(event.time_us)} broker {event.value['told_by']} reported {event.node} as the leader "
+            FORWARD,
+            f"At {seconds(event.time_us)} broker {event.value['told_by']} reported {event.node} as the leader "
             f"of {event.key} in epoch {epoch}. At {seconds(newest.time_us)} it had reported {newest.node} in epoch "
-            f"{before}. It has gone back to stale metadata, and sends clients to a former leader.", event,
-            (newest.index,), event.value["told_by"])
+            f"{before}. It has gone back to stale metadata, and sends clients to a former leader.",
+            event,
+            (newest.index,),
+            event.value["told_by"],
+        )

@@ -52,20 +52,33 @@ class DescribedOwners(BaseChecker):
 
     def _check(self, partition: str, member: str, description: Event) -> None:
         """Look for a member that got the partition before `member`, to which the coordinator has assigned it."""
-        callbacks = [callback for callback in self._owners.get((description.key, partition), {}).values()
-                     if callback.index < self._begun.get(description.process, 0)]
+        callbacks = [
+            callback
+            for callback in self._owners.get((description.key, partition), {}).values()
+            if callback.index < self._begun.get(description.process, 0)
+        ]
         heir = next((callback for callback in reversed(callbacks) if callback.value["member"] == member), None)
         others = description.value["members"].keys() - {member, *description.value["static"]}
         for first in callbacks:
-            if heir is None or first.index > heir.index or first.value["member"] not in others or (
-                    (partition, heir.index) in self._reported):
+            if (
+                heir is None
+                or first.index > heir.index
+                or first.value["member"] not in others
+                or ((partition, heir.index) in self._reported)
+            ):
                 continue
             self._reported.add((partition, heir.index))
             self.report(
-                DOUBLE_OWNER, f"{partition} has two owners in group {description.key}. Consumer "
+                DOUBLE_OWNER,
+                f"{partition} has two owners in group {description.key}. Consumer "
                 f"{first.value['consumer']} got it at {seconds(first.time_us)}, and consumer {heir.value['consumer']} "
                 f"at {seconds(heir.time_us)}. At {seconds(description.time_us)} both were members, and neither had "
-                "revoked or lost it", description, (first.index, heir.index), heir.node, partition)
+                "revoked or lost it",
+                description,
+                (first.index, heir.index),
+                heir.node,
+                partition,
+            )
 
     def finish(self) -> Result:
         return super().finish() if self._is_described else self.not_applicable()

@@ -14,17 +14,33 @@ from fencepost.histories.event import INVOKE, OK, Event
 
 LOGIN_REFUSED = "SASL_AUTHENTICATION_FAILED"
 #: Errors that follow from the settings of the cluster or client, even if the cluster is healthy.
-_BY_SETTINGS = frozenset({
-    "POLICY_VIOLATION", "UNSUPPORTED_VERSION", "UNSUPPORTED_COMPRESSION_TYPE", "MESSAGE_TOO_LARGE", "INVALID_RECORD",
-    "RECORD_LIST_TOO_LARGE", "INVALID_SESSION_TIMEOUT", "SECURITY_DISABLED", "TOPIC_DELETION_DISABLED",
-    "INVALID_TRANSACTION_TIMEOUT", "UNSUPPORTED_ASSIGNOR"})
+_BY_SETTINGS = frozenset(
+    {
+        "POLICY_VIOLATION",
+        "UNSUPPORTED_VERSION",
+        "UNSUPPORTED_COMPRESSION_TYPE",
+        "MESSAGE_TOO_LARGE",
+        "INVALID_RECORD",
+        "RECORD_LIST_TOO_LARGE",
+        "INVALID_SESSION_TIMEOUT",
+        "SECURITY_DISABLED",
+        "TOPIC_DELETION_DISABLED",
+        "INVALID_TRANSACTION_TIMEOUT",
+        "UNSUPPORTED_ASSIGNOR",
+    }
+)
 #: An operation that a run needs -> the ACL operations that permit it (Kafka's manual, "Operations and Resources on
 #: Protocols").
 _RIGHTS = {
-    "create-topic": "Create on the topic", "produce": "Write on the topic", "final-read": "Read on the topic",
-    "describe-config": "DescribeConfigs on the topic", "final-offsets": "Describe on the group and its topics",
-    "init-transactions": "Write on the transactional id", "txn": "Write on the topics, or Read on the group",
-    **dict.fromkeys(("subscribe", "poll", "commit-offsets"), "Read on the group and its topics")}
+    "create-topic": "Create on the topic",
+    "produce": "Write on the topic",
+    "final-read": "Read on the topic",
+    "describe-config": "DescribeConfigs on the topic",
+    "final-offsets": "Describe on the group and its topics",
+    "init-transactions": "Write on the transactional id",
+    "txn": "Write on the topics, or Read on the group",
+    **dict.fromkeys(("subscribe", "poll", "commit-offsets"), "Read on the group and its topics"),
+}
 
 
 def is_denied(error: str | None) -> bool:
@@ -65,7 +81,10 @@ class Refusals(BaseChecker):
             if error is not None:
                 first.setdefault((f, error), key)
         for (f, error), key in first.items():
-            why = "the login was refused" if error == LOGIN_REFUSED else (
-                f"the user lacks the right {_RIGHTS[f]}" if is_denied(error) else "the settings do not allow it")
+            why = (
+                "the login was refused"
+                if error == LOGIN_REFUSED
+                else (f"the user lacks the right {_RIGHTS[f]}" if is_denied(error) else "the settings do not allow it")
+            )
             self.gap(f"{f} of {key} was refused with {error}: {why}")
         return super().finish()

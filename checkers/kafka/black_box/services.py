@@ -50,12 +50,17 @@ class Services(BaseChecker):
     def finish(self) -> Result:
         for (f, key), last in sorted(self._refused.items()):
             assert self._heal is not None
-            if last is None or is_refusal(last.error) or (
-                    last.time_us < self._heal.time_us + self._heal.value["quiet_us"]):
+            if (
+                last is None
+                or is_refusal(last.error)
+                or (last.time_us < self._heal.time_us + self._heal.value["quiet_us"])
+            ):
                 continue
             service = SERVICES[f]
-            words = (f"No {service.words} {key or last.key} succeeded from {seconds(self._heal.time_us)}, when all "
-                     f"faults had ended, to {seconds(last.time_us)}. The last attempt ended with {last.error}")
+            words = (
+                f"No {service.words} {key or last.key} succeeded from {seconds(self._heal.time_us)}, when all "
+                f"faults had ended, to {seconds(last.time_us)}. The last attempt ended with {last.error}"
+            )
             if any(self._lacking.values()) or not is_recovery_checked(self.header):
                 self.gap(words)
             else:

@@ -24,5 +24,8 @@ class StaleRequests(BaseChecker):
         if event.error is None:
             epochs = ", ".join(f"{name.replace('_', ' ')} {epoch}" for name, epoch in (event.epochs or {}).items())
             self.report(
-                EPOCH_FENCING, f"At {seconds(event.time_us)} node {event.node} accepted {event.value['request']} with "
-                f"{epochs}. It must refuse this stale request.", event)
+                EPOCH_FENCING,
+                f"At {seconds(event.time_us)} node {event.node} accepted {event.value['request']} with "
+                f"{epochs}. It must refuse this stale request.",
+                event,
+            )

@@ -24,8 +24,11 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import INFO, INVOKE, OK, Event
 
 DENIAL = Rule(
-    "DenialEnforced", "Once every broker has applied a DENY ACL, no request that it forbids succeeds.",
-    "KIP-801", modes=WITH_QUORUM)
+    "DenialEnforced",
+    "Once every broker has applied a DENY ACL, no request that it forbids succeeds.",
+    "KIP-801",
+    modes=WITH_QUORUM,
+)
 
 
 #: principal, operation, resource type, resource name
@@ -38,10 +41,18 @@ class DenialEnforced(BaseChecker):
     name = "access"
     rules = (DENIAL,)
     needs = frozenset({"metadata-applied"})
-    consumes = frozenset({
-        "metadata-applied", "create-acl", "delete-acl", "produce", "poll", "commit-offsets", "fetch-offsets",
-        "describe-config",
-    })
+    consumes = frozenset(
+        {
+            "metadata-applied",
+            "create-acl",
+            "delete-acl",
+            "produce",
+            "poll",
+            "commit-offsets",
+            "fetch-offsets",
+            "describe-config",
+        }
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -125,14 +136,20 @@ class DenialEnforced(BaseChecker):
                         f"The {event.f} request of {principal} succeeded at {seconds(event.time_us)}, but it should "
                         f"have been refused. It needs {operation} on {resource_type}:{name}, and an ACL denies "
                         f"{denial[1]} to {denial[0]} (event {index}). Every broker had applied that ACL before the "
-                        "request started", event,
-                        (index, invocation.index), key=f"{resource_type}:{name}")
+                        "request started",
+                        event,
+                        (index, invocation.index),
+                        key=f"{resource_type}:{name}",
+                    )
 
 
 def _denies(denial: Denial, principal: str, operation: str, resource_type: str, name: str) -> bool:
     return (
-        denial[0] in (principal, "User:*") and denial[1] in (operation, "ALL") and denial[2] == resource_type
-        and denial[3] in (name, "*"))
+        denial[0] in (principal, "User:*")
+        and denial[1] in (operation, "ALL")
+        and denial[2] == resource_type
+        and denial[3] in (name, "*")
+    )
 
 
 def needed_permissions(invocation: Event, completion: Event) -> Iterator[tuple[str, str, str]]:

@@ -20,9 +20,8 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 
 CONSISTENT = Rule(
-    "ConsistentRead", "A record that a consumer has read stays at its offset.",
-    "TLA+", assumes=INTACT_RECORDS)
-
+    "ConsistentRead", "A record that a consumer has read stays at its offset.", "TLA+", assumes=INTACT_RECORDS
+)
 
 
 class ConsistentRead(BaseChecker):
@@ -60,12 +59,19 @@ class ConsistentRead(BaseChecker):
                     self._note(partition, entry, event)
                     continue
             places = [
-                (partition, entry) for partition, entry in written
-                if entry.offset == offset and topic_id in (None, partition.topic_id)]
+                (partition, entry)
+                for partition, entry in written
+                if entry.offset == offset and topic_id in (None, partition.topic_id)
+            ]
             if not places:
                 if self.is_applicable:
-                    self.report(CONSISTENT, f"Client process {event.process} read {record} at offset {offset} of "
-                                f"{key}, but no replica ever wrote it there", event, key=key)
+                    self.report(
+                        CONSISTENT,
+                        f"Client process {event.process} read {record} at offset {offset} of "
+                        f"{key}, but no replica ever wrote it there",
+                        event,
+                        key=key,
+                    )
                 continue
             self._note(*self._likeliest(places), event)
 
@@ -86,9 +92,14 @@ class ConsistentRead(BaseChecker):
             required = self.state.ledger.is_required(partition, entry, event)
             if required and self.state.ledger.is_required(partition, before[0], event):
                 self.report(
-                    CONSISTENT, f"Client process {event.process} read {entry.record} at offset {entry.offset} of "
+                    CONSISTENT,
+                    f"Client process {event.process} read {entry.record} at offset {entry.offset} of "
                     f"{partition.key} at {seconds(event.time_us)}, but a read at {seconds(before[1].time_us)} had "
-                    f"returned {before[0].record} at that offset", event, (before[1].index,), key=partition.key)
+                    f"returned {before[0].record} at that offset",
+                    event,
+                    (before[1].index,),
+                    key=partition.key,
+                )
             if not required:
                 return
         if before is None or before[0] is not entry:
@@ -118,6 +129,12 @@ class ConsistentRead(BaseChecker):
             return
         difference = "with a log that ends before that record" if held is None else f"with {held} at that offset"
         self.report(
-            CONSISTENT, f"Client process {read.process} read {entry} from {partition.key} at {seconds(read.time_us)}. "
+            CONSISTENT,
+            f"Client process {read.process} read {entry} from {partition.key} at {seconds(read.time_us)}. "
             f"But broker {start.node} became the leader in epoch {start.epoch} at {seconds(start.event.time_us)} "
-            f"{difference}", event, (read.index, start.event.index), start.node, partition.key)
+            f"{difference}",
+            event,
+            (read.index, start.event.index),
+            start.node,
+            partition.key,
+        )

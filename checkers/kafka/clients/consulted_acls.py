@@ -20,8 +20,7 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INVOKE, OK, Event
 from fencepost.histories.vocabulary import MARKS
 
-CONSULTED = Rule(
-    "AclsConsulted", "No request succeeds without a check of its resource's ACLs.", "KIP-11")
+CONSULTED = Rule("AclsConsulted", "No request succeeds without a check of its resource's ACLs.", "KIP-11")
 
 #: The time in which an ACL reaches every broker, if there is no fault.
 _SPREAD_US = 300_000
@@ -38,7 +37,14 @@ class ConsultedAcls(BaseChecker):
     views = (View.WHOLE,)
     needs = frozenset({"authorised"})
     consumes = needs | {
-        "create-acl", "delete-acl", "produce", "poll", "commit-offsets", "fetch-offsets", "describe-config"}
+        "create-acl",
+        "delete-acl",
+        "produce",
+        "poll",
+        "commit-offsets",
+        "fetch-offsets",
+        "describe-config",
+    }
     consumes_faults = True
 
     @classmethod
@@ -69,7 +75,8 @@ class ConsultedAcls(BaseChecker):
         if event.f == "delete-acl":
             return self._on_deletion if event.type == INVOKE else None
         return {INVOKE: self._on_invocation, OK: self._on_created if event.f == "create-acl" else self._check}.get(
-            event.type)
+            event.type
+        )
 
     def _on_fault(self, event: Event) -> None:
         if event.f not in MARKS and event.error is None:
@@ -105,9 +112,14 @@ class ConsultedAcls(BaseChecker):
             is_known = created.time_us + _SPREAD_US <= min(self._first_fault_us, invocation.time_us)
             if is_known and principal not in self._super_users:
                 self.report(
-                    CONSULTED, f"The {event.f} request of {principal} succeeded at {seconds(event.time_us)}, but no "
+                    CONSULTED,
+                    f"The {event.f} request of {principal} succeeded at {seconds(event.time_us)}, but no "
                     f"broker had checked its permission {operation} on {resource}. That resource has had an ACL since "
-                    f"{seconds(created.time_us)}", event, (created.index, invocation.index), key=resource)
+                    f"{seconds(created.time_us)}",
+                    event,
+                    (created.index, invocation.index),
+                    key=resource,
+                )
 
 
 def _acl(invocation: Event) -> _Acl:

@@ -24,8 +24,11 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, OK, Event
 
 FALSE_REFUSAL = Rule(
-    "NoFalseRefusal", "A permanent refusal, such as a denial or a wrong sequence, states a true fact.",
-    "manual", assumes=INTACT_RECORDS)
+    "NoFalseRefusal",
+    "A permanent refusal, such as a denial or a wrong sequence, states a true fact.",
+    "manual",
+    assumes=INTACT_RECORDS,
+)
 
 _ON_PARTITION = ("produce", "list-offsets", "final-read")
 _ON_TOPIC = ("describe-config", "alter-config")
@@ -41,9 +44,24 @@ class FalseRefusals(BaseChecker):
     rules = (FALSE_REFUSAL,)
     views = (View.WHOLE,)
     needs = frozenset({"authorised", "log-truncate"})
-    consumes = frozenset({
-        *_ON_PARTITION, *_ON_TOPIC, *_ON_GROUP, "create-topic", "delete-topic", "authorised", "log-truncate",
-        "disk-lost", "replica-stopped", "heal", "recovered", "consumer-state", "elect-leader", "reassign"})
+    consumes = frozenset(
+        {
+            *_ON_PARTITION,
+            *_ON_TOPIC,
+            *_ON_GROUP,
+            "create-topic",
+            "delete-topic",
+            "authorised",
+            "log-truncate",
+            "disk-lost",
+            "replica-stopped",
+            "heal",
+            "recovered",
+            "consumer-state",
+            "elect-leader",
+            "reassign",
+        }
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -75,8 +93,12 @@ class FalseRefusals(BaseChecker):
 
     def _on_consumer(self, event: Event) -> None:
         if event.error == "INVALID_REQUEST" and event.value["state"] == "left":
-            self.report(FALSE_REFUSAL, f"The leave of member {event.value['member']} from group {event.key} was "
-                        "refused with INVALID_REQUEST, although its client had been able to join", event)
+            self.report(
+                FALSE_REFUSAL,
+                f"The leave of member {event.value['member']} from group {event.key} was "
+                "refused with INVALID_REQUEST, although its client had been able to join",
+                event,
+            )
 
     def _on_move(self, event: ClientEvent) -> None:
         if event.type == INVOKE:
@@ -85,31 +107,49 @@ class FalseRefusals(BaseChecker):
         asked = self._moves.pop(event.process)
         topic, _, index = (event.key or "").rpartition("-")
         created = self._created.get(topic)
-        is_known = (created is not None and topic in self._created_early and created.index < asked.index
-                    and index.isdecimal() and int(index) < created.value["partitions"])
+        is_known = (
+            created is not None
+            and topic in self._created_early
+            and created.index < asked.index
+            and index.isdecimal()
+            and int(index) < created.value["partitions"]
+        )
         if event.error == "NO_REASSIGNMENT_IN_PROGRESS" and asked.value.get("replicas") is not None:
             why = "it did not ask to cancel one"
-        elif created and (event.error == "INVALID_TOPIC_EXCEPTION" or (
-                event.error == "UNKNOWN_TOPIC_OR_PARTITION" and is_known)):
+        elif created and (
+            event.error == "INVALID_TOPIC_EXCEPTION" or (event.error == "UNKNOWN_TOPIC_OR_PARTITION" and is_known)
+        ):
             why = f"the topic has existed since event {created.index}, and nobody has asked to delete it"
         else:
             return
-        self.report(FALSE_REFUSAL, f"A client's {event.f} {event.key} was refused with {event.error}, although {why}",
-                    event, (asked.index,))
+        self.report(
+            FALSE_REFUSAL,
+            f"A client's {event.f} {event.key} was refused with {event.error}, although {why}",
+            event,
+            (asked.index,),
+        )
 
     def _on_creation(self, event: ClientEvent) -> None:
         first = self._first_creations.get(event.key)
         if event.type == INVOKE:
-            is_new = self._has_recovered and event.key not in self._first_creations and not any(
-                name.startswith(f"{event.key}-") for name in self.state.metadata.partitions)
+            is_new = (
+                self._has_recovered
+                and event.key not in self._first_creations
+                and not any(name.startswith(f"{event.key}-") for name in self.state.metadata.partitions)
+            )
             self._first_creations[event.key] = event if is_new else None
         elif event.type == OK:
             servers = [node for role in ("brokers", "controllers", "zookeepers") for node in self.header.get(role, ())]
             if self.state.faults.healthy_since(servers) == 0:
                 self._created_early.add(event.key)
         elif event.error == "TOPIC_ALREADY_EXISTS" and first and event.time_us < first.time_us + _QUICK_US:
-            self.report(FALSE_REFUSAL, f"A client's create-topic {event.key} was refused with {event.error}, although "
-                        "nobody else had created that topic", event, (first.index,))
+            self.report(
+                FALSE_REFUSAL,
+                f"A client's create-topic {event.key} was refused with {event.error}, although "
+                "nobody else had created that topic",
+                event,
+                (first.index,),
+            )
         self._on_operation(event)
 
     def _on_other(self, event: Event) -> None:

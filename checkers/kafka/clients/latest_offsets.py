@@ -20,8 +20,11 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 
 RULE = Rule(
-    "LatestOffsetCommitted", "ListOffsets covers all committed records, and no others.", "KIP-207",
-    assumes=INTACT_RECORDS)
+    "LatestOffsetCommitted",
+    "ListOffsets covers all committed records, and no others.",
+    "KIP-207",
+    assumes=INTACT_RECORDS,
+)
 
 
 class LatestOffsets(BaseChecker):
@@ -59,8 +62,8 @@ class LatestOffsets(BaseChecker):
             for mark in partitions[0].marks:
                 if mark.event < invoked and mark.epoch <= epoch and offset < mark.end:
                     self.report(
-                        RULE, f"{words}, but {mark.end} records were committed before the request", event,
-                        (mark.event,))
+                        RULE, f"{words}, but {mark.end} records were committed before the request", event, (mark.event,)
+                    )
                     return
 
 

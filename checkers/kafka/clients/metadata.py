@@ -33,7 +33,8 @@ LINEARIZABLE = Rule(
     "MetadataWritesLinearizable",
     "Creations, deletions and setting changes of topics take effect in one order, each between its request and its "
     "response.",
-    "KIP-631")
+    "KIP-631",
+)
 
 
 _LOG = Log()
@@ -47,10 +48,16 @@ class TopicName(SequentialModel):
 
     def step(self, state: Any, operation: Operation) -> Any:
         if operation.f == "create":
-            return operation.argument if state is None else Inconsistent(
-                f"{operation.argument} was created while {state} had the name")
-        return None if state == operation.argument else Inconsistent(
-            f"{operation.argument} was deleted while {state or 'no topic'} had the name")
+            return (
+                operation.argument
+                if state is None
+                else Inconsistent(f"{operation.argument} was created while {state} had the name")
+            )
+        return (
+            None
+            if state == operation.argument
+            else Inconsistent(f"{operation.argument} was deleted while {state or 'no topic'} had the name")
+        )
 
 
 _NAME = TopicName()
@@ -150,18 +157,23 @@ class ClientMetadata(BaseChecker):
                 if found is None:
                     if record.f == "delete-topic" and record.details[0] in created_us:
                         # No client's request matches, but the name is free from now on.
-                        names[record.key].append(Operation(
-                            created_us[record.details[0]], record.committed.time_us, "delete", record.details[0]))
+                        names[record.key].append(
+                            Operation(
+                                created_us[record.details[0]], record.committed.time_us, "delete", record.details[0]
+                            )
+                        )
                     continue
                 call, ret, was_resolved = found
                 resolved += was_resolved
                 appends.append(
-                    Operation(call.time_us, ret.time_us, "append", record.description, len(appends), call.process))
+                    Operation(call.time_us, ret.time_us, "append", record.description, len(appends), call.process)
+                )
                 if record.f != "alter-config":
                     created_us.setdefault(record.details[0], call.time_us)
                     f = record.f.partition("-")[0]
                     names.setdefault(record.key, []).append(
-                        Operation(call.time_us, ret.time_us, f, record.details[0], None, call.process))
+                        Operation(call.time_us, ret.time_us, f, record.details[0], None, call.process)
+                    )
             self._check(appends, names, self._last)
             self._note_indeterminate(resolved)
         return super().finish()
@@ -170,7 +182,8 @@ class ClientMetadata(BaseChecker):
         """Return the two events between which the record was written, and whether its write is indeterminate."""
         known = self._writes.get((record.f, record.key), ())
         writes = [write for write in known if _may_be(write, record)] or [
-            write for write in known if _may_be_first_copy(write, record)]
+            write for write in known if _may_be_first_copy(write, record)
+        ]
         succeeded = [write for write in writes if write.success is not None]
         if record.f == "delete-topic" and self._with_zookeeper:
             succeeded = succeeded[:1]
@@ -204,21 +217,30 @@ class ClientMetadata(BaseChecker):
         operation = counterexample.operation
         description = operation.argument if operation.f == "append" else f"{operation.f} of {operation.argument}"
         events = [
-            event.index for writes in self._writes.values() for write in writes
+            event.index
+            for writes in self._writes.values()
+            for write in writes
             for event in (write.invocation, write.completion)
-            if event is not None and write.invocation.time_us == operation.call
-            and write.invocation.process == operation.process]
+            if event is not None
+            and write.invocation.time_us == operation.call
+            and write.invocation.process == operation.process
+        ]
         reasons = "; ".join(counterexample.reasons) or "no order of the writes allows it"
         self.report(
-            LINEARIZABLE, f"The clients' metadata writes are not consistent with {what}. The operation {description} "
-            f"by process {operation.process} cannot be linearized: {reasons}", end, events)
+            LINEARIZABLE,
+            f"The clients' metadata writes are not consistent with {what}. The operation {description} "
+            f"by process {operation.process} cannot be linearized: {reasons}",
+            end,
+            events,
+        )
 
     def _note_indeterminate(self, resolved: int) -> None:
         unknown = sum(write.is_unknown for writes in self._writes.values() for write in writes)
         if unknown:
             self.notes.append(
                 f"the cluster's metadata log has {count(resolved, 'record')} from "
-                f"{count(unknown, 'indeterminate write')}")
+                f"{count(unknown, 'indeterminate write')}"
+            )
 
 
 def _may_be(write: _Write, record: _Record) -> bool:
@@ -242,5 +264,8 @@ def _may_be_late_attempt(write: _Write, record: _Record) -> bool:
 def _may_be_first_copy(write: _Write, record: _Record) -> bool:
     """Whether the record may come from the first attempt of a write whose retry affected another topic id."""
     success = write.success
-    return (record.f != "alter-config" and success is not None
-            and write.invocation.index < record.committed.index < success.index)
+    return (
+        record.f != "alter-config"
+        and success is not None
+        and write.invocation.index < record.committed.index < success.index
+    )

@@ -49,11 +49,15 @@ from fencepost.histories.plurals import count
 OFFSETS = Rule(
     "CommittedOffsetLinearizable",
     "Within one coordinator epoch, the commits and fetches of an offset behave as one linearizable register.",
-    "manual", assumes=INTACT_RECORDS)
+    "manual",
+    assumes=INTACT_RECORDS,
+)
 GENERATIONS = Rule(
     "CommitGenerationLinearizable",
     "An offset commit succeeds only if its generation was current at some moment between request and response.",
-    "manual", assumes=INTACT_RECORDS)
+    "manual",
+    assumes=INTACT_RECORDS,
+)
 
 
 _NOT_YET_SEEN = "what was loaded"
@@ -108,9 +112,20 @@ class ClientOffsets(BaseChecker):
     name = "client-offsets"
     rules = (OFFSETS, GENERATIONS)
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded", "group-generation"})
-    consumes = frozenset({
-        "offset-commit-accepted", "coordinator-loaded", "group-generation", "commit-offsets", "delete-topic",
-        "offset-expired", "offset-deleted", "txn-offsets-accepted", "consumer-group-changed", *OFFSET_FETCHES})
+    consumes = frozenset(
+        {
+            "offset-commit-accepted",
+            "coordinator-loaded",
+            "group-generation",
+            "commit-offsets",
+            "delete-topic",
+            "offset-expired",
+            "offset-deleted",
+            "txn-offsets-accepted",
+            "consumer-group-changed",
+            *OFFSET_FETCHES,
+        }
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -180,8 +195,7 @@ class ClientOffsets(BaseChecker):
 
     def finish(self) -> Result:
         if self._last is not None and self.is_applicable:
-            resolved = sum(
-                accepted.ret is None for commits in self._accepted.values() for accepted in commits.values())
+            resolved = sum(accepted.ret is None for commits in self._accepted.values() for accepted in commits.values())
             for (group, epoch), fetches in self._fetched.items():
                 if self._is_loaded_once(group, epoch):
                     self._check(group, epoch, fetches, self._last)
@@ -191,7 +205,8 @@ class ClientOffsets(BaseChecker):
             if self._unknown:
                 self.notes.append(
                     f"the coordinators accepted {resolved} of {count(self._unknown, 'indeterminate commit')}; "
-                    "only accepted commits may have become visible")
+                    "only accepted commits may have become visible"
+                )
         return super().finish()
 
     def _is_loaded_once(self, group: str, epoch: int) -> bool:
@@ -205,8 +220,11 @@ class ClientOffsets(BaseChecker):
             operations = _commits(commits, partition) + fetched
             operations += [
                 Operation(event.time_us, None, "forget", None, None, event.process)
-                for event in (*self._deletions.get(partition.rpartition("-")[0], ()),
-                              *self._tombstones_of(group, epoch, partition))]
+                for event in (
+                    *self._deletions.get(partition.rpartition("-")[0], ()),
+                    *self._tombstones_of(group, epoch, partition),
+                )
+            ]
             for _, counterexample in linearizable(operations, _MODEL).counterexamples:
                 self._report(OFFSETS, group, epoch, f"commits and fetches of {partition}", counterexample, end)
 
@@ -217,35 +235,61 @@ class ClientOffsets(BaseChecker):
     def _check_generations(self, group: str, epoch: int, joins: list[Event], end: Event) -> None:
         operations = [
             Operation(event.time_us, event.time_us, "join", None, Epochs(event).generation, event.node)
-            for event in joins]
+            for event in joins
+        ]
         operations += [
             Operation(event.time_us, event.time_us, "reset", None, None, event.node)
-            for event in (*self._tombstones_of(group, epoch, None), *self._conversions.get((group, epoch), ()))]
+            for event in (*self._tombstones_of(group, epoch, None), *self._conversions.get((group, epoch), ()))
+        ]
         for accepted in self._accepted.get((group, epoch), {}).values():
             if OffsetCommitAccepted(accepted.observed).protocol is not None:
                 continue
             generation = OptionalEpochs(accepted.observed).generation
             until = accepted.observed if accepted.ret is None else accepted.ret
-            operations.append(Operation(
-                accepted.call.time_us, until.time_us, "commit", (generation, NONE_COMMITTED), None,
-                accepted.call.process))
+            operations.append(
+                Operation(
+                    accepted.call.time_us,
+                    until.time_us,
+                    "commit",
+                    (generation, NONE_COMMITTED),
+                    None,
+                    accepted.call.process,
+                )
+            )
         for _, counterexample in linearizable(operations, _MODEL).counterexamples:
             self._report(GENERATIONS, group, epoch, "commits and generations", counterexample, end)
 
     def _report(
-        self, rule: Rule, group: str, epoch: int, what: str, counterexample: Counterexample, end: Event,
+        self,
+        rule: Rule,
+        group: str,
+        epoch: int,
+        what: str,
+        counterexample: Counterexample,
+        end: Event,
     ) -> None:
         operation = counterexample.operation
         events = [event for fetch in self._fetched.get((group, epoch), ()) for event in fetch]
         events += [
-            event for accepted in self._accepted.get((group, epoch), {}).values()
-            for event in (accepted.call, accepted.observed, accepted.ret) if event is not None]
-        indexes = [event.index for event in events if event.process == operation.process
-                 and event.time_us in (operation.call, operation.ret)]
+            event
+            for accepted in self._accepted.get((group, epoch), {}).values()
+            for event in (accepted.call, accepted.observed, accepted.ret)
+            if event is not None
+        ]
+        indexes = [
+            event.index
+            for event in events
+            if event.process == operation.process and event.time_us in (operation.call, operation.ret)
+        ]
         reasons = "; ".join(counterexample.reasons) or "no order of the operations allows it"
         self.report(
-            rule, f"The {what} in group {group} are not linearizable in coordinator epoch {epoch}. The operation "
-            f"{operation.words()} by process {operation.process} fits no order: {reasons}", end, indexes, key=group)
+            rule,
+            f"The {what} in group {group} are not linearizable in coordinator epoch {epoch}. The operation "
+            f"{operation.words()} by process {operation.process} fits no order: {reasons}",
+            end,
+            indexes,
+            key=group,
+        )
 
 
 def _settled(fetches: list[tuple[Event, Event]], commits: list[_Accepted]) -> list[tuple[Event, Event]]:
@@ -258,15 +302,25 @@ def _settled(fetches: list[tuple[Event, Event]], commits: list[_Accepted]) -> li
     indexes += [commit.ret.index for commit in commits if commit.ret is not None]
     first = min(indexes, default=None)
     return [
-        (invocation, completion) for invocation, completion in fetches
-        if OffsetFetch(invocation).require_stable or (first is not None and first < invocation.index)]
+        (invocation, completion)
+        for invocation, completion in fetches
+        if OffsetFetch(invocation).require_stable or (first is not None and first < invocation.index)
+    ]
 
 
 def _commits(commits: list[_Accepted], partition: str) -> list[Operation]:
     return [
-        Operation(accepted.call.time_us, None if accepted.ret is None else accepted.ret.time_us, "commit",
-                  (None, accepted.offsets[partition]), None, accepted.call.process)
-        for accepted in commits if partition in accepted.offsets]
+        Operation(
+            accepted.call.time_us,
+            None if accepted.ret is None else accepted.ret.time_us,
+            "commit",
+            (None, accepted.offsets[partition]),
+            None,
+            accepted.call.process,
+        )
+        for accepted in commits
+        if partition in accepted.offsets
+    ]
 
 
 def _fetches(fetches: list[tuple[Event, Event]]) -> dict[str, list[Operation]]:
@@ -275,5 +329,6 @@ def _fetches(fetches: list[tuple[Event, Event]]) -> dict[str, list[Operation]]:
     for invocation, completion in fetches:
         for partition, offset in OffsetFetch(completion).offsets_in(KAFKA).items():
             operations.setdefault(partition, []).append(
-                Operation(invocation.time_us, completion.time_us, "fetch", None, offset, completion.process))
+                Operation(invocation.time_us, completion.time_us, "fetch", None, offset, completion.process)
+            )
     return operations

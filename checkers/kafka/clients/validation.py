@@ -17,7 +17,8 @@ from fencepost.histories.event import INVOKE, OK, Event
 REFUSED = Rule(
     "InvalidRequestRefused",
     "A request with an illegal topic name, partition count, replica list or `min.insync.replicas` is refused.",
-    "manual")
+    "manual",
+)
 
 
 _MINIMUM = "min.insync.replicas"
@@ -56,8 +57,13 @@ class InvalidRequestRefused(BaseChecker):
         why = self._request_error(invocation.f, invocation.key or "", invocation.value or {})
         if why is not None:
             self.report(
-                REFUSED, f"The request {event.f} {event.key} succeeded at {seconds(event.time_us)}, but it should have "
-                f"been refused: {why}", event, (invocation.index,), key=event.key)
+                REFUSED,
+                f"The request {event.f} {event.key} succeeded at {seconds(event.time_us)}, but it should have "
+                f"been refused: {why}",
+                event,
+                (invocation.index,),
+                key=event.key,
+            )
 
     def _request_error(self, f: str, key: str, value: dict[str, Any]) -> str | None:
         """Return why a request is invalid, or None if it is valid."""

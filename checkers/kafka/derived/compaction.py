@@ -17,8 +17,11 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 COMPACTION = Rule(
-    "CompactionKeepsLatest", "Compaction keeps the last committed value of each key, and the markers of kept records.",
-    "manual", assumes=())
+    "CompactionKeepsLatest",
+    "Compaction keeps the last committed value of each key, and the markers of kept records.",
+    "manual",
+    assumes=(),
+)
 
 
 class Compactions(BaseChecker):
@@ -40,8 +43,11 @@ class Compactions(BaseChecker):
                 self._transactions.note(event, log)
             elif (mistake := self._first_mistake(event, log)) is not None:
                 self.report(
-                    COMPACTION, f"At {seconds(event.time_us)} replica {event.node} of {event.key} compacted its log "
-                    f"and removed {log.entries[mistake[0]]}, although {mistake[1]}.", event)
+                    COMPACTION,
+                    f"At {seconds(event.time_us)} replica {event.node} of {event.key} compacted its log "
+                    f"and removed {log.entries[mistake[0]]}, although {mistake[1]}.",
+                    event,
+                )
 
     def _first_mistake(self, event: Event, log: ReplicaLog) -> tuple[int, str] | None:
         """Return the first offset that must not have been removed, and why."""

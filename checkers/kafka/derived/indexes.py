@@ -15,8 +15,10 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
 
 INDEX = Rule(
-    "IndexMatchesSource", "Raft's epoch index and voters, ZooKeeper's ephemerals and sessions, and other indexes equal "
-    "their source.", "KIP-595, Zab")
+    "IndexMatchesSource",
+    "Raft's epoch index and voters, ZooKeeper's ephemerals and sessions, and other indexes equal their source.",
+    "KIP-595, Zab",
+)
 
 
 class Indexes(RowChecker):

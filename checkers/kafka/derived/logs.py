@@ -23,14 +23,20 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
 
 LOG_STATE = Rule(
-    "LogStateMatchesLog", "A replica's leader epoch cache, checkpoint and producer state equal a replay of its log.",
-    "KIP-101, KIP-98", assumes=())
+    "LogStateMatchesLog",
+    "A replica's leader epoch cache, checkpoint and producer state equal a replay of its log.",
+    "KIP-101, KIP-98",
+    assumes=(),
+)
 GROUP_STATE = Rule(
-    "GroupStateMatchesLog", "A coordinator's offsets and stable groups equal a replay of its log.", "manual",
-    assumes=())
+    "GroupStateMatchesLog", "A coordinator's offsets and stable groups equal a replay of its log.", "manual", assumes=()
+)
 TRANSACTION_STATE = Rule(
-    "TxnStateMatchesLog", "A transaction coordinator's state of an id equals the id's last record.", "KIP-98",
-    assumes=())
+    "TxnStateMatchesLog",
+    "A transaction coordinator's state of an id equals the id's last record.",
+    "KIP-98",
+    assumes=(),
+)
 
 #: Kafka keeps five batches of each producer.
 _RETAINED_BATCHES = 5
@@ -95,7 +101,8 @@ class DerivedFromLogs(RowChecker):
     def _has_resumed_epoch(self, event: Event) -> bool:
         starts = self.state.ledger.of(event).starts
         return any(
-            start.missing_in_epoch or (start.entries and start.entries[-1].epoch > start.epoch) for start in starts)
+            start.missing_in_epoch or (start.entries and start.entries[-1].epoch > start.epoch) for start in starts
+        )
 
     def _replay_producers(self, event: Event, log: ReplicaLog) -> Rows:
         rows: dict[int, list[Any]] = {}
@@ -113,8 +120,10 @@ class DerivedFromLogs(RowChecker):
             if expired:
                 for producer_id in expired.get(entry.offset + 1, ()):
                     rows.pop(producer_id, None)
-        return {f"producer/{producer_id}": [epoch, coordinator_epoch, batches[-_RETAINED_BATCHES:]]
-                for producer_id, (epoch, coordinator_epoch, batches) in rows.items()}
+        return {
+            f"producer/{producer_id}": [epoch, coordinator_epoch, batches[-_RETAINED_BATCHES:]]
+            for producer_id, (epoch, coordinator_epoch, batches) in rows.items()
+        }
 
     def _coordinator_log(self, event: Event) -> ReplicaLog:
         topic_id = self._topic_ids[event.node, event.key]
@@ -125,8 +134,10 @@ class DerivedFromLogs(RowChecker):
         log = self._coordinator_log(event)
         last = dict(entry.record.partition("=")[::2] for entry in log.kept_entries())
         expected = {
-            f"transaction/{name}": value for name, value in last.items()
-            if value != _TOMBSTONE and name not in event.value["unsettled"]}
+            f"transaction/{name}": value
+            for name, value in last.items()
+            if value != _TOMBSTONE and name not in event.value["unsettled"]
+        }
         if not log.deleted:
             self.compare(TRANSACTION_STATE, event, event.value["rows"], expected, "the last records in its log")
 

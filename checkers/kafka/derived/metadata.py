@@ -25,8 +25,10 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INFO, Event
 
 METADATA = Rule(
-    "MetadataMatchesRecords", "Images, metadata caches, ACLs and controller contexts equal a replay of the committed "
-    "records or znodes.", "KIP-631")
+    "MetadataMatchesRecords",
+    "Images, metadata caches, ACLs and controller contexts equal a replay of the committed records or znodes.",
+    "KIP-631",
+)
 
 _CONTEXT, _CACHE = "controller context", "metadata cache"
 #: A broker's cache has the live brokers without their epochs.
@@ -34,7 +36,8 @@ _UNKNOWN_EPOCH = -1
 #: The prefixes of the rows that mirror znodes. A broker reads the settings of only the topics that it hosts.
 _MIRRORED = {
     _CONTEXT: ("broker/", "topic/", "replicas/", "leadership/"),
-    _CACHE: ("broker/", "topic/", "topic name/", "partition count/", "replicas/", "config/broker/", "acl/")}
+    _CACHE: ("broker/", "topic/", "topic name/", "partition count/", "replicas/", "config/broker/", "acl/"),
+}
 #: The operations whose changes reach the brokers by a notification.
 _NOTIFIED = ("alter-config", "create-acl", "delete-acl")
 
@@ -80,9 +83,18 @@ class ZkCaches(RowChecker):
     name = "derived-caches"
     rules = (METADATA,)
     views = (View.ZOOKEEPER,)
-    consumes = frozenset({
-        DERIVED_STATE, "metadata-applied", "controller-claimed", "controller-ready", "delete-topic", "heal",
-        "quiet-end", *_NOTIFIED})
+    consumes = frozenset(
+        {
+            DERIVED_STATE,
+            "metadata-applied",
+            "controller-claimed",
+            "controller-ready",
+            "delete-topic",
+            "heal",
+            "quiet-end",
+            *_NOTIFIED,
+        }
+    )
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -130,10 +142,16 @@ class ZkCaches(RowChecker):
             changed.add(change.name)
         prefixes = _MIRRORED[report.value["what"]]
         if report.value["what"] == _CACHE:
-            prefixes += tuple(f"config/topic/{topic}/" for topic in self._hosted_topics(report.node, changed)
-                              if topic not in self._unnotified)
-            changed.update(name for name in (*report.value["rows"], *self._replay.rows)
-                           if name.startswith("acl/") and ":".join(name.split("/")[-2:]) in self._unnotified)
+            prefixes += tuple(
+                f"config/topic/{topic}/"
+                for topic in self._hosted_topics(report.node, changed)
+                if topic not in self._unnotified
+            )
+            changed.update(
+                name
+                for name in (*report.value["rows"], *self._replay.rows)
+                if name.startswith("acl/") and ":".join(name.split("/")[-2:]) in self._unnotified
+            )
         rows, expected = (_only(each, prefixes, changed) for each in (report.value["rows"], self._replay.rows))
         if report.value["what"] == _CACHE:
             expected |= {name: _UNKNOWN_EPOCH for name in expected if name.startswith("broker/")}
@@ -150,8 +168,10 @@ class ZkCaches(RowChecker):
 
     def _hosted_topics(self, broker: int | None, changed: Collection[str]) -> list[str]:
         return [
-            name.partition("/")[0].rpartition("-")[0] for name, state in self.state.metadata.partitions.items()
-            if broker in state.replicas and f"replicas/{name}" not in changed]
+            name.partition("/")[0].rpartition("-")[0]
+            for name, state in self.state.metadata.partitions.items()
+            if broker in state.replicas and f"replicas/{name}" not in changed
+        ]
 
 
 def _only(rows: Rows, prefixes: tuple[str, ...], changed: Collection[str]) -> Rows:

@@ -38,8 +38,10 @@ class MetadataReplay:
     def take(self, event: Event, view: MetadataView) -> None:
         """Apply the records of a `metadata-applied` that were new to the view."""
         updates = [
-            (offset, name, value) for change in (view.changes.order if view.changes else ())
-            for offset, name, value in _rows_of_change(change)]
+            (offset, name, value)
+            for change in (view.changes.order if view.changes else ())
+            for offset, name, value in _rows_of_change(change)
+        ]
         merged = iter(updates)
         update = next(merged, None)
         for offset, kind, fields in view.new_records:
@@ -119,7 +121,10 @@ def _rows_of_change(change: BrokerChange | PartitionChange) -> list[tuple[int, s
         elr = [list(state.eligible_leader_replicas), list(state.last_known_elr)]
         values = (
             [list(state.replicas), list(state.adding), list(state.removing)],
-            [state.leader, state.leader_epoch, state.partition_epoch, list(state.isr)], elr if any(elr) else None)
+            [state.leader, state.leader_epoch, state.partition_epoch, list(state.isr)],
+            elr if any(elr) else None,
+        )
     return [
         (change.offset, f"{table}/{change.partition}", value)
-        for table, value in zip(("replicas", "leadership", "elr"), values, strict=True)]
+        for table, value in zip(("replicas", "leadership", "elr"), values, strict=True)
+    ]

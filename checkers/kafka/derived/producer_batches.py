@@ -33,8 +33,13 @@ class ProducerBatches:
         first, marker = entries[value["base_offset"]], value.get("marker")
         producer_id, epoch, sequence = value["producer"]
         self._batches[event.key, first.offset, first.epoch, first.record] = ProducerBatch(
-            producer_id, epoch, sequence, len(entries) - first.offset, "transactional" in value,
-            None if marker is None else (marker[0], marker[1]))
+            producer_id,
+            epoch,
+            sequence,
+            len(entries) - first.offset,
+            "transactional" in value,
+            None if marker is None else (marker[0], marker[1]),
+        )
 
     def starting_at(self, key: str | None, entry: LogEntry) -> ProducerBatch | None:
         """Return the batch of this partition that begins with the entry, or None."""

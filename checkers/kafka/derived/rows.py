@@ -31,11 +31,15 @@ class RowChecker(BaseChecker):
         names = sorted(name for name in rows | expected if rows.get(name) != expected.get(name))
         differences = [
             f"`{name}` is {rows.get(name, 'missing')} and should be {expected.get(name, 'absent')}"
-            for name in names[:_NAMED_ROWS]]
+            for name in names[:_NAMED_ROWS]
+        ]
         if len(names) > _NAMED_ROWS:
             differences.append(f"{len(names) - _NAMED_ROWS} more rows differ")
         of_key = "" if event.key is None else f" of {event.key}"
         self.report(
             rule,
             f"At {seconds(event.time_us)} the derived state of node {event.node} ({event.value['what']}{of_key}) "
-            f"differs from {source}: {'; '.join(differences)}.", event, others)
+            f"differs from {source}: {'; '.join(differences)}.",
+            event,
+            others,
+        )

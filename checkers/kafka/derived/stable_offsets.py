@@ -20,8 +20,11 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 LSO = Rule(
-    "LsoIsRight", "A replica's last stable offset and its open and aborted transactions follow from its log.", "KIP-98",
-    assumes=())
+    "LsoIsRight",
+    "A replica's last stable offset and its open and aborted transactions follow from its log.",
+    "KIP-98",
+    assumes=(),
+)
 
 
 class StableOffsets(BaseChecker):
@@ -64,10 +67,14 @@ class StableOffsets(BaseChecker):
             return
         begin, end = value["from_offset"], value["end_offset"]
         if end > value["last_stable_offset"]:
-            self._report(event, f"served a read_committed fetch up to offset {end}, beyond its last stable offset "
-                                f"{value['last_stable_offset']}")
+            self._report(
+                event,
+                f"served a read_committed fetch up to offset {end}, beyond its last stable offset "
+                f"{value['last_stable_offset']}",
+            )
         aborted = [
-            each for each in replay.ended if each.is_aborted and each.marker_offset >= begin and each.offsets[0] < end]
+            each for each in replay.ended if each.is_aborted and each.marker_offset >= begin and each.offsets[0] < end
+        ]
         what = f"served offsets {begin} to {end - 1} with the aborted transactions"
         self._check_list(event, log, what, value["aborted"], aborted, end)
 
@@ -77,11 +84,19 @@ class StableOffsets(BaseChecker):
         lowest = min([high_watermark, *(each.offsets[0] for each in unstable)])
         highest = min([high_watermark, *(each.first_kept(log) for each in unstable)])
         if not lowest <= reported <= highest:
-            self._report(event, f"has the last stable offset {reported}, but its log and its high watermark "
-                                f"{high_watermark} give {lowest}")
+            self._report(
+                event,
+                f"has the last stable offset {reported}, but its log and its high watermark "
+                f"{high_watermark} give {lowest}",
+            )
 
     def _check_list(
-        self, event: Event, log: ReplicaLog, what: str, reported: Sequence[Sequence[int]], expected: list[Transaction],
+        self,
+        event: Event,
+        log: ReplicaLog,
+        what: str,
+        reported: Sequence[Sequence[int]],
+        expected: list[Transaction],
         end_offset: int = NO_OFFSET,
     ) -> None:
         """Compare entries of (producer id, first offset, and perhaps the marker's offset) with the transactions."""
@@ -94,8 +109,11 @@ class StableOffsets(BaseChecker):
         else:
             if all(each.first_kept(log) >= end_offset for each in left):
                 return
-        self._report(event, f"{what} {_listed(reported)}, but its log has "
-                            f"{_listed([(each.producer_id, each.offsets[0]) for each in expected])}")
+        self._report(
+            event,
+            f"{what} {_listed(reported)}, but its log has "
+            f"{_listed([(each.producer_id, each.offsets[0]) for each in expected])}",
+        )
 
     def _report(self, event: Event, what: str) -> None:
         self.report(LSO, f"At {seconds(event.time_us)} replica {event.node} of {event.key} {what}.", event)

@@ -84,8 +84,10 @@ class ConsumerChecker(BaseChecker):
 
     def has_lost_records(self, topic: str = OFFSETS_TOPIC) -> bool:
         """Return whether committed records of the topic are lost. Other rules decide whether that is expected."""
-        return any(log.topic == topic and (log.known_losses or log.forked or log.pending)
-                   for log in self.state.ledger.partitions.values())
+        return any(
+            log.topic == topic and (log.known_losses or log.forked or log.pending)
+            for log in self.state.ledger.partitions.values()
+        )
 
 
 def topic_of(partition: str) -> str:

@@ -43,8 +43,15 @@ class _Group:
     """
 
     __slots__ = (
-        "busy_until_us", "changed", "coordinator_epoch", "has_converged", "is_exempt", "is_replaced", "snapshot",
-        "unled_since_us")
+        "busy_until_us",
+        "changed",
+        "coordinator_epoch",
+        "has_converged",
+        "is_exempt",
+        "is_replaced",
+        "snapshot",
+        "unled_since_us",
+    )
 
     def __init__(self, event: Event) -> None:
         self.changed = event
@@ -61,8 +68,16 @@ class Convergence(ConsumerChecker):
     name = "convergence"
     rules = (CONVERGES,)
     consumes = ConsumerChecker.CONSUMES | {
-        GROUP_CHANGED, "group-generation", "group-member-removed", "coordinator-loading", "authorised",
-        "metadata-applied", "heal", "quiet-end", *OPERATIONS}
+        GROUP_CHANGED,
+        "group-generation",
+        "group-member-removed",
+        "coordinator-loading",
+        "authorised",
+        "metadata-applied",
+        "heal",
+        "quiet-end",
+        *OPERATIONS,
+    }
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -179,8 +194,11 @@ class Convergence(ConsumerChecker):
 
     def _on_applied(self, event: Event) -> None:
         changes = self.state.metadata.changes
-        changed = {topic_of(one.partition.partition("/")[0]): None for one in (changes.partitions if changes else ())
-                   if one.before is None or one.after is None}
+        changed = {
+            topic_of(one.partition.partition("/")[0]): None
+            for one in (changes.partitions if changes else ())
+            if one.before is None or one.after is None
+        }
         for topic in changed:
             count = len(self._partitions_of(topic))
             self._topic_changed_us[topic] = event.time_us
@@ -223,7 +241,8 @@ class Convergence(ConsumerChecker):
         if group.unled_since_us is None:
             return int(index) < self._fewest[topic] or now_us - changed_us > self._metadata_age_us
         return changed_us + self._bound_us < group.unled_since_us or any(
-            one.state and one.state.value["protocol"] == "consumer" for one in consumers)
+            one.state and one.state.value["protocol"] == "consumer" for one in consumers
+        )
 
     @staticmethod
     def _target_problem(snapshot: GroupSnapshot, consumers: list[Consumer]) -> str | None:
@@ -240,12 +259,20 @@ class Convergence(ConsumerChecker):
         group.is_exempt = True
         if self.has_lost_records():
             return
-        progress = f"Nothing has changed in the group since {seconds(group.changed.time_us)}" if is_quiet else (
-            "The group has kept changing since then")
+        progress = (
+            f"Nothing has changed in the group since {seconds(group.changed.time_us)}"
+            if is_quiet
+            else ("The group has kept changing since then")
+        )
         last = [one.index for each in self.consumers_of(name) for one in (each.state, each.rebalanced) if one]
         self.report(
-            CONVERGES, f"Group {name} has not converged at {seconds(event.time_us)}: {problem}. All faults had ended "
-            f"at {seconds(self._heal.time_us)}. {progress}", event, (group.changed.index, *last), key=name)
+            CONVERGES,
+            f"Group {name} has not converged at {seconds(event.time_us)}: {problem}. All faults had ended "
+            f"at {seconds(self._heal.time_us)}. {progress}",
+            event,
+            (group.changed.index, *last),
+            key=name,
+        )
 
 
 def _group_of(operation: Event) -> str:

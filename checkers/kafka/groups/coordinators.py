@@ -54,12 +54,34 @@ class ConsumerGroupStates(BaseChecker):
     """Each change costs one pass over the group."""
 
     name = "consumer-groups"
-    rules = (LEGAL_TARGET, PARTITION_EPOCH, STABLE_STATE, ONE_OWNER, MONOTONE, REPLAY, SPURIOUS, DECIDED, STALE, OWNER,
-             IN_USE)
+    rules = (
+        LEGAL_TARGET,
+        PARTITION_EPOCH,
+        STABLE_STATE,
+        ONE_OWNER,
+        MONOTONE,
+        REPLAY,
+        SPURIOUS,
+        DECIDED,
+        STALE,
+        OWNER,
+        IN_USE,
+    )
     needs = frozenset({GROUP_CHANGED})
-    consumes = frozenset({
-        GROUP_CHANGED, "member-epoch-sent", "member-refused", "group-member-removed", "offset-commit-accepted",
-        "txn-offsets-accepted", "offset-expired", "offset-deleted", "coordinator-loading", "coordinator-unloaded"})
+    consumes = frozenset(
+        {
+            GROUP_CHANGED,
+            "member-epoch-sent",
+            "member-refused",
+            "group-member-removed",
+            "offset-commit-accepted",
+            "txn-offsets-accepted",
+            "offset-expired",
+            "offset-deleted",
+            "coordinator-loading",
+            "coordinator-unloaded",
+        }
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -88,11 +110,15 @@ class ConsumerGroupStates(BaseChecker):
 
     def _on_partition(self, event: Event) -> None:
         self._groups = {
-            key: group for key, group in self._groups.items() if (key[0], group.partition) != (event.node, event.key)}
+            key: group for key, group in self._groups.items() if (key[0], group.partition) != (event.node, event.key)
+        }
         if event.error is not None:
             self.report(
-                REPLAY, f"At {seconds(event.time_us)} coordinator {event.node} could not load {event.key}, so its "
-                f"groups have no coordinator. The load failed at {event.error}", event)
+                REPLAY,
+                f"At {seconds(event.time_us)} coordinator {event.node} could not load {event.key}, so its "
+                f"groups have no coordinator. The load failed at {event.error}",
+                event,
+            )
 
     # --- the state of a group -------------------------------------------------------------------------------------
 
@@ -113,11 +139,14 @@ class ConsumerGroupStates(BaseChecker):
         for name, member in group.members.items():
             is_reconciled = member["state"] == "STABLE" and member["epoch"] == group.epoch
             if (is_reconciled or group.state == "Stable") and (
-                    not is_reconciled or member["revoking"] or sorted(member["assigned"]) != sorted(member["target"])):
+                not is_reconciled or member["revoking"] or sorted(member["assigned"]) != sorted(member["target"])
+            ):
                 self.report(
-                    STABLE_STATE, f"{group.words} counts member {name} as reconciled. But it is {member['state']} in "
+                    STABLE_STATE,
+                    f"{group.words} counts member {name} as reconciled. But it is {member['state']} in "
                     f"epoch {member['epoch']} with {member['assigned']}, and its target is {member['target']}",
-                    group.event)
+                    group.event,
+                )
 
     def _check_target(self, group: GroupSnapshot) -> None:
         """A target that is out of date need not fit the subscriptions."""
@@ -127,21 +156,29 @@ class ConsumerGroupStates(BaseChecker):
             owners = given.get(partition, [])
             if len(owners) > 1 or (expected is not None and not (owners and owners[0] in expected.get(partition, ()))):
                 self.report(
-                    LEGAL_TARGET, f"{group.words} has a target that gives {partition} to {owners or 'no member'}. It "
-                    f"should go to one of its subscribers {group.subscribers().get(partition, [])}", group.event)
+                    LEGAL_TARGET,
+                    f"{group.words} has a target that gives {partition} to {owners or 'no member'}. It "
+                    f"should go to one of its subscribers {group.subscribers().get(partition, [])}",
+                    group.event,
+                )
 
     def _check_held(self, group: GroupSnapshot) -> None:
         holders = group.members_by_partition("assigned", "revoking")
         for partition in sorted({*holders, *group.held}):
             if holders.get(partition) != [group.held.get(partition)]:
                 self.report(
-                    PARTITION_EPOCH, f"{group.words} has {partition} held by {holders.get(partition, 'no member')}, "
-                    f"but its index of held partitions names {group.held.get(partition, 'no member')}", group.event)
+                    PARTITION_EPOCH,
+                    f"{group.words} has {partition} held by {holders.get(partition, 'no member')}, "
+                    f"but its index of held partitions names {group.held.get(partition, 'no member')}",
+                    group.event,
+                )
 
     def _check_epochs(self, group: GroupSnapshot, before: GroupSnapshot | None) -> None:
         before = before or group
-        epochs = {"the group epoch": (before.epoch, group.epoch, group.epoch),
-                  "the assignment epoch": (before.assignment_epoch, group.assignment_epoch, group.epoch)}
+        epochs = {
+            "the group epoch": (before.epoch, group.epoch, group.epoch),
+            "the assignment epoch": (before.assignment_epoch, group.assignment_epoch, group.epoch),
+        }
         for name, member in group.members.items():
             if member["epoch"] > _JOIN_EPOCH:
                 former = before.members.get(name, member)["epoch"]
@@ -151,8 +188,11 @@ class ConsumerGroupStates(BaseChecker):
                 self.report(MONOTONE, f"{group.words} has {what} {epoch}, which exceeds {highest}", group.event)
             elif epoch < former:
                 self.report(
-                    MONOTONE, f"{group.words} lowered {what} from {former} to {epoch}", group.event,
-                    (before.event.index,))
+                    MONOTONE,
+                    f"{group.words} lowered {what} from {former} to {epoch}",
+                    group.event,
+                    (before.event.index,),
+                )
 
     def _check_owners(self, group: GroupSnapshot, owners: dict[str, _Owner]) -> None:
         for member_id, member in group.members.items():
@@ -164,8 +204,12 @@ class ConsumerGroupStates(BaseChecker):
                     continue
                 if last is not None and epoch <= last.last_epoch:
                     self.report(
-                        ONE_OWNER, f"{group.words} gave {partition} to {name} in epoch {epoch}, but {last.name} has "
-                        f"held it in epoch {last.last_epoch}", group.event, (last.event,))
+                        ONE_OWNER,
+                        f"{group.words} gave {partition} to {name} in epoch {epoch}, but {last.name} has "
+                        f"held it in epoch {last.last_epoch}",
+                        group.event,
+                        (last.event,),
+                    )
                 owners[partition] = _Owner(name, _JOIN_EPOCH if last is None else epoch, epoch, group.event.index)
 
     # --- responses ------------------------------------------------------------------------------------------------
@@ -174,13 +218,19 @@ class ConsumerGroupStates(BaseChecker):
         value, log = event.value, self.state.ledger.named.get(event.value["partition"])
         entry = entry_at(log, event.node, value["end_offset"] - 1)
         leader = None if log is None else log.leaders.get(event.node or -1)
-        if log is None or (entry is not None and log.is_committed(entry)) or (
-                leader is not None and leader.high_watermark >= value["end_offset"]):
+        if (
+            log is None
+            or (entry is not None and log.is_committed(entry))
+            or (leader is not None and leader.high_watermark >= value["end_offset"])
+        ):
             return
         self.report(
-            DECIDED, f"At {seconds(event.time_us)} coordinator {event.node} sent member {value['member']} of group "
+            DECIDED,
+            f"At {seconds(event.time_us)} coordinator {event.node} sent member {value['member']} of group "
             f"{event.key} epoch {(event.epochs or {})['member_epoch']}, but {value['partition']} was not committed up "
-            f"to offset {value['end_offset']}", event)
+            f"to offset {value['end_offset']}",
+            event,
+        )
 
     def _check_refusal(self, event: Event, group: GroupSnapshot) -> None:
         name, instance, owned = event.value["member"], event.value["instance"], event.value["owned"]
@@ -189,38 +239,65 @@ class ConsumerGroupStates(BaseChecker):
             return
         if epoch == _JOIN_EPOCH:
             is_entitled = not any(
-                other != name and facts["instance"] == instance and facts["protocol"] == "consumer"
-                and facts["epoch"] != _STATIC_LEAVE_EPOCH for other, facts in group.members.items() if instance)
+                other != name
+                and facts["instance"] == instance
+                and facts["protocol"] == "consumer"
+                and facts["epoch"] != _STATIC_LEAVE_EPOCH
+                for other, facts in group.members.items()
+                if instance
+            )
         else:
-            is_entitled = member is not None and instance in (None, member["instance"]) and (
-                epoch < 0 or epoch == member["epoch"] or (
-                    epoch == member["previous_epoch"] < member["epoch"] and owned is not None
-                    and {*owned} <= {*member["assigned"]}))
+            is_entitled = (
+                member is not None
+                and instance in (None, member["instance"])
+                and (
+                    epoch < 0
+                    or epoch == member["epoch"]
+                    or (
+                        epoch == member["previous_epoch"] < member["epoch"]
+                        and owned is not None
+                        and {*owned} <= {*member["assigned"]}
+                    )
+                )
+            )
         if is_entitled:
             known = "a new member" if member is None else f"in epoch {member['epoch']}"
             self.report(
-                SPURIOUS, f"At {seconds(event.time_us)} coordinator {event.node} refused the "
+                SPURIOUS,
+                f"At {seconds(event.time_us)} coordinator {event.node} refused the "
                 f"{'heartbeat in epoch ' + str(epoch) if epoch else 'join'} of member {name} of group {event.key} with "
                 f"{event.error}. It should have accepted it: the member is {known}"
-                + (f", and no other member holds the instance id {instance}" if instance else ""), event,
-                (group.event.index,))
+                + (f", and no other member holds the instance id {instance}" if instance else ""),
+                event,
+                (group.event.index,),
+            )
 
     def _check_removal(self, event: Event, group: GroupSnapshot) -> None:
         member = group.members.get(event.value["member"])
-        if (event.value["why"] == "rebalance-timeout" and member is not None and member["protocol"] == "consumer"
-                and not member["revoking"]):
+        if (
+            event.value["why"] == "rebalance-timeout"
+            and member is not None
+            and member["protocol"] == "consumer"
+            and not member["revoking"]
+        ):
             self.report(
-                SPURIOUS, f"At {seconds(event.time_us)} coordinator {event.node} removed member "
+                SPURIOUS,
+                f"At {seconds(event.time_us)} coordinator {event.node} removed member "
                 f"{event.value['member']} from group {event.key} at its rebalance timeout, but the member had nothing "
-                "to revoke", event, (group.event.index,))
+                "to revoke",
+                event,
+                (group.event.index,),
+            )
 
     # --- offsets --------------------------------------------------------------------------------------------------
 
     def _check_commit(self, event: Event, group: GroupSnapshot) -> None:
         commit, epoch = OffsetCommitAccepted(event), OptionalEpochs(event).generation
         member = group.members.get(commit.member or "")
-        accepted = (f"Broker {event.node}, the coordinator of group {event.key}, accepted a commit from member "
-                    f"{commit.member} in epoch {epoch} at {seconds(event.time_us)}")
+        accepted = (
+            f"Broker {event.node}, the coordinator of group {event.key}, accepted a commit from member "
+            f"{commit.member} in epoch {epoch} at {seconds(event.time_us)}"
+        )
         if member is None or epoch > member["epoch"]:
             problem = "it is not a member" if member is None else f"the member's epoch is {member['epoch']}"
             self.report(STALE, f"{accepted}, but {problem}", event, (group.event.index,))
@@ -229,12 +306,19 @@ class ConsumerGroupStates(BaseChecker):
             owner = self._owners[event.node, event.key].get(group.by_id(partition))
             if owner is not None and owner.name != group.owner_name(commit.member or ""):
                 self.report(
-                    OWNER, f"{accepted} for {partition}, but {owner.name} has received that partition since", event,
-                    (owner.event,))
+                    OWNER,
+                    f"{accepted} for {partition}, but {owner.name} has received that partition since",
+                    event,
+                    (owner.event,),
+                )
             elif owner is not None and epoch < owner.first_epoch:
                 self.report(
-                    STALE, f"{accepted} for {partition}, but the partition has had another owner since, until epoch "
-                    f"{owner.first_epoch}", event, (owner.event,))
+                    STALE,
+                    f"{accepted} for {partition}, but the partition has had another owner since, until epoch "
+                    f"{owner.first_epoch}",
+                    event,
+                    (owner.event,),
+                )
 
     def _check_unused(self, event: Event, group: GroupSnapshot) -> None:
         tombstone = Tombstone(event)
@@ -243,5 +327,9 @@ class ConsumerGroupStates(BaseChecker):
         if users and event.error is None and tombstone.why != "topic":
             what = f"The offset of group {event.key} for {tombstone.of}" if topic else f"Group {event.key}"
             self.report(
-                IN_USE, f"{what} {'expired' if event.f == 'offset-expired' else 'was deleted'} at "
-                f"{seconds(event.time_us)}, although member {users[0]} uses it", event, (group.event.index,))
+                IN_USE,
+                f"{what} {'expired' if event.f == 'offset-expired' else 'was deleted'} at "
+                f"{seconds(event.time_us)}, although member {users[0]} uses it",
+                event,
+                (group.event.index,),
+            )

@@ -54,8 +54,15 @@ class Delivery(ConsumerChecker):
     rules = (AFTER_REVOCATION, NOT_AHEAD, HAND_OVER)
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     consumes = ConsumerChecker.CONSUMES | {
-        "poll", "produce", "txn", "commit-offsets", "delete-topic", "offset-expired", *OFFSET_FETCHES,
-        *OFFSET_DELETIONS}
+        "poll",
+        "produce",
+        "txn",
+        "commit-offsets",
+        "delete-topic",
+        "offset-expired",
+        *OFFSET_FETCHES,
+        *OFFSET_DELETIONS,
+    }
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -116,8 +123,11 @@ class Delivery(ConsumerChecker):
                 partition.commits.append((offset, event))
             elif event.type == INFO:
                 partition.in_doubt[member] = None
-            if partition.handed is not None and member != partition.handed[0].value["member"] and (
-                    offset <= max(partition.handed[1])):
+            if (
+                partition.handed is not None
+                and member != partition.handed[0].value["member"]
+                and (offset <= max(partition.handed[1]))
+            ):
                 partition.handed = None
 
     def _on_rebalanced(self, event: Event) -> None:
@@ -127,7 +137,8 @@ class Delivery(ConsumerChecker):
             partition = self._partition(group, name)
             read = partition.read.pop(value["consumer"], None)
             is_in_doubt = value["member"] in partition.in_doubt or any(
-                one.f == "commit-offsets" and one.value.get("member") == value["member"] for one in self._open.values())
+                one.f == "commit-offsets" and one.value.get("member") == value["member"] for one in self._open.values()
+            )
             partition.in_doubt.pop(value["member"], None)
             if read and value.get("committed") and not is_in_doubt:
                 partition.handed = event, read
@@ -145,9 +156,13 @@ class Delivery(ConsumerChecker):
             if consumer is None or key not in consumer.owned:
                 last = () if consumer is None or consumer.rebalanced is None else (consumer.rebalanced.index,)
                 self.report(
-                    AFTER_REVOCATION, f"At {seconds(event.time_us)} a poll of consumer {name} in group {group} "
+                    AFTER_REVOCATION,
+                    f"At {seconds(event.time_us)} a poll of consumer {name} in group {group} "
                     f"returned offset {records[0][0]} of {key}, but the consumer did not own that partition then",
-                    event, (invocation.index, *last), key=key)
+                    event,
+                    (invocation.index, *last),
+                    key=key,
+                )
                 continue
             partition.read.setdefault(name, {}).update(records)
             if partition.handed is not None and consumer.owned[key].index > partition.handed[0].index:
@@ -162,14 +177,23 @@ class Delivery(ConsumerChecker):
         repeated = [offset for offset, record in records if read.get(offset) == record]
         if repeated:
             self.report(
-                HAND_OVER, f"{_handed(revocation, key)} At {seconds(poll.time_us)} consumer {poll.value['consumer']} "
-                f"returned offset {repeated[0]} again, although it should have begun after offset {max(read)}", poll,
-                (revocation.index,), key=key)
+                HAND_OVER,
+                f"{_handed(revocation, key)} At {seconds(poll.time_us)} consumer {poll.value['consumer']} "
+                f"returned offset {repeated[0]} again, although it should have begun after offset {max(read)}",
+                poll,
+                (revocation.index,),
+                key=key,
+            )
 
     def _is_checked(self, group: str, key: str) -> bool:
-        return (group in self._reporting and group not in self._transactional and topic_of(key) not in self._deleted
-                and not self._partition(group, key).is_exempt and not self.has_lost_records()
-                and not self.has_lost_records(topic_of(key)))
+        return (
+            group in self._reporting
+            and group not in self._transactional
+            and topic_of(key) not in self._deleted
+            and not self._partition(group, key).is_exempt
+            and not self.has_lost_records()
+            and not self.has_lost_records(topic_of(key))
+        )
 
     def finish(self) -> Result:
         for (group, key), partition in self._partitions.items():
@@ -186,19 +210,30 @@ class Delivery(ConsumerChecker):
                 offsets.pop()
             if offsets and offsets[-1] < committed:
                 self.report(
-                    NOT_AHEAD, f"At {seconds(event.time_us)} group {group} had committed offset {committed} of {key}, "
+                    NOT_AHEAD,
+                    f"At {seconds(event.time_us)} group {group} had committed offset {committed} of {key}, "
                     f"but no poll had returned the record at offset {offsets[-1]}. If the consumer stops then, the "
-                    "group never gets that record", event, (known[offsets[-1]].index,), key=key)
+                    "group never gets that record",
+                    event,
+                    (known[offsets[-1]].index,),
+                    key=key,
+                )
                 break
         for last, first, revocation, poll in partition.gaps:
             skipped = [one for one in range(last + 1, first) if one in known and one not in partition.returned]
             if skipped:
                 self.report(
-                    HAND_OVER, f"{_handed(revocation, key)} At {seconds(poll.time_us)} consumer "
-                    f"{poll.value['consumer']} began at offset {first}, so no poll returned offset {skipped[0]}", poll,
-                    (revocation.index,), key=key)
+                    HAND_OVER,
+                    f"{_handed(revocation, key)} At {seconds(poll.time_us)} consumer "
+                    f"{poll.value['consumer']} began at offset {first}, so no poll returned offset {skipped[0]}",
+                    poll,
+                    (revocation.index,),
+                    key=key,
+                )
 
 
 def _handed(revocation: Event, partition: str) -> str:
-    return (f"Consumer {revocation.value['consumer']} of group {revocation.key} committed its position and gave up "
-            f"{partition} at {seconds(revocation.time_us)}.")
+    return (
+        f"Consumer {revocation.value['consumer']} of group {revocation.key} committed its position and gave up "
+        f"{partition} at {seconds(revocation.time_us)}."
+    )

@@ -31,7 +31,12 @@ class Ownership(ConsumerChecker):
     name = "ownership"
     rules = (DOUBLE_OWNER, LEAVES, SPURIOUS)
     consumes = ConsumerChecker.CONSUMES | {
-        GROUP_CHANGED, "member-epoch-sent", "group-member-removed", "group-generation", "quiet-end"}
+        GROUP_CHANGED,
+        "member-epoch-sent",
+        "group-member-removed",
+        "group-generation",
+        "quiet-end",
+    }
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -84,7 +89,8 @@ class Ownership(ConsumerChecker):
 
     def _is_void(self, consumer: Consumer) -> bool:
         return consumer.generation <= max(
-            self._void.get((consumer.group, consumer.member), -1), self._void_in_group.get(consumer.group, -1))
+            self._void.get((consumer.group, consumer.member), -1), self._void_in_group.get(consumer.group, -1)
+        )
 
     def _is_in_consumer_group(self, consumer: Consumer) -> bool:
         return consumer.generation in self._sent.get((consumer.group, consumer.member), ())
@@ -117,9 +123,13 @@ class Ownership(ConsumerChecker):
     def _report_double(self, partition: str, gain: Event, owner: Consumer, event: Event, *others: int) -> None:
         if not self.has_lost_records():
             self.report(
-                DOUBLE_OWNER, f"At {seconds(gain.time_us)} consumer {gain.value['consumer']} of group {gain.key} got "
+                DOUBLE_OWNER,
+                f"At {seconds(gain.time_us)} consumer {gain.value['consumer']} of group {gain.key} got "
                 f"{partition} in epoch {OptionalEpochs(gain).generation}. But {owner} had not given it up, and was "
-                "still a member", event, (gain.index, *others))
+                "still a member",
+                event,
+                (gain.index, *others),
+            )
 
     # --- leaving --------------------------------------------------------------------------------------------------
 
@@ -127,25 +137,39 @@ class Ownership(ConsumerChecker):
         self._void[member] = max(self._void.get(member, -1), OptionalEpochs(event).generation)
         self._removed[member] = event
         sent = max(self._sent.get(member, {}).values(), key=lambda one: one.index, default=None)
-        if event.value["why"] != "left" or sent is None or (
-                OptionalEpochs(sent).coordinator_epoch != OptionalEpochs(event).coordinator_epoch):
+        if (
+            event.value["why"] != "left"
+            or sent is None
+            or (OptionalEpochs(sent).coordinator_epoch != OptionalEpochs(event).coordinator_epoch)
+        ):
             return
         for consumer in self.consumers_of(member[0]):
             if consumer.member == member[1] and consumer.state is not None and consumer.status == "joined":
                 self.report(
-                    SPURIOUS, f"At {seconds(event.time_us)} coordinator {event.node} removed {consumer} from group "
+                    SPURIOUS,
+                    f"At {seconds(event.time_us)} coordinator {event.node} removed {consumer} from group "
                     f"{event.key} because of a late request to leave. The member had joined again at "
-                    f"{seconds(consumer.state.time_us)}", event, (consumer.state.index, sent.index))
+                    f"{seconds(consumer.state.time_us)}",
+                    event,
+                    (consumer.state.index, sent.index),
+                )
 
     def _check_join(self, event: Event) -> None:
         """In the consumer protocol, a join has no epoch that could be wrong, and makes the member known."""
         consumer = self.consumers.get(event.value["consumer"])
-        if event.error in _FENCED and event.value["state"] == "subscribed" and consumer is not None and (
-                consumer.state is not None and consumer.status == "joining"):
+        if (
+            event.error in _FENCED
+            and event.value["state"] == "subscribed"
+            and consumer is not None
+            and (consumer.state is not None and consumer.status == "joining")
+        ):
             self.report(
-                SPURIOUS, f"At {seconds(event.time_us)} the join of {consumer} to group {event.key} ended with "
-                f"{event.error}. A join must have epoch 0, and a coordinator must accept that from any member", event,
-                (consumer.state.index,))
+                SPURIOUS,
+                f"At {seconds(event.time_us)} the join of {consumer} to group {event.key} ended with "
+                f"{event.error}. A join must have epoch 0, and a coordinator must accept that from any member",
+                event,
+                (consumer.state.index,),
+            )
 
     def _on_state(self, event: Event, member: _Member) -> None:
         if event.value["state"] == "leaving":
@@ -154,8 +178,12 @@ class Ownership(ConsumerChecker):
             removal = self._removed.get(member)
             if event.error is None and (removal is None or removal.index < began.index):
                 self.report(
-                    LEAVES, f"At {seconds(event.time_us)} the leave of member {member[1]} from group {event.key} was "
-                    "acknowledged, but no coordinator had removed the member", event, (began.index,))
+                    LEAVES,
+                    f"At {seconds(event.time_us)} the leave of member {member[1]} from group {event.key} was "
+                    "acknowledged, but no coordinator had removed the member",
+                    event,
+                    (began.index,),
+                )
 
     def _on_end(self, end: Event) -> None:
         """A leave ends with a response or an error within the timeouts of two requests."""
@@ -163,5 +191,11 @@ class Ownership(ConsumerChecker):
         for (group, member), began in self._leaving.items():
             if began.node is not None and max(began.time_us, self.state.faults.healthy_since((began.node,))) < due_us:
                 self.report(
-                    LEAVES, f"Member {member} of group {group} should have left at {seconds(began.time_us)}, but its "
-                    "client never sent the request", end, (began.index,), began.node, group)
+                    LEAVES,
+                    f"Member {member} of group {group} should have left at {seconds(began.time_us)}, but its "
+                    "client never sent the request",
+                    end,
+                    (began.index,),
+                    began.node,
+                    group,
+                )

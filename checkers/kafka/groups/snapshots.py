@@ -48,9 +48,11 @@ class GroupSnapshot:
     def subscribers(self) -> dict[str, list[str]]:
         """Return the members that subscribe to each partition that has some."""
         return {
-            f"{topic_id}-{index}": members for topic, (topic_id, count) in self.topics.items()
+            f"{topic_id}-{index}": members
+            for topic, (topic_id, count) in self.topics.items()
             if (members := [name for name, member in self.members.items() if topic in member["topics"]])
-            for index in range(count)}
+            for index in range(count)
+        }
 
     def members_by_partition(self, *fields: str) -> dict[str, list[str]]:
         """Return the members that have each partition in one of these lists."""

@@ -46,7 +46,8 @@ class Guarantees(BaseChecker):
             for log in _committed_logs(partition):
                 self.found(self.order_rule, find_reordered(partition, log, self.reader))
                 topics.setdefault((partition.topic, partition.topic_id, log is partition.log), []).append(
-                    (partition, log))
+                    (partition, log)
+                )
         for logs in topics.values():
             topic = logs[0][0].topic
             duplicates = find_duplicates(logs, self.reader, self.counts_restarts(topic))
@@ -61,17 +62,27 @@ class Guarantees(BaseChecker):
         return True
 
     def cannot_tell_duplicates(self, topic: str, records: int) -> None:
-        self.gap(f"{topic} repeats some records on purpose, so {count(records, 'copy')} after a restart "
-                 "or an indeterminate write may be meant or not; give each record an id, or use "
-                 f"--allow duplicates:{topic}")
+        self.gap(
+            f"{topic} repeats some records on purpose, so {count(records, 'copy')} after a restart "
+            "or an indeterminate write may be meant or not; give each record an id, or use "
+            f"--allow duplicates:{topic}"
+        )
 
     def found(self, rule: Rule, damage: Damage | None) -> None:
         """Report a finding, unless another log has shown the same."""
         message = "" if damage is None else f"{damage.what}. {damage.blame}"
         if damage is not None and message not in self._reported:
             self._reported.add(message)
-            self.report(rule, message, damage.event, damage.others, damage.node, damage.key, cause=damage.cause,
-                        records=damage.records)
+            self.report(
+                rule,
+                message,
+                damage.event,
+                damage.others,
+                damage.node,
+                damage.key,
+                cause=damage.cause,
+                records=damage.records,
+            )
 
 
 def _committed_logs(partition: Partition) -> list[Log]:
@@ -85,8 +96,15 @@ class ClientGuarantees(Guarantees):
     """For Fencepost's own clients, whose polls show the records that they got."""
 
     name = "client-guarantees"
-    rules = (rules.ACKED, rules.DUPLICATE, rules.ORDER, rules.REFUSED, rules.LINEARIZABLE, rules.POLL_SKIP,
-             rules.POLL_ORDER)
+    rules = (
+        rules.ACKED,
+        rules.DUPLICATE,
+        rules.ORDER,
+        rules.REFUSED,
+        rules.LINEARIZABLE,
+        rules.POLL_SKIP,
+        rules.POLL_ORDER,
+    )
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:

@@ -40,8 +40,9 @@ class _Surplus(NamedTuple):
 
 def find_duplicates(logs: Sequence[tuple[Partition, Log]], reader: Reader, counts_restarts: bool) -> Duplicates:
     """Check the logs of one topic. counts_restarts: a restarted instance must not write its records again."""
-    stored = retries.repeated(chain.from_iterable(
-        batch.records for _, log in logs for batch in log.batches if batch.send is not None))
+    stored = retries.repeated(
+        chain.from_iterable(batch.records for _, log in logs for batch in log.batches if batch.send is not None)
+    )
     if not stored:
         return Duplicates([])
     sends = sorted((send for partition, _ in logs for send in partition.sends), key=lambda send: send.number)
@@ -59,8 +60,9 @@ def find_duplicates(logs: Sequence[tuple[Partition, Log]], reader: Reader, count
         surplus[record] -= intent.meant
         pairs[record] += intent.repeats
     wrong = {record: number for record, number in surplus.items() if number > 0}
-    found = [_Surplus(wrong[record], *_two_copies(copies, pairs[record]))
-             for record, copies in _copies(logs, wrong).items()]
+    found = [
+        _Surplus(wrong[record], *_two_copies(copies, pairs[record])) for record, copies in _copies(logs, wrong).items()
+    ]
     return Duplicates(list(_explain(found, reader)), ambiguous - sum(wrong.get(record, 0) for record in on_purpose))
 
 
@@ -94,42 +96,72 @@ def _explain(found: Sequence[_Surplus], reader: Reader) -> Iterator[Damage]:
     groups: dict[tuple[Party, Cause], list[_Surplus]] = {}
     for each in found:
         send = each.one[1].send
-        cause = Cause(causes.RETRY_DUPLICATE) if send.has_hidden_retries else (
-            reader.why_misplaced(each.one[0], send) if send.is_transactional else NO_CAUSE)
+        cause = (
+            Cause(causes.RETRY_DUPLICATE)
+            if send.has_hidden_retries
+            else (reader.why_misplaced(each.one[0], send) if send.is_transactional else NO_CAUSE)
+        )
         groups.setdefault((_blame(each)[0], cause), []).append(each)
     for (_, cause), group in groups.items():
         (partition, one), (other_partition, other) = group[0].one, group[0].other
         party, *words = _blame(group[0])
         assert partition.log is not None
-        where = (f"offsets {one.offset} and {other.offset} of {partition.key}" if partition is other_partition else
-                 f"offset {one.offset} of {partition.key} and offset {other.offset} of {other_partition.key}")
+        where = (
+            f"offsets {one.offset} and {other.offset} of {partition.key}"
+            if partition is other_partition
+            else f"offset {one.offset} of {partition.key} and offset {other.offset} of {other_partition.key}"
+        )
         yield Damage(
             f"{partition.topic} has {count(sum(each.number for each in group), 'record')} twice. The first"
-            f"{'' if one.send.name else f', {one.record},'} is at {where}", party.blamed(*words),
-            other.send.answer or other.send.sent, (*one.send.events, *other.send.events), partition.key, cause=cause,
-            records=references([each.one[1][1:] for each in group]))
+            f"{'' if one.send.name else f', {one.record},'} is at {where}",
+            party.blamed(*words),
+            other.send.answer or other.send.sent,
+            (*one.send.events, *other.send.events),
+            partition.key,
+            cause=cause,
+            records=references([each.one[1][1:] for each in group]),
+        )
 
 
 def _blame(surplus: _Surplus) -> tuple[Party, str, str]:
     """Return who is at fault, the evidence and the advice."""
     (partition, first), (_, second) = surplus.one, surplus.other
     one, other = first.send, second.send
-    is_restamped = one.stamps[first.place:first.place + 1] != other.stamps[second.place:second.place + 1]
+    is_restamped = one.stamps[first.place : first.place + 1] != other.stamps[second.place : second.place + 1]
     if one.has_hidden_retries or (one is not other and not is_restamped and not one.is_idempotent):
-        return (Party.SETTING, f"the {one.producer} got no acknowledgement, and retried with enable.idempotence=false",
-                "Set enable.idempotence=true")
+        return (
+            Party.SETTING,
+            f"the {one.producer} got no acknowledgement, and retried with enable.idempotence=false",
+            "Set enable.idempotence=true",
+        )
     if one is other or (one.sequenced is not None and one.sequenced == other.sequenced):
         return Party.CLUSTER, "it appended one batch twice", ""
     if one.life != other.life and is_restamped:
-        return (Party.APPLICATION, f"instance {one.owner} was stopped, and wrote the same again after its restart",
-                f"If it is meant to, accept this with --allow duplicates:{partition.topic}")
+        return (
+            Party.APPLICATION,
+            f"instance {one.owner} was stopped, and wrote the same again after its restart",
+            f"If it is meant to, accept this with --allow duplicates:{partition.topic}",
+        )
     if not is_restamped and one.sequenced is not None and other.sequenced is not None:
-        how = "another sequence number" if one.sequenced[:2] == other.sequenced[:2] else (
-            f"another producer id or epoch ({list(one.sequenced[:2])}, then {list(other.sequenced[:2])})")
-        return (Party.LIBRARY, f"the {one.producer} is idempotent, but it sent the record again under {how}",
-                "" if one.is_transactional else "Use transactions, or remove duplicates when you read")
+        how = (
+            "another sequence number"
+            if one.sequenced[:2] == other.sequenced[:2]
+            else (f"another producer id or epoch ({list(one.sequenced[:2])}, then {list(other.sequenced[:2])})")
+        )
+        return (
+            Party.LIBRARY,
+            f"the {one.producer} is idempotent, but it sent the record again under {how}",
+            "" if one.is_transactional else "Use transactions, or remove duplicates when you read",
+        )
     if one.is_transactional:
-        return (Party.APPLICATION, "it took a transaction for aborted whose commit was indeterminate, and wrote the "
-                "record again", "Repeat the commit until it is decided")
-    return (Party.APPLICATION, f"the {one.producer} got no acknowledgement, and the record was sent again with a new "
-            "timestamp, as by the application's own retry", "Leave retries to an idempotent producer")
+        return (
+            Party.APPLICATION,
+            "it took a transaction for aborted whose commit was indeterminate, and wrote the record again",
+            "Repeat the commit until it is decided",
+        )
+    return (
+        Party.APPLICATION,
+        f"the {one.producer} got no acknowledgement, and the record was sent again with a new "
+        "timestamp, as by the application's own retry",
+        "Leave retries to an idempotent producer",
+    )

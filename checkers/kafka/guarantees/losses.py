@@ -21,8 +21,7 @@ from fencepost.histories.plurals import count
 
 #: Why records could not be checked.
 NOT_READ = "acknowledged records were not read back in the end"
-REMOVED = ("acknowledged records are missing below the log start offset (lost, or removed by retention or "
-           "DeleteRecords)")
+REMOVED = "acknowledged records are missing below the log start offset (lost, or removed by retention or DeleteRecords)"
 COMPACTED = "acknowledged records are missing where the log is compacted"
 BEYOND_END = "acknowledged records are missing beyond the end of the final read"
 
@@ -32,10 +31,14 @@ _SETTINGS = {
     "acks=1": ("with acks=1, the leader acknowledges a record before a follower has it", "Set acks=all"),
     "replication.factor=1": ("the partition has only one replica", "Give it three"),
     "min.insync.replicas=1": (
-        "with min.insync.replicas=1, one replica can acknowledge a record alone", "Set min.insync.replicas=2"),
+        "with min.insync.replicas=1, one replica can acknowledge a record alone",
+        "Set min.insync.replicas=2",
+    ),
     "unclean.leader.election.enable=true": (
         "with unclean elections, a replica without the record can become the leader",
-        "Set unclean.leader.election.enable=false")}
+        "Set unclean.leader.election.enable=false",
+    ),
+}
 
 
 class Missing(NamedTuple):
@@ -64,8 +67,11 @@ def find_losses(partition: Partition) -> Losses:
     lost: dict[tuple[Send, int], Missing] = {}
     unchecked, due = Counter({NOT_READ: sum(len(send.records) for send in promised)}), list[Send]()
     for log in partition.finals:
-        due = [send for send in promised if send.promise is not None and send.promise.index < log.began
-               and (log.is_internal or not send.is_hidden)]
+        due = [
+            send
+            for send in promised
+            if send.promise is not None and send.promise.index < log.began and (log.is_internal or not send.is_hidden)
+        ]
         newest = max((batch.send.sent.index for batch in log.batches if batch.send is not None), default=-1)
         unchecked = Counter()
         for missing in _missing(due, log):
@@ -137,18 +143,23 @@ def _damage(partition: Partition, lost: Sequence[Missing], cause: Cause, leader:
     assert send.promise is not None
     verb, acks = "sent" if send.acks == 0 else "acknowledged", "all" if send.acks < 0 else send.acks
     where = "" if offset is None else f" at offset {offset}"
-    what = (f"{partition.key} lost {count(len(lost), f'{verb} record')}. At {seconds(send.promise.time_us)} "
-            f"{described(send, place)} was {verb} with acks={acks}{where}. {log.source} {_instead(lost[0])}")
+    what = (
+        f"{partition.key} lost {count(len(lost), f'{verb} record')}. At {seconds(send.promise.time_us)} "
+        f"{described(send, place)} was {verb} with acks={acks}{where}. {log.source} {_instead(lost[0])}"
+    )
     records = references([one[:2] for one in lost])
     if (other := _overwritten_by(lost[0])) is not None:
         assert send.sequenced is not None
         blame = Party.LIBRARY.blamed(
             f"the {send.producer} sent different records under the sequence number {send.sequenced.sequence}, so the "
-            "broker took the second batch for a retry of the first")
+            "broker took the second batch for a retry of the first"
+        )
         return Damage(what, blame, send.promise, (*other.events, *send.events), partition.key, records=records)
     if leader is not None:
-        what += (f". Broker {leader.node} became the leader in epoch {OptionalEpochs(leader).leader_epoch} at "
-                 f"{seconds(leader.time_us)}")
+        what += (
+            f". Broker {leader.node} became the leader in epoch {OptionalEpochs(leader).leader_epoch} at "
+            f"{seconds(leader.time_us)}"
+        )
     setting = cause.setting or (None if send.acks == ACKS_ALL else f"acks={send.acks}")
     blame = Party.CLUSTER.blamed() if setting is None else Party.SETTING.blamed(*_SETTINGS.get(setting, ()))
     others = (*send.events, *(() if leader is None else (leader.index,)))

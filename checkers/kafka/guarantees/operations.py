@@ -58,10 +58,21 @@ class OperationReader(Reader):
     def _sends_of(self, invocation: Event) -> list[Send]:
         request = ProduceRequest(invocation)
         # After an indeterminate produce, the client's next process is a new producer.
-        return [self._add(invocation.key or "", Send(
-            invocation, (record,), acks=request.acks, producer=f"producer (process {invocation.process})",
-            channel=invocation.process if request.idempotent else None, is_idempotent=request.idempotent,
-            has_hidden_retries=bool(request.retries))) for record in request.records]
+        return [
+            self._add(
+                invocation.key or "",
+                Send(
+                    invocation,
+                    (record,),
+                    acks=request.acks,
+                    producer=f"producer (process {invocation.process})",
+                    channel=invocation.process if request.idempotent else None,
+                    is_idempotent=request.idempotent,
+                    has_hidden_retries=bool(request.retries),
+                ),
+            )
+            for record in request.records
+        ]
 
     def _add(self, key: str, send: Send) -> Send:
         self._number = send.number = self._number + 1
@@ -71,9 +82,19 @@ class OperationReader(Reader):
     def _complete(self, invocation: Event, event: Event) -> None:
         for key, record, _ in Txn(event).sends if event.f == "txn" else ():
             # `TxnAtomicity` says whether the records of a transaction must be there.
-            self._add(key, Send(
-                invocation, (record,), producer=f"producer of {event.key}", channel=Txn(event).producer,
-                is_idempotent=True, is_transactional=True, is_hidden=True, answer=event))
+            self._add(
+                key,
+                Send(
+                    invocation,
+                    (record,),
+                    producer=f"producer of {event.key}",
+                    channel=Txn(event).producer,
+                    is_idempotent=True,
+                    is_transactional=True,
+                    is_hidden=True,
+                    answer=event,
+                ),
+            )
         if event.f == "final-read":
             self.finals.append((invocation, event))
         may_skip = (is_read_committed(invocation) or is_read_committed(event)) and has_transactions(self.header)
@@ -98,13 +119,21 @@ def _answer(sends: Sequence[Send], event: Event) -> None:
 
 def batches_of(pairs: Iterable[tuple[int, str]], sends: Mapping[str, Send], is_read_committed: bool) -> list[Batch]:
     """Relate the records of a log to their sends. Those of transactions count only if the aborted ones are left out."""
-    return [Batch(offset, (record,), send if send is None or is_read_committed or not send.is_transactional else None)
-            for offset, record in pairs for send in (sends.get(record),)]
+    return [
+        Batch(offset, (record,), send if send is None or is_read_committed or not send.is_transactional else None)
+        for offset, record in pairs
+        for send in (sends.get(record),)
+    ]
 
 
 def final_log(invocation: Event, read: Event, sends: Mapping[str, Send]) -> Log:
     """Return what a final read has returned. sends: by their records."""
     is_committed = is_read_committed(invocation) or is_read_committed(read)
     pairs = sorted((offset, record) for offset, record in read.value["records"])
-    return Log(batches_of(pairs, sends, is_committed), read, began=invocation.index,
-               start_offset=read.value.get("log_start_offset") or 0, is_read_committed=is_committed)
+    return Log(
+        batches_of(pairs, sends, is_committed),
+        read,
+        began=invocation.index,
+        start_offset=read.value.get("log_start_offset") or 0,
+        is_read_committed=is_committed,
+    )

@@ -44,15 +44,21 @@ def find_reordered(partition: Partition, log: Log, reader: Reader) -> Damage | N
 
 def _is_in_sequence(one: Send, other: Send) -> bool:
     """Whether the producer had `one` first, although its first attempt never reached the cluster."""
-    return one.sequenced is not None and other.sequenced is not None and (
-        one.sequenced[:2] == other.sequenced[:2] and one.sequenced < other.sequenced)
+    return (
+        one.sequenced is not None
+        and other.sequenced is not None
+        and (one.sequenced[:2] == other.sequenced[:2] and one.sequenced < other.sequenced)
+    )
 
 
 def _placed(partition: Partition, log: Log) -> Iterator[_Placed]:
     """Yield the first copies of the records that have an order. A batch that was sent only once is yielded whole."""
     sends = [send for send in partition.sends if send.channel is not None]
-    resent = retries.repeated(chain.from_iterable(send.records for send in sends)) if any(
-        send.doubt is not None for send in sends) else {}
+    resent = (
+        retries.repeated(chain.from_iterable(send.records for send in sends))
+        if any(send.doubt is not None for send in sends)
+        else {}
+    )
     contents = retries.by_content(sends, resent, counts_restarts=False)
     stamped = retries.by_timestamp(sends, {record for record in resent if contents[record].meant > 1})
     seen: set[Hashable] = set()
@@ -77,10 +83,14 @@ def _damage(partition: Partition, log: Log, late: list[tuple[_Placed, _Placed]],
     return Damage(
         f"{partition.key} has {count(sum(placed.size for placed, _ in late), 'record')} out of order. The "
         f"{first.producer} sent {described(stored.send, stored.place)} at offset {stored.offset} before "
-        f"{described(ahead.send, ahead.place)} at offset {ahead.offset}", _blame(first, stored), log.event,
-        (*first.events, *ahead.send.events, *stored.send.events), partition.key,
+        f"{described(ahead.send, ahead.place)} at offset {ahead.offset}",
+        _blame(first, stored),
+        log.event,
+        (*first.events, *ahead.send.events, *stored.send.events),
+        partition.key,
         cause=reader.why_misplaced(partition, first) if first.is_transactional else NO_CAUSE,
-        records=references([placed.stored[1:] for placed, _ in late]))
+        records=references([placed.stored[1:] for placed, _ in late]),
+    )
 
 
 def _blame(first: Send, stored: Stored) -> str:
@@ -90,9 +100,12 @@ def _blame(first: Send, stored: Stored) -> str:
     if kept.stamps[stored.place] not in first.stamps:
         return Party.APPLICATION.blamed(
             "a failed record was sent again with a new timestamp, as by the application's own retry, after a later "
-            "one had succeeded", "Leave retries to an idempotent producer")
+            "one had succeeded",
+            "Leave retries to an idempotent producer",
+        )
     if first.is_idempotent:
         return Party.LIBRARY.blamed("the producer is idempotent, but it gave a failed batch a new sequence number")
     return Party.SETTING.blamed(
         "without idempotence, the producer retried a failed batch after a later one had succeeded",
-        "Set enable.idempotence=true, or max.in.flight.requests.per.connection=1")
+        "Set enable.idempotence=true, or max.in.flight.requests.per.connection=1",
+    )

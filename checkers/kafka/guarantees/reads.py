@@ -51,10 +51,12 @@ def find_contradiction(partition: Partition, reader: Reader) -> Damage | None:
         if partition.log is not None and (is_moved or stored.get(seen.offset, seen.record) != seen.record):
             words = f"{seen}, but the log has {'it elsewhere' if is_moved else f'{stored[seen.offset]!r} there'}"
             return _contradiction(partition, words, partition.log.event, seen.event)._replace(
-                cause=reader.why_misplaced(partition, None))
+                cause=reader.why_misplaced(partition, None)
+            )
         if first.record != seen.record:
             return _contradiction(partition, f"{first}, but {seen}", seen.event, first.event)._replace(
-                cause=reader.why_misplaced(partition, None))
+                cause=reader.why_misplaced(partition, None)
+            )
         if seen.event.time_us < first.event.time_us:
             earliest[seen.offset] = seen
     last: tuple[int, Send] | None = None
@@ -64,8 +66,13 @@ def find_contradiction(partition: Partition, reader: Reader) -> Damage | None:
         if last is not None and offset in earliest and earliest[offset].event.time_us < last[1].sent.time_us:
             late = last[1]
             return _contradiction(
-                partition, f"{earliest[offset]}, but {late.records[0]!r} at offset {last[0]} was sent only at "
-                f"{seconds(late.sent.time_us)}", late.answer or late.sent, late.sent, earliest[offset].event)
+                partition,
+                f"{earliest[offset]}, but {late.records[0]!r} at offset {last[0]} was sent only at "
+                f"{seconds(late.sent.time_us)}",
+                late.answer or late.sent,
+                late.sent,
+                earliest[offset].event,
+            )
     return None
 
 
@@ -85,21 +92,34 @@ def _sightings(partition: Partition, kept: set[str]) -> Iterator[_Seen]:
 
 
 def _contradiction(partition: Partition, words: str, event: Event, *others: Event) -> Damage:
-    return Damage(f"The operations on {partition.key} do not fit one append-only log: {words}", Party.CLUSTER.blamed(),
-                  event, [other.index for other in others], partition.key)
+    return Damage(
+        f"The operations on {partition.key} do not fit one append-only log: {words}",
+        Party.CLUSTER.blamed(),
+        event,
+        [other.index for other in others],
+        partition.key,
+    )
 
 
 def find_refused(partition: Partition) -> Iterator[Damage]:
     """Yield the records that were read although their write had definitely failed."""
-    refused = {record: send for send in partition.sends for record in send.records
-               if send.answer is not None and send.answer.type == FAIL and not send.is_transactional}
+    refused = {
+        record: send
+        for send in partition.sends
+        for record in send.records
+        if send.answer is not None and send.answer.type == FAIL and not send.is_transactional
+    }
     for read in partition.reads if refused else ():
         for offset, record in zip(read.offsets, read.records, strict=True):
             if (send := refused.pop(record, None)) is not None and send.answer is not None:
                 yield Damage(
                     f"Record {record} was refused with {send.answer.error} at {seconds(send.answer.time_us)}, but at "
                     f"{seconds(read.answer.time_us)} it was read at offset {offset} of {partition.key}",
-                    Party.CLUSTER.blamed(), read.answer, send.events, partition.key)
+                    Party.CLUSTER.blamed(),
+                    read.answer,
+                    send.events,
+                    partition.key,
+                )
 
 
 def find_poll_anomalies(partition: Partition) -> Iterator[tuple[Rule, Damage]]:
@@ -111,11 +131,33 @@ def find_poll_anomalies(partition: Partition) -> Iterator[tuple[Rule, Damage]]:
         rule = _ANOMALIES.get(anomaly.kind)
         reads = [partition.reads[number] for number in anomaly.operations]
         if rule is not None and anomaly.allowed is None and not (rule is POLL_SKIP and reads[0].may_skip):
-            yield rule, Damage(anomaly.message.removesuffix("."), Party.CLUSTER.blamed(), reads[-1].answer,
-                               [read.answer.index for read in reads], partition.key)
+            yield (
+                rule,
+                Damage(
+                    anomaly.message.removesuffix("."),
+                    Party.CLUSTER.blamed(),
+                    reads[-1].answer,
+                    [read.answer.index for read in reads],
+                    partition.key,
+                ),
+            )
 
 
 def _call(key: str, number: int, read: Read) -> Call:
     value = [["poll", {key: [list(pair) for pair in zip(read.offsets, read.records, strict=True)]}]]
-    return Call(read.asked.time_us, read.answer.time_us, OK, read.answer.process, "poll", None, value, value, None, {},
-                {}, number, 0, number)
+    return Call(
+        read.asked.time_us,
+        read.answer.time_us,
+        OK,
+        read.answer.process,
+        "poll",
+        None,
+        value,
+        value,
+        None,
+        {},
+        {},
+        number,
+        0,
+        number,
+    )

@@ -76,10 +76,17 @@ class RealReader(OperationReader):
         if log is None or any(send.is_transactional for send in partition.sends):
             return
         offsets = [log.start_offset - 1, *(batch.offset for batch in log.batches)]
-        self._gap(sum(after != before + 1 for before, after in pairwise(offsets)),
-                  f"in the final read of {partition.key} with a gap in the offsets before them")
-        beyond = {offset for read in partition.reads if read.answer.index < log.began
-                  for offset in read.offsets if offset >= log.end_offset}
+        self._gap(
+            sum(after != before + 1 for before, after in pairwise(offsets)),
+            f"in the final read of {partition.key} with a gap in the offsets before them",
+        )
+        beyond = {
+            offset
+            for read in partition.reads
+            if read.answer.index < log.began
+            for offset in read.offsets
+            if offset >= log.end_offset
+        }
         self._gap(len(beyond), f"read from {partition.key} before, and missing beyond the end of its final read")
 
     def _gap(self, records: int, words: str) -> None:

@@ -52,7 +52,8 @@ def _may_repeat(earlier: Send, later: Send, counts_restarts: bool) -> bool:
         return counts_restarts
     # The close of a connection can be recorded after the retry on the next one.
     return earlier.doubt < later.sent.index or (
-        earlier.sent.key == later.sent.key and earlier.channel != later.channel and not earlier.is_acknowledged)
+        earlier.sent.key == later.sent.key and earlier.channel != later.channel and not earlier.is_acknowledged
+    )
 
 
 def by_content(sends: Iterable[Send], wanted: Collection[str], counts_restarts: bool) -> dict[str, Intent]:
@@ -62,8 +63,15 @@ def by_content(sends: Iterable[Send], wanted: Collection[str], counts_restarts: 
 
 def by_timestamp(sends: Iterable[Send], wanted: Collection[str]) -> dict[tuple[str, Hashable], Intent]:
     """Like `by_content`, for each pair of a content and a timestamp."""
-    return _intents((((record, stamp), send) for send in sends
-                     for record, stamp in zip(send.records, send.stamps, strict=False) if record in wanted), True)
+    return _intents(
+        (
+            ((record, stamp), send)
+            for send in sends
+            for record, stamp in zip(send.records, send.stamps, strict=False)
+            if record in wanted
+        ),
+        True,
+    )
 
 
 def _intents(copies: Iterator[tuple[K, Send]], counts_restarts: bool) -> dict[K, Intent]:

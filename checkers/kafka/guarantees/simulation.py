@@ -49,11 +49,17 @@ class SimulationReader(OperationReader):
         partitions = {name: self._partition(ledger, sends[name]) for name, ledger in ledgers.items()}
         for key, reads in self.reads.items():
             self._place_reads(key, reads, partitions)
-        resolved = sum(batch.send is not None and not (batch.send.is_acknowledged and batch.send.acks == ACKS_ALL)
-                       for each in partitions.values() if each.log is not None for batch in each.log.batches)
+        resolved = sum(
+            batch.send is not None and not (batch.send.is_acknowledged and batch.send.acks == ACKS_ALL)
+            for each in partitions.values()
+            if each.log is not None
+            for batch in each.log.batches
+        )
         if resolved:
-            self.notes.append(f"the cluster's log has {count(resolved, 'record')} without an acks=all acknowledgement "
-                              "(indeterminate, acks=0 or acks=1); such records count as appended")
+            self.notes.append(
+                f"the cluster's log has {count(resolved, 'record')} without an acks=all acknowledgement "
+                "(indeterminate, acks=0 or acks=1); such records count as appended"
+            )
         return list(partitions.values())
 
     # --- sends and logs -----------------------------------------------------------------------------------------------
@@ -65,8 +71,10 @@ class SimulationReader(OperationReader):
             pairs = ((entry.offset, entry.record) for entry in ledger.committed)
             partition.log = Log(batches_of(pairs, sends, False), self._last)
         partition.finals = [
-            final_log(invocation, read, sends) for invocation, read in self.finals
-            if read.key == ledger.key and identity(ledger.key, FinalRead(read).topic_id or "") == ledger.name]
+            final_log(invocation, read, sends)
+            for invocation, read in self.finals
+            if read.key == ledger.key and identity(ledger.key, FinalRead(read).topic_id or "") == ledger.name
+        ]
         partition.finals.append(self._leaders_log(ledger, sends))
         return partition
 
@@ -104,19 +112,33 @@ class SimulationReader(OperationReader):
             created = self.state.metadata.created.get(ledger.topic_id, 0)
             request = self.state.ledger.requests.deletion(ledger.topic, ledger.topic_id, created, removal)
             if request is None:
-                return Log((), self._last, f"No client had requested the deletion of the topic, but it was removed at "
-                           f"{seconds(removal.time_us)}, so the cluster", is_whole=True, is_internal=True)
+                return Log(
+                    (),
+                    self._last,
+                    f"No client had requested the deletion of the topic, but it was removed at "
+                    f"{seconds(removal.time_us)}, so the cluster",
+                    is_whole=True,
+                    is_internal=True,
+                )
             end = request.invoked
-        start = max((one for one in reversed(ledger.starts) if one.event.index < end),
-                    key=lambda one: one.epoch, default=None)
+        start = max(
+            (one for one in reversed(ledger.starts) if one.event.index < end), key=lambda one: one.epoch, default=None
+        )
         if start is None:
             return Log((), self._last, began=0)
         replica = ledger.replica(start.node)
-        is_intact = removal is None and not replica.deleted and all(
-            fault.event < start.event.index for fault in replica.faults)
+        is_intact = (
+            removal is None and not replica.deleted and all(fault.event < start.event.index for fault in replica.faults)
+        )
         pairs = ((entry.offset, entry.record) for entry in (replica.entries if is_intact else start.entries))
-        return Log(batches_of(pairs, sends, False), self._last, f"The log of broker {start.node}, the newest leader,",
-                   NEVER if is_intact else start.event.index, is_whole=True, is_internal=True)
+        return Log(
+            batches_of(pairs, sends, False),
+            self._last,
+            f"The log of broker {start.node}, the newest leader,",
+            NEVER if is_intact else start.event.index,
+            is_whole=True,
+            is_internal=True,
+        )
 
     def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, Event | None]:
         ledger = self.state.ledger.partitions[identity(partition.key, str(partition.topic_id))]
@@ -125,8 +147,11 @@ class SimulationReader(OperationReader):
         if loss is not None:
             return loss.cause, loss.start.event
         start = next((one for one in ledger.starts if entry and one.follows(entry) and not one.holds(entry)), None)
-        cause = NO_CAUSE if send.acks == ACKS_ALL else (
-            Cause(setting=f"acks={send.acks}") if send.acks in self.promised_acks else Cause(WEAK_ACKS))
+        cause = (
+            NO_CAUSE
+            if send.acks == ACKS_ALL
+            else (Cause(setting=f"acks={send.acks}") if send.acks in self.promised_acks else Cause(WEAK_ACKS))
+        )
         return cause, None if start is None else start.event
 
     # --- reads --------------------------------------------------------------------------------------------------------

@@ -21,8 +21,10 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 ACL_ENFORCED = Rule(
-    "AclEnforced", "A broker allows or denies each request according to the ACLs that it has applied.",
-    "KIP-11, KIP-801")
+    "AclEnforced",
+    "A broker allows or denies each request according to the ACLs that it has applied.",
+    "KIP-11, KIP-801",
+)
 
 
 #: Operations whose permission includes DESCRIBE.
@@ -76,8 +78,12 @@ class AclEnforced(BaseChecker):
         for offset, kind, fields in value.get("records") or ():
             if offset >= self._known_end and kind in ("AccessControlEntryRecord", "RemoveAccessControlEntryRecord"):
                 acl: Acl = (
-                    fields["principal"], fields["operation"], fields["permission"], fields["resource_type"],
-                    fields["resource_name"])
+                    fields["principal"],
+                    fields["operation"],
+                    fields["permission"],
+                    fields["resource_type"],
+                    fields["resource_name"],
+                )
                 state = dict(self._states[-1]) if self._states else {}
                 if kind == "AccessControlEntryRecord":
                     state[acl] = event.index
@@ -104,7 +110,8 @@ class AclEnforced(BaseChecker):
             return
         resource_type, _, name = event.key.partition(":")
         acls = {
-            acl: index for acl, index in self._states[changes - 1].items()
+            acl: index
+            for acl, index in self._states[changes - 1].items()
             if acl[3] == resource_type and acl[4] in (name, "*")
         }
         if not acls:
@@ -122,7 +129,9 @@ class AclEnforced(BaseChecker):
             f"At {seconds(event.time_us)} broker {event.node} {'allowed' if allowed else 'refused'} {principal} the "
             f"operation {operation} on {event.key}. It had applied the metadata up to offset "
             f"{value['metadata_offset']}. There, {reason}: it must be {'allowed' if expected else 'refused'}.",
-            event, () if deciding is None else (acls[deciding],))
+            event,
+            () if deciding is None else (acls[deciding],),
+        )
 
 
 def decide(acls: list[Acl], principal: str, operation: str) -> tuple[bool, Acl | None]:

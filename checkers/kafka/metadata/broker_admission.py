@@ -24,19 +24,27 @@ CAUGHT_UP = Rule(
     "BrokersCaughtUpFirst",
     "A broker is unfenced only after it has applied its own registration, and may shut down only after all active "
     "brokers know that it leads nothing.",
-    "KIP-631", modes=WITH_QUORUM)
+    "KIP-631",
+    modes=WITH_QUORUM,
+)
 ONE_CHANGE = Rule(
     "ShutdownAwaitsOneChange",
     "A controlled shutdown waits for the change that moved the broker's leaderships, and not for later ones.",
-    "KAFKA-14292", modes=WITH_QUORUM)
+    "KAFKA-14292",
+    modes=WITH_QUORUM,
+)
 LEADS_NOTHING = Rule(
-    "ShutdownLeadsNothing", "A controlled shutdown ends only when the broker leads no partition.",
-    "KIP-631", modes=WITH_QUORUM)
+    "ShutdownLeadsNothing",
+    "A controlled shutdown ends only when the broker leads no partition.",
+    "KIP-631",
+    modes=WITH_QUORUM,
+)
 NOT_SPURIOUS = Rule(
     "NoSpuriousFencing",
     "The controller fences a broker for silence only if no heartbeat has arrived for a whole session.",
-    "KAFKA-15019", modes=WITH_QUORUM)
-
+    "KAFKA-15019",
+    modes=WITH_QUORUM,
+)
 
 
 class BrokerAdmission(BaseChecker):
@@ -83,30 +91,49 @@ class BrokerAdmission(BaseChecker):
         noted = self._shutdowns.pop((event.node, value["broker"]), None)
         if noted is not None and value["state"] != "UNFENCED" and value["awaited_offset"] > noted[0]:
             self.report(
-                ONE_CHANGE, f"At {seconds(event.time_us)} controller {event.node} ended the controlled shutdown of "
+                ONE_CHANGE,
+                f"At {seconds(event.time_us)} controller {event.node} ended the controlled shutdown of "
                 f"broker {value['broker']} only after all others had applied offset {value['awaited_offset']}. Offset "
-                f"{noted[0]} had already moved its leaderships (event {noted[1]}).", event, (noted[1],))
+                f"{noted[0]} had already moved its leaderships (event {noted[1]}).",
+                event,
+                (noted[1],),
+            )
         elif noted is not None and value["state"] == "SHUTDOWN_NOW" and value["awaited_offset"] < noted[0]:
             self.report(
-                ONE_CHANGE, f"At {seconds(event.time_us)} controller {event.node} ended the controlled shutdown of "
+                ONE_CHANGE,
+                f"At {seconds(event.time_us)} controller {event.node} ended the controlled shutdown of "
                 f"broker {value['broker']} without waiting for the others to apply offset {noted[0]}, which moved its "
-                f"leaderships (event {noted[1]}).", event, (noted[1],))
+                f"leaderships (event {noted[1]}).",
+                event,
+                (noted[1],),
+            )
 
     def _check_leads_nothing(self, event: Event) -> None:
         leads = event.value.get("leads")
         if leads:
             broker = event.value["broker"]
             self.report(
-                LEADS_NOTHING, f"At {seconds(event.time_us)} controller {event.node} let broker {broker} shut down, "
-                f"although it still led {', '.join(leads)}.", event, (), broker, leads[0])
+                LEADS_NOTHING,
+                f"At {seconds(event.time_us)} controller {event.node} let broker {broker} shut down, "
+                f"although it still led {', '.join(leads)}.",
+                event,
+                (),
+                broker,
+                leads[0],
+            )
 
     def _check_silence(self, event: Event) -> None:
         broker, silent_us = event.value["broker"], event.value.get("silent_us")
         if silent_us is not None and silent_us < self._session_us:
             self.report(
-                NOT_SPURIOUS, f"At {seconds(event.time_us)} controller {event.node} fenced broker {broker} for missing "
+                NOT_SPURIOUS,
+                f"At {seconds(event.time_us)} controller {event.node} fenced broker {broker} for missing "
                 f"heartbeats, although one had arrived {seconds(silent_us)} earlier. The session timeout is "
-                f"{seconds(self._session_us)}.", event, (), broker)
+                f"{seconds(self._session_us)}.",
+                event,
+                (),
+                broker,
+            )
 
     def _check_caught_up(self, event: Event) -> None:
         value = event.value
@@ -114,6 +141,10 @@ class BrokerAdmission(BaseChecker):
         if behind:
             action = "unfenced" if value["state"] == "UNFENCED" else "ended the controlled shutdown of"
             self.report(
-                CAUGHT_UP, f"At {seconds(event.time_us)} controller {event.node} {action} broker {value['broker']}, "
+                CAUGHT_UP,
+                f"At {seconds(event.time_us)} controller {event.node} {action} broker {value['broker']}, "
                 f"although broker {behind[0]} had not reported that it has applied offset {value['awaited_offset']}",
-                event, (), behind[0])
+                event,
+                (),
+                behind[0],
+            )

@@ -18,8 +18,11 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 CONTROLLED = Rule(
-    "ShutdownIsControlled", "Outside a migration, brokers obey `controlled.shutdown.enable`.", "manual",
-    modes=(KRAFT, ZK))
+    "ShutdownIsControlled",
+    "Outside a migration, brokers obey `controlled.shutdown.enable`.",
+    "manual",
+    modes=(KRAFT, ZK),
+)
 
 
 class BrokerProcess(BaseChecker):
@@ -51,9 +54,13 @@ class BrokerProcess(BaseChecker):
         highest, obeyed = self._obeyed.get(event.node, (-1, event))
         if own < highest:
             self.report(
-                EPOCH_FENCING, f"At {seconds(event.time_us)} node {event.node} had the controller epoch {own}, "
+                EPOCH_FENCING,
+                f"At {seconds(event.time_us)} node {event.node} had the controller epoch {own}, "
                 f"although it had obeyed the controller of epoch {highest} at {seconds(obeyed.time_us)}. So it would "
-                "not refuse a deposed controller", event, (obeyed.index,))
+                "not refuse a deposed controller",
+                event,
+                (obeyed.index,),
+            )
         epoch = (event.epochs or {}).get("controller_epoch", -1)
         if epoch > highest:
             self._obeyed[event.node] = epoch, event
@@ -63,5 +70,9 @@ class BrokerProcess(BaseChecker):
         self._states[event.node] = event
         if self._must_ask and (before.value["state"], event.value["state"]) == ("RUNNING", "SHUTTING_DOWN"):
             self.report(
-                CONTROLLED, f"At {seconds(event.time_us)} broker {event.node} shut down without asking the controller "
-                "to move its leaderships, although controlled.shutdown.enable is true", event, (before.index,))
+                CONTROLLED,
+                f"At {seconds(event.time_us)} broker {event.node} shut down without asking the controller "
+                "to move its leaderships, although controlled.shutdown.enable is true",
+                event,
+                (before.index,),
+            )

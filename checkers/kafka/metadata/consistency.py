@@ -28,31 +28,39 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 DETERMINISM = Rule(
-    "StateMachineDeterminism", "All nodes that have applied the metadata up to the same offset have the same state.",
-    "KIP-631")
-LOG_MATCHING = Rule(
-    "MetadataLogMatching", "A node applies only committed metadata, once and in order.",
-    "KIP-631")
+    "StateMachineDeterminism",
+    "All nodes that have applied the metadata up to the same offset have the same state.",
+    "KIP-631",
+)
+LOG_MATCHING = Rule("MetadataLogMatching", "A node applies only committed metadata, once and in order.", "KIP-631")
 EPOCH_UNIQUE = Rule(
     "BrokerEpochUnique",
     "A broker epoch belongs to one incarnation of one broker, and the next incarnation gets a higher one.",
-    "KIP-380")
+    "KIP-380",
+)
 EPOCH_ON_RESTART = Rule(
-    "BrokerEpochOnlyOnRestart", "A broker keeps its broker epoch until it restarts or is unregistered.",
-    "KAFKA-16952", modes=WITH_QUORUM)
+    "BrokerEpochOnlyOnRestart",
+    "A broker keeps its broker epoch until it restarts or is unregistered.",
+    "KAFKA-16952",
+    modes=WITH_QUORUM,
+)
 PARTITION_EPOCH = Rule(
     "PartitionEpochMonotone",
     "The controller accepts an ISR change only for the current partition epoch, and a partition's epochs never "
     "decrease.",
-    "KIP-497")
+    "KIP-497",
+)
 TOPIC_ID = Rule(
     "TopicIdConsistency",
     "A name belongs to one topic at a time, a topic id is never reused, and records refer only to existing topics.",
-    "KIP-516")
+    "KIP-516",
+)
 BOOTSTRAP = Rule(
-    "BootstrapRecordsPresent", "The first committed record of a new cluster sets `metadata.version`.",
-    "KAFKA-20839", modes=WITH_QUORUM)
-
+    "BootstrapRecordsPresent",
+    "The first committed record of a new cluster sets `metadata.version`.",
+    "KAFKA-20839",
+    modes=WITH_QUORUM,
+)
 
 
 class MetadataConsistency(BaseChecker):
@@ -62,10 +70,16 @@ class MetadataConsistency(BaseChecker):
     rules = (DETERMINISM, LOG_MATCHING, EPOCH_UNIQUE, EPOCH_ON_RESTART, PARTITION_EPOCH, TOPIC_ID, BOOTSTRAP)
     views = (View.QUORUM, View.ZOOKEEPER)
     needs = frozenset({"metadata-applied"})
-    consumes = frozenset({
-        "metadata-applied", "raft-high-watermark", "node-started", "alter-partition", "broker-registration",
-        "metadata-write",
-    })
+    consumes = frozenset(
+        {
+            "metadata-applied",
+            "raft-high-watermark",
+            "node-started",
+            "alter-partition",
+            "broker-registration",
+            "metadata-write",
+        }
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -91,17 +105,23 @@ class MetadataConsistency(BaseChecker):
         self._topic_ids: dict[str, tuple[str, int]] = {}
         self._partitions: dict[tuple[str, int], list[int]] = {}
         self._handlers = {
-            "RegisterBrokerRecord": self._on_register_broker, "UnregisterBrokerRecord": self._on_unregister_broker,
+            "RegisterBrokerRecord": self._on_register_broker,
+            "UnregisterBrokerRecord": self._on_unregister_broker,
             "TopicRecord": self._on_topic,
-            "RemoveTopicRecord": self._on_remove_topic, "PartitionRecord": self._on_partition,
+            "RemoveTopicRecord": self._on_remove_topic,
+            "PartitionRecord": self._on_partition,
             "PartitionChangeRecord": self._on_partition_change,
         }
 
     def handler_for(self, event: Event) -> Handler | None:
         handlers: dict[str, Handler] = {
-            "metadata-applied": self._on_applied, "raft-high-watermark": self._on_high_watermark,
-            "node-started": self._on_started, "metadata-write": self._on_written,
-            "alter-partition": self._on_alter_partition, "broker-registration": self._on_registration}
+            "metadata-applied": self._on_applied,
+            "raft-high-watermark": self._on_high_watermark,
+            "node-started": self._on_started,
+            "metadata-write": self._on_written,
+            "alter-partition": self._on_alter_partition,
+            "broker-registration": self._on_registration,
+        }
         return handlers[event.f]
 
     def _on_high_watermark(self, event: Event) -> None:
@@ -128,20 +148,28 @@ class MetadataConsistency(BaseChecker):
                 DETERMINISM,
                 f"At {seconds(event.time_us)} {_applier(event)} had applied the metadata up to offset {end}, with the "
                 f"image {digest}. But {_applier(first)} had the image {first_digest} there (event {first.index}). The "
-                "same records must give the same state.", event, (first.index,))
+                "same records must give the same state.",
+                event,
+                (first.index,),
+            )
         if first_epoch != epoch:
             self.report(
                 LOG_MATCHING,
                 f"At {seconds(event.time_us)} {_applier(event)} applied a batch of epoch {epoch} that ends at offset "
                 f"{end}. But {_applier(first)} applied a batch of epoch {first_epoch} there (event {first.index}). "
-                "Committed batches must be the same on all nodes.", event, (first.index,))
+                "Committed batches must be the same on all nodes.",
+                event,
+                (first.index,),
+            )
         self._check_order(event, value["role"], end)
         if self._sees_commits and end > self._committed_end:
             self.report(
                 LOG_MATCHING,
                 f"At {seconds(event.time_us)} {_applier(event)} applied the metadata up to offset {end}, but no leader "
                 f"of the quorum had committed more than {max(0, self._committed_end)}. A node must apply only "
-                "committed records.", event)
+                "committed records.",
+                event,
+            )
         if self.state.metadata.new_records:
             self._check_new_records(event)
 
@@ -153,7 +181,9 @@ class MetadataConsistency(BaseChecker):
                 LOG_MATCHING,
                 f"At {seconds(event.time_us)} {_applier(event)} applied the metadata up to offset {end}, after it had "
                 f"reached offset {before[0]} (event {before[1]}). Records must be applied once and in order.",
-                event, (before[1],))
+                event,
+                (before[1],),
+            )
         self._positions[position] = (end, event.index)
 
     def _check_new_records(self, event: Event) -> None:
@@ -171,7 +201,10 @@ class MetadataConsistency(BaseChecker):
                 BOOTSTRAP,
                 f"The first committed record of the new cluster, at offset {offset}, is a {record[0]}. The first "
                 f"controller wrote metadata.version (event {written}), but that record was never committed or written "
-                "again.", event, (written,))
+                "again.",
+                event,
+                (written,),
+            )
 
     # --- brokers ----------------------------------------------------------------------------------------------------
 
@@ -185,7 +218,10 @@ class MetadataConsistency(BaseChecker):
                 EPOCH_UNIQUE,
                 f"The committed registration at offset {offset} gives broker {broker} (incarnation {incarnation}) the "
                 f"broker epoch {epoch}, which belongs to broker {owner[0]}, incarnation {owner[1]} (event {owner[2]}).",
-                event, (owner[2],), node=broker)
+                event,
+                (owner[2],),
+                node=broker,
+            )
         if before is None:
             return
         if before[1] == incarnation and before[0] != epoch:
@@ -196,7 +232,10 @@ class MetadataConsistency(BaseChecker):
                 f"The committed registration at offset {offset} gives the new incarnation {incarnation} of broker "
                 f"{broker} the broker epoch {epoch}. It must be higher than the previous one, {before[0]} (event "
                 f"{before[2]}).",
-                event, (before[2],), node=broker)
+                event,
+                (before[2],),
+                node=broker,
+            )
 
     def _on_unregister_broker(self, event: Event, offset: int, fields: dict[str, Any]) -> None:
         """Clear the incarnation, so that the same process may register again with a higher broker epoch."""
@@ -210,7 +249,13 @@ class MetadataConsistency(BaseChecker):
             self._report_needless_epoch(event, value["broker"], value["incarnation_id"], before, epoch, event.index)
 
     def _report_needless_epoch(
-        self, event: Event, broker: int, incarnation: str, before: int, epoch: int, index: int,
+        self,
+        event: Event,
+        broker: int,
+        incarnation: str,
+        before: int,
+        epoch: int,
+        index: int,
     ) -> None:
         if not self._keeps_broker_epochs or self._reregistered.setdefault((broker, epoch), False):
             return
@@ -219,7 +264,11 @@ class MetadataConsistency(BaseChecker):
             EPOCH_ON_RESTART,
             f"At {seconds(event.time_us)} controller {event.node} gave broker {broker} the broker epoch {epoch}, "
             f"although the same incarnation ({incarnation}) is registered under {before}. That fences the broker's own "
-            "requests. Only a new process may get a new epoch.", event, (index,), node=broker)
+            "requests. Only a new process may get a new epoch.",
+            event,
+            (index,),
+            node=broker,
+        )
 
     # --- partitions -------------------------------------------------------------------------------------------------
 
@@ -234,7 +283,9 @@ class MetadataConsistency(BaseChecker):
                 PARTITION_EPOCH,
                 f"At {seconds(event.time_us)} controller {event.node} accepted broker {request.broker}'s ISR "
                 f"{request.isr} for {event.key} with partition epoch {sent}, but the partition is at {current}. The "
-                "controller must refuse a change that is based on another state.", event)
+                "controller must refuse a change that is based on another state.",
+                event,
+            )
 
     def _on_partition(self, event: Event, offset: int, fields: dict[str, Any]) -> None:
         key = (fields["topic_id"], fields["partition"])
@@ -246,7 +297,9 @@ class MetadataConsistency(BaseChecker):
                 PARTITION_EPOCH,
                 f"The committed PartitionRecord at offset {offset} sets {self._name(*key)} to leader epoch {epochs[0]} "
                 f"and partition epoch {epochs[1]}, after it had been at {before[0]} and {before[1]}. Epochs must "
-                "never decrease.", event)
+                "never decrease.",
+                event,
+            )
         self._partitions[key] = epochs
 
     def _on_partition_change(self, event: Event, offset: int, fields: dict[str, Any]) -> None:
@@ -256,7 +309,9 @@ class MetadataConsistency(BaseChecker):
             self.report(
                 TOPIC_ID,
                 f"The committed PartitionChangeRecord at offset {offset} changes partition {key[1]} of topic id "
-                f"{key[0]}, which does not exist at this offset.", event)
+                f"{key[0]}, which does not exist at this offset.",
+                event,
+            )
             return
         epochs[1] += 1
         if fields.get("leader", -2) != -2:
@@ -275,13 +330,21 @@ class MetadataConsistency(BaseChecker):
             self.report(
                 TOPIC_ID,
                 f"The committed TopicRecord at offset {offset} creates topic {name} with id {topic_id}, although "
-                f"{name} exists with id {holder} (event {index}).", event, (index,), key=name)
+                f"{name} exists with id {holder} (event {index}).",
+                event,
+                (index,),
+                key=name,
+            )
         used = self._topic_ids.get(topic_id)
         if used is not None:
             self.report(
                 TOPIC_ID,
                 f"The committed TopicRecord at offset {offset} gives topic {name} the id {topic_id}, which topic "
-                f"{used[0]} has or had (event {used[1]}). An id must not be reused.", event, (used[1],), key=name)
+                f"{used[0]} has or had (event {used[1]}). An id must not be reused.",
+                event,
+                (used[1],),
+                key=name,
+            )
         self._topics[name] = topic_id
         self._topic_ids[topic_id] = (name, event.index)
 
@@ -301,7 +364,9 @@ class MetadataConsistency(BaseChecker):
         self.report(
             TOPIC_ID,
             f"The committed {kind} at offset {offset} names topic id {topic_id}, which does not exist at this offset.",
-            event, key=name or None)
+            event,
+            key=name or None,
+        )
         return False
 
 

@@ -28,13 +28,20 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 
 REQUESTED = Rule(
-    "DeletionRequested", "Settings, quotas, credentials, ACLs and offsets are deleted only on request.", "manual")
+    "DeletionRequested", "Settings, quotas, credentials, ACLs and offsets are deleted only on request.", "manual"
+)
 
 #: The table that each operation reads or writes. Its key is the resource.
 _TABLES = {
-    "describe-config": "settings", "alter-config": "settings", "create-topic": "settings", "delete-topic": "settings",
-    "describe-client": "quotas and credentials", "alter-client": "quotas and credentials",
-    "describe-acls": "ACLs", "create-acl": "ACLs", "delete-acl": "ACLs",
+    "describe-config": "settings",
+    "alter-config": "settings",
+    "create-topic": "settings",
+    "delete-topic": "settings",
+    "describe-client": "quotas and credentials",
+    "alter-client": "quotas and credentials",
+    "describe-acls": "ACLs",
+    "create-acl": "ACLs",
+    "delete-acl": "ACLs",
 }
 #: (table, resource)
 _Resource = tuple[str, str]
@@ -117,8 +124,13 @@ class MetadataEntries(BaseChecker):
             for request in self._writes.get(resource, ())
         ):
             self.report(
-                REQUESTED, f"At {seconds(event.time_us)} a committed record removed '{name}' from the {resource[0]} of "
-                f"{resource[1]}, but no client had asked for that since it was set", event, (set_by,), key=resource[1])
+                REQUESTED,
+                f"At {seconds(event.time_us)} a committed record removed '{name}' from the {resource[0]} of "
+                f"{resource[1]}, but no client had asked for that since it was set",
+                event,
+                (set_by,),
+                key=resource[1],
+            )
 
     # --- clients ----------------------------------------------------------------------------------------------------
 
@@ -153,8 +165,12 @@ class MetadataEntries(BaseChecker):
 
     def _report_read(self, event: Event, where: str) -> None:
         self.report(
-            COMMITTED, f"At {seconds(event.time_us)} broker {event.value['node']} answered {event.f} of {event.key} "
-            f"with a state that was not committed {where}", event, node=event.value["node"])
+            COMMITTED,
+            f"At {seconds(event.time_us)} broker {event.value['node']} answered {event.f} of {event.key} "
+            f"with a state that was not committed {where}",
+            event,
+            node=event.value["node"],
+        )
 
     def _check_write(self, request: _Request, event: Event) -> None:
         table, expected = self._table(_resource(event)), _written(request.invocation)
@@ -167,8 +183,11 @@ class MetadataEntries(BaseChecker):
         for name, value in expected.items():
             if value not in table.values_since(request.oldest_offset, name):
                 self.report(
-                    ACKNOWLEDGED, f"{words} in the committed metadata '{name}' is {table.latest.get(name)} instead of "
-                    f"{value}", event, (request.invocation.index,))
+                    ACKNOWLEDGED,
+                    f"{words} in the committed metadata '{name}' is {table.latest.get(name)} instead of {value}",
+                    event,
+                    (request.invocation.index,),
+                )
 
 
 def _resource(operation: Event) -> _Resource:

@@ -29,13 +29,15 @@ from fencepost.histories.event import Event
 
 EPOCH_FENCING = Rule(
     "EpochFencing",
-    "A node refuses a request with a stale epoch, generation or static member id, and never returns to an older "
-    "epoch.",
-    "KIP-320, KIP-345, KIP-380, KIP-903", assumes=())
+    "A node refuses a request with a stale epoch, generation or static member id, and never returns to an older epoch.",
+    "KIP-320, KIP-345, KIP-380, KIP-903",
+    assumes=(),
+)
 LEADER_EPOCH_MONOTONE = Rule(
     "LeaderEpochMonotone",
     "A replica becomes leader or follower only in a leader epoch that is newer than its last one.",
-    "KAFKA-1188")
+    "KAFKA-1188",
+)
 
 
 #: These epochs must equal the receiver's. The other epochs must not be older than the receiver's.
@@ -54,11 +56,25 @@ class EpochFencing(BaseChecker):
     name = "epoch-fencing"
     rules = (EPOCH_FENCING, LEADER_EPOCH_MONOTONE)
     views = (View.WHOLE,)
-    consumes = frozenset({
-        "request-accepted", "alter-partition", "broker-heartbeat", "leader-start", "follower-start", "isr-changed",
-        "broker-state", "metadata-write", "metadata-applied", "node-started", "log-opened", "broker-list",
-        "controller-claimed", "broker-registration", "request-fenced",
-    })
+    consumes = frozenset(
+        {
+            "request-accepted",
+            "alter-partition",
+            "broker-heartbeat",
+            "leader-start",
+            "follower-start",
+            "isr-changed",
+            "broker-state",
+            "metadata-write",
+            "metadata-applied",
+            "node-started",
+            "log-opened",
+            "broker-list",
+            "controller-claimed",
+            "broker-registration",
+            "request-fenced",
+        }
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -73,12 +89,21 @@ class EpochFencing(BaseChecker):
         #: controller epoch -> the event of its claim
         self._claims: dict[int, int] = {}
         self._handlers: dict[str, Handler] = {
-            "request-accepted": self._on_request_accepted, "alter-partition": self._on_alter_partition,
-            "broker-heartbeat": self._on_heartbeat, "leader-start": self._on_role, "follower-start": self._on_role,
-            "isr-changed": self._on_partition, "log-opened": self._on_opened, "broker-list": self._on_broker_list,
-            "broker-registration": self._on_registration, "request-fenced": self._check_instance,
-            "controller-claimed": self._on_claimed, "broker-state": self._on_broker_state,
-            "metadata-write": self._on_written, "metadata-applied": self._on_applied, "node-started": self._on_started,
+            "request-accepted": self._on_request_accepted,
+            "alter-partition": self._on_alter_partition,
+            "broker-heartbeat": self._on_heartbeat,
+            "leader-start": self._on_role,
+            "follower-start": self._on_role,
+            "isr-changed": self._on_partition,
+            "log-opened": self._on_opened,
+            "broker-list": self._on_broker_list,
+            "broker-registration": self._on_registration,
+            "request-fenced": self._check_instance,
+            "controller-claimed": self._on_claimed,
+            "broker-state": self._on_broker_state,
+            "metadata-write": self._on_written,
+            "metadata-applied": self._on_applied,
+            "node-started": self._on_started,
         }
 
     def handler_for(self, event: Event) -> Handler | None:
@@ -111,7 +136,10 @@ class EpochFencing(BaseChecker):
                     EPOCH_FENCING,
                     f"At {seconds(event.time_us)} node {node} accepted {_a_or_an(value.get('request', 'request'))}"
                     f"{about} from node {value.get('from')} with {_words(name)} {sent}, which is {age} than its own "
-                    f"({own}). It must refuse this request.{_changes(value)}", event, others)
+                    f"({own}). It must refuse this request.{_changes(value)}",
+                    event,
+                    others,
+                )
 
     def _check_instance(self, event: NodeEvent) -> None:
         node = event.node
@@ -123,7 +151,9 @@ class EpochFencing(BaseChecker):
                 EPOCH_FENCING,
                 f"At {seconds(event.time_us)} member {member} of group {event.key} sent {_a_or_an(value['request'])}, "
                 f"and node {node} {answer}. But member {holder} has taken over instance {value['instance']}. The old "
-                f"member must get {FENCED_INSTANCE_ID}, or it rejoins and evicts the new one.", event)
+                f"member must get {FENCED_INSTANCE_ID}, or it rejoins and evicts the new one.",
+                event,
+            )
 
     def _check_unset(self, event: Event, node: int, name: str, own: int, others: tuple[int, ...]) -> None:
         """Check a request without a broker epoch against the last registration that its sender has read."""
@@ -135,7 +165,9 @@ class EpochFencing(BaseChecker):
                 f"from node {event.value.get('from')} without a broker epoch. Its epoch is {own}, but the sender "
                 f"last read {listed[0]} (event {listed[1]}), so the request was for an earlier incarnation. A "
                 "controller must send the broker epoch, so that the broker can refuse such a request.",
-                event, (*others, listed[1]))
+                event,
+                (*others, listed[1]),
+            )
 
     def _on_broker_list(self, event: NodeEvent) -> None:
         epoch = Epochs(event).controller_epoch
@@ -156,7 +188,9 @@ class EpochFencing(BaseChecker):
                     EPOCH_FENCING,
                     f"At {seconds(event.time_us)} controller {node} answered {event.error} to broker {request.broker}, "
                     f"which proposed an ISR for {event.key} with broker epoch {sent}. The registered epoch is "
-                    f"{current}, so the answer must be {STALE_BROKER_EPOCH}.", event)
+                    f"{current}, so the answer must be {STALE_BROKER_EPOCH}.",
+                    event,
+                )
             return
         for name in ("leader_epoch", "broker_epoch"):
             sent, current = epochs.get(name, -1), epochs.get(f"current_{name}", -1)
@@ -165,7 +199,9 @@ class EpochFencing(BaseChecker):
                     EPOCH_FENCING,
                     f"At {seconds(event.time_us)} controller {node} accepted the ISR {request.isr} for {event.key} "
                     f"from broker {request.broker} with {_words(name)} {sent}, but the current one is {current}. "
-                    "It must refuse this request.", event)
+                    "It must refuse this request.",
+                    event,
+                )
         registered = self._registered.get(node, {})
         for broker, member_epoch in zip(request.isr, request.broker_epochs or (), strict=False):
             current, index = registered.get(broker, (-1, 0))
@@ -175,7 +211,9 @@ class EpochFencing(BaseChecker):
                     f"At {seconds(event.time_us)} controller {node} let broker {broker} into the ISR of {event.key} "
                     f"with broker epoch {member_epoch}, although it had applied that broker's registration with epoch "
                     f"{current} (event {index}). The leader saw an earlier incarnation, whose log may be lost.",
-                    event, (index,))
+                    event,
+                    (index,),
+                )
 
     def _on_heartbeat(self, event: NodeEvent) -> None:
         node = event.node
@@ -185,7 +223,9 @@ class EpochFencing(BaseChecker):
             self.report(
                 EPOCH_FENCING,
                 f"At {seconds(event.time_us)} controller {node} accepted a heartbeat of broker {event.value['broker']} "
-                f"with broker epoch {sent}, but the registered one is {current}. It must refuse this request.", event)
+                f"with broker epoch {sent}, but the registered one is {current}. It must refuse this request.",
+                event,
+            )
 
     def _on_registration(self, event: NodeEvent) -> None:
         node = event.node
@@ -196,7 +236,9 @@ class EpochFencing(BaseChecker):
                 EPOCH_FENCING,
                 f"At {seconds(event.time_us)} controller {node} registered broker {value['broker']} as incarnation "
                 f"{value['incarnation_id']}. It had heard from {value['previous_incarnation_id']} {seconds(silent_us)} "
-                "earlier, so that session was still alive. It must refuse this registration.", event)
+                "earlier, so that session was still alive. It must refuse this registration.",
+                event,
+            )
 
     # --- order ------------------------------------------------------------------------------------------------------
 
@@ -220,7 +262,9 @@ class EpochFencing(BaseChecker):
                 LEADER_EPOCH_MONOTONE,
                 f"At {seconds(event.time_us)} node {node} started its role in {event.key} ({event.f}) in leader epoch "
                 f"{epoch} a second time (event {known[1]}). A new role needs a newer leader epoch.",
-                event, (known[1],))
+                event,
+                (known[1],),
+            )
         roles[what] = (epoch, event.index)
 
     def _on_broker_state(self, event: NodeEvent) -> None:
@@ -241,7 +285,9 @@ class EpochFencing(BaseChecker):
                 LEADER_EPOCH_MONOTONE if what[2] == "leader_epoch" else EPOCH_FENCING,
                 f"At {seconds(event.time_us)} node {node} went back to {_words(what[2])} {epoch}{about} ({event.f}), "
                 f"after it had applied {known[0]} (event {known[1]}). Epochs must never decrease within a process.",
-                event, (known[1],))
+                event,
+                (known[1],),
+            )
         applied[what] = (epoch, event.index)
 
     def _on_applied(self, event: NodeEvent) -> None:

@@ -26,14 +26,19 @@ from fencepost.histories.event import OK, Event
 COMMITTED = Rule(
     "CommittedMetadataRead",
     "A read of metadata may be stale, but returns committed state: that of the offset that it names.",
-    "KIP-631")
+    "KIP-631",
+)
 MONOTONIC = Rule(
     "MonotonicMetadataRead",
     "A broker never gives a client older metadata than it gave that client before, even after a restart.",
-    "KIP-631", modes=WITH_QUORUM)
+    "KIP-631",
+    modes=WITH_QUORUM,
+)
 ACKNOWLEDGED = Rule(
-    "AcknowledgedMetadataWrite", "An acknowledged change of a topic, setting, quota, credential or ACL is committed.",
-    "manual")
+    "AcknowledgedMetadataWrite",
+    "An acknowledged change of a topic, setting, quota, credential or ACL is committed.",
+    "manual",
+)
 
 
 WRITES = ("create-topic", "delete-topic")
@@ -77,8 +82,10 @@ class MetadataReads(BaseChecker):
         for event in self._reads:
             self._check_topics(event)
         if self._reads_without_offset:
-            self.notes.append(f"{self._reads_without_offset} reads name no metadata offset: "
-                              f"{MONOTONIC.name} and lists of topics were not checked")
+            self.notes.append(
+                f"{self._reads_without_offset} reads name no metadata offset: "
+                f"{MONOTONIC.name} and lists of topics were not checked"
+            )
         return super().finish()
 
     def _apply(self, offset: int, kind: str, fields: dict[str, Any]) -> None:
@@ -97,7 +104,11 @@ class MetadataReads(BaseChecker):
                 MONOTONIC,
                 f"At {seconds(event.time_us)} broker {broker} answered client {client}'s {event.f} from metadata "
                 f"offset {offset}, after an answer from offset {before[0]} (event {before[1]}). The offset must "
-                "never decrease.", event, (before[1],), node=broker)
+                "never decrease.",
+                event,
+                (before[1],),
+                node=broker,
+            )
 
     def _check_topics(self, event: Event) -> None:
         offset = event.value["offset"]
@@ -106,8 +117,10 @@ class MetadataReads(BaseChecker):
             self.report(
                 COMMITTED,
                 f"At {seconds(event.time_us)} broker {event.value['node']} answered {event.f} from metadata offset "
-                f"{offset}. The answer differs from the committed metadata at that offset: {different}.", event,
-                node=event.value["node"])
+                f"{offset}. The answer differs from the committed metadata at that offset: {different}.",
+                event,
+                node=event.value["node"],
+            )
 
     def _check_write(self, event: Event) -> None:
         topic_id = (event.value or {}).get("topic_id", "")
@@ -117,7 +130,9 @@ class MetadataReads(BaseChecker):
                 ACKNOWLEDGED,
                 f"At {seconds(event.time_us)} process {event.process}'s {event.f} of {event.key} (topic_id {topic_id}) "
                 "was acknowledged, but no committed record makes that change. A write must be committed before it is "
-                "acknowledged.", event)
+                "acknowledged.",
+                event,
+            )
 
 
 def differences(shown: Mapping[str, Any], committed: Mapping[str, Any]) -> str:

@@ -23,14 +23,18 @@ from fencepost.histories.event import Event
 SINGLE_CONTROLLER = Rule(
     "SingleControllerPerEpoch",
     "At most one process acts as the controller in a controller epoch, and only after it has won that epoch.",
-    "KIP-631")
+    "KIP-631",
+)
 PREFIX = Rule(
-    "ControllerStateIsPrefix", "A controller becomes active only after it has loaded all metadata of earlier epochs.",
-    "KAFKA-15345")
+    "ControllerStateIsPrefix",
+    "A controller becomes active only after it has loaded all metadata of earlier epochs.",
+    "KAFKA-15345",
+)
 
 
 _ACTIONS = {
-    "controller-claimed": "claimed", "metadata-write": "wrote metadata in",
+    "controller-claimed": "claimed",
+    "metadata-write": "wrote metadata in",
     "control-request": "sent a request to a broker in",
 }
 
@@ -42,8 +46,7 @@ class SingleController(BaseChecker):
     rules = (SINGLE_CONTROLLER, PREFIX)
     views = (View.QUORUM, View.ZOOKEEPER)
     needs = frozenset({"controller-claimed"})
-    consumes = frozenset({
-        "controller-claimed", "metadata-write", "control-request", "raft-state", "node-started"})
+    consumes = frozenset({"controller-claimed", "metadata-write", "control-request", "raft-state", "node-started"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -77,7 +80,10 @@ class SingleController(BaseChecker):
             self.report(
                 SINGLE_CONTROLLER,
                 f"At {seconds(event.time_us)} node {node} {action} controller epoch {epoch}, in which node {first} had "
-                f"acted (event {index}). An epoch must have only one controller.", event, (index,))
+                f"acted (event {index}). An epoch must have only one controller.",
+                event,
+                (index,),
+            )
 
     def _check_claim(self, event: Event, node: int, epoch: int) -> None:
         won = self._won.get(node, {})
@@ -88,11 +94,16 @@ class SingleController(BaseChecker):
                 SINGLE_CONTROLLER,
                 f"At {seconds(event.time_us)} the controller of node {node} became active in epoch {epoch}, but its "
                 f"replica {last} since the process started. Only the leader of the quorum's epoch may act.",
-                event, (index,))
+                event,
+                (index,),
+            )
         next_offset, epoch_start = event.value["next_offset"], event.value["epoch_start_offset"]
         if next_offset <= epoch_start:
             self.report(
                 PREFIX,
                 f"At {seconds(event.time_us)} the controller of node {node} became active in epoch {epoch} with its "
                 f"state at offset {next_offset}, although its epoch begins at offset {epoch_start}. Its state lacks "
-                "records that were committed earlier.", event, (index,))
+                "records that were committed earlier.",
+                event,
+                (index,),
+            )

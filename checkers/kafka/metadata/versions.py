@@ -38,7 +38,7 @@ class Versions:
 
     def values_since(self, offset: int, key: str) -> list[Any]:
         """Return the values that an entry had at `offset` and later. None means that it was absent."""
-        return [table.get(key) for table in self._tables[bisect_right(self._offsets, offset):]]
+        return [table.get(key) for table in self._tables[bisect_right(self._offsets, offset) :]]
 
 
 class AppliedEverywhere:

@@ -28,14 +28,21 @@ BEHIND = Rule(
     "WrittenBehind",
     "During dual writes, ZooKeeper gets only values that the quorum has committed, and never an older value after a "
     "newer one.",
-    "KIP-866", modes=(MIGRATION,))
+    "KIP-866",
+    modes=(MIGRATION,),
+)
 UP_TO = Rule(
-    "WrittenUpToOffset", "ZooKeeper has all metadata up to the offset stored in the znode `/migration`.",
-    "KAFKA-15010", modes=(MIGRATION,))
+    "WrittenUpToOffset",
+    "ZooKeeper has all metadata up to the offset stored in the znode `/migration`.",
+    "KAFKA-15010",
+    modes=(MIGRATION,),
+)
 WHOLE = Rule(
-    "RolledBackWhole", "At a rollback, ZooKeeper has all metadata that the quorum has committed.",
-    "KIP-866", modes=(MIGRATION,))
-
+    "RolledBackWhole",
+    "At a rollback, ZooKeeper has all metadata that the quorum has committed.",
+    "KIP-866",
+    modes=(MIGRATION,),
+)
 
 
 class DualWrites(MigrationChecker):
@@ -91,9 +98,12 @@ class DualWrites(MigrationChecker):
             is_now, was = self._zookeeper.entries.get(entry), self._quorum.entries.get(entry)
             if is_now != was:
                 self.report(
-                    WHOLE, f"The operator rolled back at {seconds(event.time_us)}. In ZooKeeper, "
+                    WHOLE,
+                    f"The operator rolled back at {seconds(event.time_us)}. In ZooKeeper, "
                     f"{describe_entry(entry)} is {is_now}, but the quorum had committed {was} at offset "
-                    f"{self._versions[entry][-1][0]}.", event)
+                    f"{self._versions[entry][-1][0]}.",
+                    event,
+                )
         self._has_taken_over = False
         self._unwritten.clear()
 
@@ -108,11 +118,17 @@ class DualWrites(MigrationChecker):
                 self._unwritten.pop(entry, None)
         elif value is not None and self._is_known(entry):
             was = next((offset for offset, known in versions if known == value), None)
-            why = "The quorum has never committed that value" if was is None else (
-                f"That value is from offset {was}, but ZooKeeper already had the value of offset "
-                f"{versions[reached][0]}")
+            why = (
+                "The quorum has never committed that value"
+                if was is None
+                else (
+                    f"That value is from offset {was}, but ZooKeeper already had the value of offset "
+                    f"{versions[reached][0]}"
+                )
+            )
             self.report(
-                BEHIND, f"At {seconds(event.time_us)} ZooKeeper got {value} for {describe_entry(entry)}. {why}.", event)
+                BEHIND, f"At {seconds(event.time_us)} ZooKeeper got {value} for {describe_entry(entry)}. {why}.", event
+            )
 
     def _is_known(self, entry: Entry) -> bool:
         """Return False for an entry of a topic that the quorum does not know."""
@@ -126,11 +142,14 @@ class DualWrites(MigrationChecker):
         written = event.value["offset"]
         for entry in list(self._unwritten):
             versions, place = self._versions[entry], self._places.get(entry, -1)
-            due = [offset for offset, _ in versions[place + 1:] if offset <= written]
+            due = [offset for offset, _ in versions[place + 1 :] if offset <= written]
             if due and self._zookeeper.entries.get(entry) != versions[place + len(due)][1]:
                 del self._unwritten[entry]
                 self.report(
-                    UP_TO, f"At {seconds(event.time_us)} controller {event.node} recorded that ZooKeeper has the "
+                    UP_TO,
+                    f"At {seconds(event.time_us)} controller {event.node} recorded that ZooKeeper has the "
                     f"metadata up to offset {written}. But {describe_entry(entry)} is "
                     f"{self._zookeeper.entries.get(entry)} there, and the quorum set it to "
-                    f"{versions[place + len(due)][1]} at offset {due[-1]}.", event)
+                    f"{versions[place + len(due)][1]} at offset {due[-1]}.",
+                    event,
+                )

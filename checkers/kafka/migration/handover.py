@@ -24,11 +24,15 @@ from fencepost.histories.event import INVOKE, OBSERVE, Event
 WHOLE = Rule(
     "MetadataArrivesWhole",
     "The quorum starts with all metadata that ZooKeeper had when the quorum claimed `/controller`.",
-    "KIP-866", modes=(MIGRATION,))
+    "KIP-866",
+    modes=(MIGRATION,),
+)
 ONE_SIDE = Rule(
-    "OneSideDecides", "Before it takes over from ZooKeeper, the quorum commits nothing but registrations.",
-    "KIP-866", modes=(MIGRATION,))
-
+    "OneSideDecides",
+    "Before it takes over from ZooKeeper, the quorum commits nothing but registrations.",
+    "KIP-866",
+    modes=(MIGRATION,),
+)
 
 
 class Handover(MigrationChecker):
@@ -61,8 +65,10 @@ class Handover(MigrationChecker):
         if event.f == "migration-claimed":
             self._claim = event
             self._claimed = {
-                entry: value for entry, value in self._zookeeper.entries.items()
-                if self._offsets.get(entry, 0) < event.value["next_offset"]}
+                entry: value
+                for entry, value in self._zookeeper.entries.items()
+                if self._offsets.get(entry, 0) < event.value["next_offset"]
+            }
         elif event.node in self._ensemble:
             for offset, kind, fields in event.value["records"]:
                 self._offsets.update(dict.fromkeys(self._zookeeper.apply(kind, fields), offset))
@@ -78,17 +84,23 @@ class Handover(MigrationChecker):
             self._compare(taken, event)
         elif taken:
             self.report(
-                ONE_SIDE, f"At {seconds(event.time_us)} the quorum committed {describe_entry(next(iter(taken)))}, "
-                "although it had not yet taken over the metadata from ZooKeeper.", event)
+                ONE_SIDE,
+                f"At {seconds(event.time_us)} the quorum committed {describe_entry(next(iter(taken)))}, "
+                "although it had not yet taken over the metadata from ZooKeeper.",
+                event,
+            )
 
     def _compare(self, taken: dict[Entry, Any], event: Event) -> None:
         claim = () if self._claim is None else (self._claim.index,)
         for entry, value in self._claimed.items():
             if taken.get(entry) != value and not self._may_be_deleted(entry):
                 self.report(
-                    WHOLE, f"The quorum took over the metadata at {seconds(event.time_us)}, with {taken.get(entry)} "
+                    WHOLE,
+                    f"The quorum took over the metadata at {seconds(event.time_us)}, with {taken.get(entry)} "
                     f"for {describe_entry(entry)}. ZooKeeper had {value} when the quorum claimed /controller.",
-                    event, claim)
+                    event,
+                    claim,
+                )
 
     def _may_be_deleted(self, entry: Entry) -> bool:
         """Return whether the entry belongs to a topic that a client has asked to delete."""

@@ -50,8 +50,11 @@ class _Side(MetadataTables):
 
     def topics_unlike(self, other: "_Side") -> list[str]:
         """Return the ids of the topics that the other side lacks, or has with another id."""
-        return [topic_id for entry, topic_id in self.entries.items()
-                if entry[0] == "topic" and other.entries.get(entry) != topic_id]
+        return [
+            topic_id
+            for entry, topic_id in self.entries.items()
+            if entry[0] == "topic" and other.entries.get(entry) != topic_id
+        ]
 
 
 class MergedMetadataLog:
@@ -110,7 +113,8 @@ class MergedMetadataLog:
         gone = self._zookeeper.topics_unlike(self._quorum)
         removals = [
             [QUORUM_BASE - len(gone) + place, "RemoveTopicRecord", {"topic_id": topic_id}]
-            for place, topic_id in enumerate(gone)]
+            for place, topic_id in enumerate(gone)
+        ]
         return [*removals, *(record for record in self._early if not self._zookeeper.holds(*record[1:]))]
 
     def _roll_back(self, event: Event) -> Event:
@@ -119,16 +123,29 @@ class MergedMetadataLog:
         changes: list[Record] = [
             ["ZkMigrationStateRecord", {"zk_migration_state": PRE_MIGRATION}],
             *(["RemoveTopicRecord", {"topic_id": topic_id}] for topic_id in quorum.topics_unlike(zookeeper)),
-            *(["UnregisterBrokerRecord", {"broker_id": broker}] for broker in quorum.brokers
-              if broker not in zookeeper.brokers),
+            *(
+                ["UnregisterBrokerRecord", {"broker_id": broker}]
+                for broker in quorum.brokers
+                if broker not in zookeeper.brokers
+            ),
             *(record[1:] for record in zookeeper.brokers.values()),
-            *(record[1:] for entries, record in zookeeper.last_records.items()
-              if entries and all(entry in zookeeper.entries for entry in entries) and not quorum.holds(*record[1:]))]
+            *(
+                record[1:]
+                for entries, record in zookeeper.last_records.items()
+                if entries and all(entry in zookeeper.entries for entry in entries) and not quorum.holds(*record[1:])
+            ),
+        ]
         self._rollback_end = zookeeper.end
         first = ROLLBACK_BASE + zookeeper.end - len(changes)
-        return event._replace(f="metadata-applied", node=min(self._ensemble), value={
-            "role": "controller", "end_offset": ROLLBACK_BASE + zookeeper.end,
-            "records": [[first + place, *change] for place, change in enumerate(changes)]})
+        return event._replace(
+            f="metadata-applied",
+            node=min(self._ensemble),
+            value={
+                "role": "controller",
+                "end_offset": ROLLBACK_BASE + zookeeper.end,
+                "records": [[first + place, *change] for place, change in enumerate(changes)],
+            },
+        )
 
 
 def _shift_records(base: int, records: list[Record]) -> list[Record]:

@@ -34,20 +34,30 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, Event
 
 COMPLETES = Rule(
-    "MigrationEventuallyCompletes", "After the faults, the operator can complete every step of the migration.",
-    "KIP-866", modes=(MIGRATION,))
+    "MigrationEventuallyCompletes",
+    "After the faults, the operator can complete every step of the migration.",
+    "KIP-866",
+    modes=(MIGRATION,),
+)
 ROLLBACK_COMPLETES = Rule(
-    "RollBackEventuallyCompletes", "After the faults, a rollback that the operator has begun completes.",
-    "KIP-866", modes=(MIGRATION,))
+    "RollBackEventuallyCompletes",
+    "After the faults, a rollback that the operator has begun completes.",
+    "KIP-866",
+    modes=(MIGRATION,),
+)
 STAYS_ROLLED_BACK = Rule(
-    "RolledBackForGood", "Once a rollback has begun, the quorum does not take over the metadata.",
-    "KIP-866", modes=(MIGRATION,))
+    "RolledBackForGood",
+    "Once a rollback has begun, the quorum does not take over the metadata.",
+    "KIP-866",
+    modes=(MIGRATION,),
+)
 DUAL_WRITE = Rule(
     "DualWriteBoundedTime",
     "While majorities of the quorum and of ZooKeeper are healthy, a new controller resumes dual writes within a time "
     "limit.",
-    "KAFKA-16171", modes=(MIGRATION,))
-
+    "KAFKA-16171",
+    modes=(MIGRATION,),
+)
 
 
 class DuringMigration(DuringFaults):
@@ -81,8 +91,13 @@ class DuringMigration(DuringFaults):
             self._stop_managing([node])
         elif step == "finalise-controller":
             self._is_finalised = True
-            self._stop_managing([broker for broker, is_there in self.state.metadata.on_zookeeper.items()
-                                if is_there and broker not in self._in_kraft_mode])
+            self._stop_managing(
+                [
+                    broker
+                    for broker, is_there in self.state.metadata.on_zookeeper.items()
+                    if is_there and broker not in self._in_kraft_mode
+                ]
+            )
         if step == "kraft" and not self._is_zookeeper_mode:
             self._in_kraft_mode[node] = None
 
@@ -94,8 +109,7 @@ class DuringMigration(DuringFaults):
         return self._managed_us.get(node, 0)
 
     def _stays_leader(self, broker: int) -> bool:
-        """A broker that is left in ZooKeeper mode keeps sending heartbeats until it restarts, so it stays the leader.
-        """
+        """A broker that is left in ZooKeeper mode keeps sending heartbeats until it restarts, so it stays the leader."""
         is_left = self._is_finalised and self.state.metadata.on_zookeeper.get(broker, False)
         return is_left or super()._stays_leader(broker)
 
@@ -168,15 +182,21 @@ class MigrationProgress(MigrationChecker):
             self._on_state(event)
         elif event.f == "migration-step" and event.value["step"] == "zookeeper" and self._rollback is None:
             self._rollback = event
-        elif event.f == "metadata-applied" and self._taken_over_us is None and event.node in self._controllers and any(
-            takes_over(kind, fields) for _, kind, fields in event.value["records"]
+        elif (
+            event.f == "metadata-applied"
+            and self._taken_over_us is None
+            and event.node in self._controllers
+            and any(takes_over(kind, fields) for _, kind, fields in event.value["records"])
         ):
             self._taken_over_us = event.time_us
             if self._rollback is not None:
                 self.report(
-                    STAYS_ROLLED_BACK, f"The quorum took over the metadata at {seconds(event.time_us)}, "
-                    f"although the operator had begun a rollback at {seconds(self._rollback.time_us)}.", event,
-                    (self._rollback.index,))
+                    STAYS_ROLLED_BACK,
+                    f"The quorum took over the metadata at {seconds(event.time_us)}, "
+                    f"although the operator had begun a rollback at {seconds(self._rollback.time_us)}.",
+                    event,
+                    (self._rollback.index,),
+                )
 
     def finish(self) -> Result:
         if not self._ended:
@@ -195,14 +215,21 @@ class MigrationProgress(MigrationChecker):
         waiting = self._waiting
         if waiting is None or waiting.node is None or self._taken_over_us is None or not self._within_us:
             return
-        healthy_us = max(self.state.faults.earliest_majority(members, waiting.node)[0]
-                      for members in (self._controllers, self._ensemble))
+        healthy_us = max(
+            self.state.faults.earliest_majority(members, waiting.node)[0]
+            for members in (self._controllers, self._ensemble)
+        )
         if event.time_us > max(waiting.time_us, self._taken_over_us, healthy_us) + self._within_us:
             self._waiting = None
             self.report(
-                DUAL_WRITE, f"Controller {waiting.node} entered {waiting.value['state']} at "
+                DUAL_WRITE,
+                f"Controller {waiting.node} entered {waiting.value['state']} at "
                 f"{seconds(waiting.time_us)}, and had not begun dual writes by {seconds(event.time_us)}. No fault has "
-                f"affected it since {seconds(healthy_us)}.", event, (waiting.index,), waiting.node)
+                f"affected it since {seconds(healthy_us)}.",
+                event,
+                (waiting.index,),
+                waiting.node,
+            )
 
     def _on_end(self, event: Event) -> None:
         self._ended = True
@@ -215,7 +242,8 @@ class MigrationProgress(MigrationChecker):
         needed = (*(() if rolls_back else self._controllers), *self._ensemble, *self.header["brokers"])
         unavailable = sorted(node for node in needed if node in self._failed_nodes or not self.state.faults.is_up(node))
         if unavailable:
-            self.report(rule, f"{what}: the nodes {unavailable} were down or had a permanent fault", event,
-                        cause=NODE_MISSING)
+            self.report(
+                rule, f"{what}: the nodes {unavailable} were down or had a permanent fault", event, cause=NODE_MISSING
+            )
         else:
             self.report(rule, f"{what}, although all faults had ended.", event)

@@ -82,14 +82,21 @@ class StrayReplicas(MigrationChecker):
     def _is_on_zookeeper(self, broker: int) -> bool:
         """A KRaft broker deletes stray replicas itself. A broker that has left the migration gets no requests."""
         return self._steps.get(broker, "hybrid") == "hybrid" and (
-            not self.state.metadata.is_migrated or self.state.metadata.on_zookeeper.get(broker, False))
+            not self.state.metadata.is_migrated or self.state.metadata.on_zookeeper.get(broker, False)
+        )
 
     def _find_strays(self, time_us: int) -> None:
         """Find the replicas that the quorum no longer assigns to their brokers. Fenced brokers get no requests."""
         partitions = self.state.metadata.partitions if self.state.metadata.is_migrated else None
-        self._strays = {} if partitions is None else {
-            (node, name): self._strays.get((node, name), time_us) for node, name in self._held
-            if self._is_unfenced(node) and (name not in partitions or node not in partitions[name].replicas)}
+        self._strays = (
+            {}
+            if partitions is None
+            else {
+                (node, name): self._strays.get((node, name), time_us)
+                for node, name in self._held
+                if self._is_unfenced(node) and (name not in partitions or node not in partitions[name].replicas)
+            }
+        )
 
     def _is_unfenced(self, broker: int) -> bool:
         return broker in self.state.metadata.brokers and not self.state.metadata.brokers[broker].fenced
@@ -97,14 +104,24 @@ class StrayReplicas(MigrationChecker):
     def _check_deadlines(self, event: Event, driver: int, since_us: int) -> None:
         for (node, name), stray_us in list(self._strays.items()):
             healthy_us = max(
-                since_us, stray_us, self._changed_us.get(node, 0),
+                since_us,
+                stray_us,
+                self._changed_us.get(node, 0),
                 self.state.faults.directory_repaired_us.get(node, 0),
-                *(self.state.faults.earliest_majority(members, driver, node)[0]
-                  for members in (self._controllers, self._ensemble)))
+                *(
+                    self.state.faults.earliest_majority(members, driver, node)[0]
+                    for members in (self._controllers, self._ensemble)
+                ),
+            )
             if event.time_us > healthy_us + self._within_us:
                 del self._held[node, name], self._strays[node, name]
                 self.report(
-                    STRAY, f"Broker {node} still has its replica of {name.partition('/')[0]} at "
+                    STRAY,
+                    f"Broker {node} still has its replica of {name.partition('/')[0]} at "
                     f"{seconds(event.time_us)}, although that has been a stray since {seconds(stray_us)}. Controller "
-                    f"{driver} has been able to request the deletion since {seconds(healthy_us)}.", event, (), node,
-                    name.partition("/")[0])
+                    f"{driver} has been able to request the deletion since {seconds(healthy_us)}.",
+                    event,
+                    (),
+                    node,
+                    name.partition("/")[0],
+                )

@@ -58,9 +58,7 @@ class MetadataTables:
 
     def _remove_topic(self, topic_id: str) -> list[Entry]:
         name = self.topics.get(topic_id, "")
-        gone = [
-            entry for entry in self.entries
-            if entry[1:2] == (topic_id,) or entry[:3] == ("config", "topic", name)]
+        gone = [entry for entry in self.entries if entry[1:2] == (topic_id,) or entry[:3] == ("config", "topic", name)]
         if self.entries.get(("topic", name)) == topic_id:
             gone.append(("topic", name))
         for entry in gone:
@@ -96,7 +94,8 @@ def takes_over(kind: str, fields: dict[str, Any]) -> bool:
 def _partition(topic_id: str, index: int, fields: dict[str, Any]) -> list[tuple[Entry, Any]]:
     return [
         ((name, topic_id, index), tuple(_plain(fields[field]) for field in parts))
-        for name, parts in (("replicas", _REPLICAS), ("state", _STATE))]
+        for name, parts in (("replicas", _REPLICAS), ("state", _STATE))
+    ]
 
 
 def _plain(value: Any) -> Any:

@@ -50,7 +50,9 @@ READABLE = Rule(
     "CommittedOffsetReadable",
     "After an offset commit is acknowledged, a coordinator of the same or a newer epoch returns that commit or a "
     "later one.",
-    "manual", assumes=INTACT_RECORDS)
+    "manual",
+    assumes=INTACT_RECORDS,
+)
 
 
 #: The result of a fetch if no offset is committed.
@@ -67,7 +69,11 @@ class _Commit:
     __slots__ = ("accepted", "entry", "log", "offset", "ok", "position", "was_replicated")
 
     def __init__(
-        self, position: tuple[int, int], offset: int, accepted: Event, log: PartitionLedger | None,
+        self,
+        position: tuple[int, int],
+        offset: int,
+        accepted: Event,
+        log: PartitionLedger | None,
         entry: LogEntry | None,
     ) -> None:
         self.position = position
@@ -91,11 +97,24 @@ class CommittedOffsets(Generations):
 
     rules = (READABLE, STALE, OWNER, IN_USE)
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded"})
-    consumes = frozenset({
-        "offset-commit-accepted", "coordinator-loaded", "high-watermark", "group-generation", "group-assignment",
-        "group-member-removed", "node-started", "commit-offsets", "fetch-offsets", "final-offsets", "offset-expired",
-        "offset-deleted", "txn-offsets-accepted", "consumer-group-changed",
-    })
+    consumes = frozenset(
+        {
+            "offset-commit-accepted",
+            "coordinator-loaded",
+            "high-watermark",
+            "group-generation",
+            "group-assignment",
+            "group-member-removed",
+            "node-started",
+            "commit-offsets",
+            "fetch-offsets",
+            "final-offsets",
+            "offset-expired",
+            "offset-deleted",
+            "txn-offsets-accepted",
+            "consumer-group-changed",
+        }
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -116,11 +135,17 @@ class CommittedOffsets(Generations):
         #: (__consumer_offsets-k, coordinator epoch) -> the event at which the high watermark reached that offset
         self._stable: dict[tuple[str, int], int] = {}
         self._handlers = {
-            "offset-commit-accepted": self._accepted, "coordinator-loaded": self._coordinator_loaded,
-            "high-watermark": self._high_watermark, "group-generation": self._generation,
-            "group-assignment": self._assignment, "group-member-removed": self._member_removed,
-            "node-started": self._started, "offset-expired": self._tombstone, "offset-deleted": self._tombstone,
-            "txn-offsets-accepted": self._accepted, "consumer-group-changed": self._converted,
+            "offset-commit-accepted": self._accepted,
+            "coordinator-loaded": self._coordinator_loaded,
+            "high-watermark": self._high_watermark,
+            "group-generation": self._generation,
+            "group-assignment": self._assignment,
+            "group-member-removed": self._member_removed,
+            "node-started": self._started,
+            "offset-expired": self._tombstone,
+            "offset-deleted": self._tombstone,
+            "txn-offsets-accepted": self._accepted,
+            "consumer-group-changed": self._converted,
         }
 
     def handler_for(self, event: Event) -> Handler | None:
@@ -184,18 +209,26 @@ class CommittedOffsets(Generations):
             if written is not None:
                 written.ok = event.index
         offsets = OffsetCommit(invocation).offsets if response.offsets is None else response.offsets
-        matches = [together for together in self._records.get((group, response.record_offset), ())
-                   if OffsetCommitAccepted(together[0].accepted).offsets == offsets]
+        matches = [
+            together
+            for together in self._records.get((group, response.record_offset), ())
+            if OffsetCommitAccepted(together[0].accepted).offsets == offsets
+        ]
         for commit in matches[-1] if matches else ():
             commit.ok = event.index if commit.ok is None else commit.ok
         if matches and not any(first.was_replicated or first.is_held_by(first.accepted.node) for first, *_ in matches):
             accepted = matches[-1][0].accepted
             key = OffsetCommitAccepted(accepted).partition
             self.report(
-                READABLE, f"An offset commit of group {group} for {', '.join(offsets or ())} was acknowledged at "
+                READABLE,
+                f"An offset commit of group {group} for {', '.join(offsets or ())} was acknowledged at "
                 f"{seconds(event.time_us)}, but it is lost. Coordinator {accepted.node} had truncated its record at "
-                f"offset {response.record_offset} of {key}, and the record was never committed", event,
-                (accepted.index,), accepted.node, key)
+                f"offset {response.record_offset} of {key}, and the record was never committed",
+                event,
+                (accepted.index,),
+                accepted.node,
+                key,
+            )
 
     # --- fetches --------------------------------------------------------------------------------------------------
 
@@ -211,7 +244,8 @@ class CommittedOffsets(Generations):
             return
         for partition, offset in response.offsets_in(KAFKA).items():
             self._check_fetch(
-                (KAFKA, group, partition), NONE_COMMITTED if offset is None else offset, epoch, invocation, event)
+                (KAFKA, group, partition), NONE_COMMITTED if offset is None else offset, epoch, invocation, event
+            )
 
     def _has_settled(self, group: str, epoch: int | None, invocation: Event) -> bool:
         """Whether the high watermark covered what the coordinator loaded before the fetch started."""
@@ -231,8 +265,12 @@ class CommittedOffsets(Generations):
             if commit.offset == offset:
                 return
             possible.append(commit)
-            if (commit.ok is not None and commit.ok < invocation.index and self._is_required(commit, event)
-                    and not self._was_replaced_by_lost(commit, possible[:-1], epoch, event)):
+            if (
+                commit.ok is not None
+                and commit.ok < invocation.index
+                and self._is_required(commit, event)
+                and not self._was_replaced_by_lost(commit, possible[:-1], epoch, event)
+            ):
                 required = commit
                 break
         if offset == NONE_COMMITTED and (required is None or self._was_deleted(place[2])):
@@ -242,8 +280,13 @@ class CommittedOffsets(Generations):
         self._report_fetch(place, offset, epoch, required, possible, event)
 
     def _report_fetch(
-        self, place: tuple[str, str, str], offset: int, epoch: int | None, required: _Commit | None,
-        possible: list[_Commit], event: Event,
+        self,
+        place: tuple[str, str, str],
+        offset: int,
+        epoch: int | None,
+        required: _Commit | None,
+        possible: list[_Commit],
+        event: Event,
     ) -> None:
         store, group, partition = place
         got = "no offset" if offset == NONE_COMMITTED else f"offset {offset}"
@@ -253,19 +296,27 @@ class CommittedOffsets(Generations):
         fetched = f"Group {group} fetched its offset of {partition} and got {got} at {seconds(event.time_us)}{source}"
         if required is None:
             server = "server" if store == ZOOKEEPER else "coordinator"
-            self.report(READABLE, f"{fetched}. No commit that this {server} could know had that offset", event,
-                        key=group)
+            self.report(
+                READABLE, f"{fetched}. No commit that this {server} could know had that offset", event, key=group
+            )
             return
         later = [commit.offset for commit in possible if commit is not required]
         others = f" (or one of the later commits {sorted(later)})" if later else ""
         loss = None if required.log is None or required.entry is None else required.log.loss_of(required.entry)
         why = f". Its record is lost. {loss.explanation}" if loss is not None and loss.explanation else ""
-        how = (f"with zxid {required.position[0]:#x}" if store == ZOOKEEPER else
-               f"in coordinator epoch {required.position[0]}, with its record at offset {required.position[1]},")
+        how = (
+            f"with zxid {required.position[0]:#x}"
+            if store == ZOOKEEPER
+            else f"in coordinator epoch {required.position[0]}, with its record at offset {required.position[1]},"
+        )
         self.report(
-            READABLE, f"{fetched}. It should have got {required.offset}{others}. That commit was accepted at "
-            f"{seconds(required.accepted.time_us)} {how} and was acknowledged before the fetch was sent{why}", event,
-            (required.accepted.index, required.ok if required.ok is not None else required.accepted.index), key=group)
+            READABLE,
+            f"{fetched}. It should have got {required.offset}{others}. That commit was accepted at "
+            f"{seconds(required.accepted.time_us)} {how} and was acknowledged before the fetch was sent{why}",
+            event,
+            (required.accepted.index, required.ok if required.ok is not None else required.accepted.index),
+            key=group,
+        )
 
     def _is_required(self, commit: _Commit, event: Event) -> bool:
         """Whether the commit must be readable. It need not be if its record was lost in an expected loss."""

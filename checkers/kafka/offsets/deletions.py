@@ -37,8 +37,11 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 
 STAYS_DELETED = Rule(
-    "DeletedOffsetStaysDeleted", "A fetch returns no offset that was deleted or has expired.", "KIP-496",
-    assumes=INTACT_RECORDS)
+    "DeletedOffsetStaysDeleted",
+    "A fetch returns no offset that was deleted or has expired.",
+    "KIP-496",
+    assumes=INTACT_RECORDS,
+)
 
 #: (group, partition)
 _Place = tuple[str, str]
@@ -79,8 +82,9 @@ class OffsetDeletions(BaseChecker):
     name = "offset-deletions"
     rules = (STAYS_DELETED, REQUESTED)
     needs = frozenset({"offset-commit-accepted", "offset-deleted", "coordinator-loaded"})
-    consumes = frozenset({
-        *needs, "txn-offsets-accepted", "offset-expired", "replica-stopped", *OFFSET_FETCHES, *OFFSET_DELETIONS})
+    consumes = frozenset(
+        {*needs, "txn-offsets-accepted", "offset-expired", "replica-stopped", *OFFSET_FETCHES, *OFFSET_DELETIONS}
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -122,8 +126,11 @@ class OffsetDeletions(BaseChecker):
         if event.f == "offset-deleted" and not self._is_requested(group, partition):
             what = "group" if partition is None else f"offset of {partition} of group"
             self.report(
-                REQUESTED, f"At {seconds(event.time_us)} coordinator {event.node} deleted the {what} {group}, but no "
-                "client had asked for that", event)
+                REQUESTED,
+                f"At {seconds(event.time_us)} coordinator {event.node} deleted the {what} {group}, but no "
+                "client had asked for that",
+                event,
+            )
         log = self.state.ledger.named.get(written.partition)
         entry = entry_at(log, event.node, written.record_offset)
         if partition is not None:
@@ -172,16 +179,23 @@ class OffsetDeletions(BaseChecker):
 
     def _check_fetch(self, place: _Place, offset: int, begun: _Open, event: Event) -> None:
         commits = [
-            commit for commit in self._commits.get(place, ())
-            if commit.value["offsets"][place[1]] == offset and _epoch(commit) <= _epoch(event)]
+            commit
+            for commit in self._commits.get(place, ())
+            if commit.value["offsets"][place[1]] == offset and _epoch(commit) <= _epoch(event)
+        ]
         for deletion in self._deletions[place[0]].get(place[1], ()) if commits else ():
             if all(commit.index < deletion.since and _epoch(commit) <= deletion.epoch for commit in commits) and (
-                    self._is_visible(deletion, place, commits[-1].value["partition"], begun, event)):
+                self._is_visible(deletion, place, commits[-1].value["partition"], begun, event)
+            ):
                 self.report(
-                    STAYS_DELETED, f"At {seconds(event.time_us)} the coordinator of epoch {_epoch(event)} returned "
+                    STAYS_DELETED,
+                    f"At {seconds(event.time_us)} the coordinator of epoch {_epoch(event)} returned "
                     f"offset {offset} of {place[1]} for group {place[0]}. It was committed at "
                     f"{seconds(commits[-1].time_us)} and deleted by {seconds(deletion.event.time_us)} "
-                    f"({deletion.event.f})", event, (commits[-1].index, deletion.event.index))
+                    f"({deletion.event.f})",
+                    event,
+                    (commits[-1].index, deletion.event.index),
+                )
                 return
 
     def _is_visible(self, deletion: _Deletion, place: _Place, home: str, begun: _Open, fetch: Event) -> bool:
@@ -190,8 +204,11 @@ class OffsetDeletions(BaseChecker):
             return False
         if deletion.topic_id is not None:
             removal = self.state.metadata.removed.get(deletion.topic_id)
-            if removal is None or removal.event > begun.invocation.index or (
-                    self._refusals.get(place, -1) >= deletion.since):
+            if (
+                removal is None
+                or removal.event > begun.invocation.index
+                or (self._refusals.get(place, -1) >= deletion.since)
+            ):
                 return False
         is_stable = OffsetFetch(begun.invocation).require_stable
         is_committed = deletion in begun.committed and deletion.is_committed

@@ -23,15 +23,21 @@ from fencepost.histories.event import Event
 STALE = Rule(
     "CommittedOffsetNeverOverwrittenByStaleGeneration",
     "No offset commit is accepted from a member, generation or owner that has been replaced.",
-    "KIP-345", assumes=INTACT_RECORDS)
+    "KIP-345",
+    assumes=INTACT_RECORDS,
+)
 OWNER = Rule(
     "AtMostOnceOwner",
     "In one generation, a partition is assigned to at most one member, and no other member commits its offset.",
-    "manual", assumes=INTACT_RECORDS)
+    "manual",
+    assumes=INTACT_RECORDS,
+)
 IN_USE = Rule(
-    "OffsetInUseNeverExpires", "No offset expires or is deleted while its partition is assigned to a member.",
-    "KIP-211", assumes=INTACT_RECORDS)
-
+    "OffsetInUseNeverExpires",
+    "No offset expires or is deleted while its partition is assigned to a member.",
+    "KIP-211",
+    assumes=INTACT_RECORDS,
+)
 
 
 class _GroupState:
@@ -103,8 +109,11 @@ class Generations(BaseChecker):
                 other = owners.setdefault(partition, member)
                 if other != member:
                     self.report(
-                        OWNER, f"Generation {generation} of group {event.key} assigned {partition} to both {other} "
-                        f"and {member} at {seconds(event.time_us)}", event)
+                        OWNER,
+                        f"Generation {generation} of group {event.key} assigned {partition} to both {other} "
+                        f"and {member} at {seconds(event.time_us)}",
+                        event,
+                    )
         group.assigned = {partition: (member, generation) for partition, member in owners.items()}
 
     def _check_membership(self, event: Event, commit: OffsetCommitAccepted) -> None:
@@ -112,13 +121,19 @@ class Generations(BaseChecker):
         generation, current = epochs.generation, epochs.current_generation
         if generation < 0 or commit.protocol is not None:
             return
-        accepted = (f"Broker {event.node}, the coordinator of group {event.key} in epoch {epochs.coordinator_epoch}, "
-                    f"accepted a commit from member {member} of generation {generation} at {seconds(event.time_us)}")
+        accepted = (
+            f"Broker {event.node}, the coordinator of group {event.key} in epoch {epochs.coordinator_epoch}, "
+            f"accepted a commit from member {member} of generation {generation} at {seconds(event.time_us)}"
+        )
         of_instance = commit.current_member_of_instance
         removed = group.removed.get(member or "")
         if removed is not None:
-            self.report(STALE, f"{accepted}, but it had removed that member at {seconds(removed.time_us)}", event,
-                        (removed.index,))
+            self.report(
+                STALE,
+                f"{accepted}, but it had removed that member at {seconds(removed.time_us)}",
+                event,
+                (removed.index,),
+            )
         elif of_instance is not None and of_instance != member:
             self.report(STALE, f"{accepted}, but instance {commit.instance} is now member {of_instance}", event)
         elif current is not None and generation != current:
@@ -126,15 +141,22 @@ class Generations(BaseChecker):
         for partition in commit.offsets:
             owner = group.assigned.get(partition)
             if owner is not None and owner[1] == generation and owner[0] != member:
-                self.report(OWNER, f"{accepted} for {partition}, which is assigned to member {owner[0]} in that "
-                            "generation", event)
+                self.report(
+                    OWNER,
+                    f"{accepted} for {partition}, which is assigned to member {owner[0]} in that generation",
+                    event,
+                )
 
     def _check_unused(self, event: Event) -> None:
         group, partition = self._group(event), Tombstone(event).of
         owner = group.assigned.get(partition or "")
         ended = f"{'expired' if event.f == 'offset-expired' else 'was deleted'} at {seconds(event.time_us)}"
         if owner is not None and owner[0] not in group.removed:
-            self.report(IN_USE, f"The offset of group {event.key} for {partition} {ended}, although the partition is "
-                        f"assigned to member {owner[0]}", event)
+            self.report(
+                IN_USE,
+                f"The offset of group {event.key} for {partition} {ended}, although the partition is "
+                f"assigned to member {owner[0]}",
+                event,
+            )
         elif partition is None and group.members:
             self.report(IN_USE, f"Group {event.key} {ended}, although it has the member {min(group.members)}", event)

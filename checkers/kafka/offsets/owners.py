@@ -36,11 +36,17 @@ from fencepost.histories.event import INVOKE, OBSERVE, OK, Event
 MONOTONE = Rule(
     "CommittedOffsetMonotonePerOwner",
     "With offsets in ZooKeeper, only the owner of a partition moves its offset backwards.",
-    "not promised by Kafka", modes=(ZK,), assumes=INTACT_RECORDS)
+    "not promised by Kafka",
+    modes=(ZK,),
+    assumes=INTACT_RECORDS,
+)
 AGREE = Rule(
-    "OffsetStoresAgree", "With dual commit, Kafka and ZooKeeper have the same offsets while no commit is in progress.",
-    "not promised by Kafka", modes=(ZK,), assumes=INTACT_RECORDS)
-
+    "OffsetStoresAgree",
+    "With dual commit, Kafka and ZooKeeper have the same offsets while no commit is in progress.",
+    "not promised by Kafka",
+    modes=(ZK,),
+    assumes=INTACT_RECORDS,
+)
 
 
 class _PartitionOffset:
@@ -98,7 +104,8 @@ class OffsetOwners(BaseChecker):
             return
         description = (
             f"Consumer {member} of group {event.key} committed offset {offset} of {partition} at "
-            f"{seconds(event.time_us)}, but {owner.value['owner']} has owned it since {seconds(owner.time_us)}")
+            f"{seconds(event.time_us)}, but {owner.value['owner']} has owned it since {seconds(owner.time_us)}"
+        )
         why = f". With {self._setting}, a commit does not check the owner"
         others = [owner.index, invocation.index]
         node = None if invocation.process is None else self._node_of(invocation.process)
@@ -106,14 +113,22 @@ class OffsetOwners(BaseChecker):
         last = None if before is None else OffsetCommitAccepted(before).offsets[partition]
         if before is not None and last is not None and last > offset and before.index > owner.index:
             self.report(
-                MONOTONE, f"{description}. Offset {last} was committed at {seconds(before.time_us)}, so the next "
-                f"consumer reads the records from {offset} again{why}", event, [*others, before.index], node, partition)
+                MONOTONE,
+                f"{description}. Offset {last} was committed at {seconds(before.time_us)}, so the next "
+                f"consumer reads the records from {offset} again{why}",
+                event,
+                [*others, before.index],
+                node,
+                partition,
+            )
 
     def _author(self, group: str | None, partition: str, offset: int) -> Event | None:
         """Return the open commit that matches a write in ZooKeeper, or None unless exactly one matches."""
         found = [
-            invocation for invocation in self._open.values() if invocation.key == group
-            and (OffsetCommit(invocation).offsets or {}).get(partition) == offset]
+            invocation
+            for invocation in self._open.values()
+            if invocation.key == group and (OffsetCommit(invocation).offsets or {}).get(partition) == offset
+        ]
         return found[0] if len(found) == 1 else None
 
     def _node_of(self, process: int) -> int | None:
@@ -139,8 +154,10 @@ class OffsetOwners(BaseChecker):
         """Mark the fetches that overlap with a commit of their group. They prove nothing."""
         commits = event.f == "commit-offsets"
         beside = [
-            other for other in self._open.values()
-            if other.key == event.key and (other.f == "commit-offsets") != commits]
+            other
+            for other in self._open.values()
+            if other.key == event.key and (other.f == "commit-offsets") != commits
+        ]
         reads = beside if commits else [event] if beside else []
         self._overlapping.update((read.process, None) for read in reads if read.process is not None)
 
@@ -152,7 +169,11 @@ class OffsetOwners(BaseChecker):
             if found == offset or (last is not None and ZooKeeperOffsetCommit(last).zxid > zxids[partition]):
                 continue
             self.report(
-                AGREE, f"Group {event.key} has offset {offset} of {partition} in Kafka, but {found} in ZooKeeper, at "
+                AGREE,
+                f"Group {event.key} has offset {offset} of {partition} in Kafka, but {found} in ZooKeeper, at "
                 f"{seconds(event.time_us)}. No commit is in progress. With dual.commit.enabled=true the two writes are "
-                "not atomic, and one of them was lost or late", event,
-                () if last is None else (last.index,), key=partition)
+                "not atomic, and one of them was lost or late",
+                event,
+                () if last is None else (last.index,),
+                key=partition,
+            )

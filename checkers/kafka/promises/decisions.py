@@ -21,8 +21,10 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 DECIDED = Rule(
-    "DecidedBeforeUsed", "A leadership, transaction, epoch or producer id is used only after a majority has agreed.",
-    "Raft, Zab")
+    "DecidedBeforeUsed",
+    "A leadership, transaction, epoch or producer id is used only after a majority has agreed.",
+    "Raft, Zab",
+)
 
 
 class Decisions(BaseChecker):
@@ -31,9 +33,20 @@ class Decisions(BaseChecker):
     name = "decisions"
     rules = (DECIDED,)
     needs = frozenset({PROMISE})
-    consumes = frozenset({
-        PROMISE, "raft-state", "raft-vote-granted", "zk-state", "zk-append", "zk-apply", "metadata-applied",
-        "isr-changed", "leader-start", "follower-start"})
+    consumes = frozenset(
+        {
+            PROMISE,
+            "raft-state",
+            "raft-vote-granted",
+            "zk-state",
+            "zk-append",
+            "zk-apply",
+            "metadata-applied",
+            "isr-changed",
+            "leader-start",
+            "follower-start",
+        }
+    )
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -52,7 +65,10 @@ class Decisions(BaseChecker):
 
     def handler_for(self, event: Event) -> Handler | None:
         handlers: dict[str, Handler] = {
-            "zk-apply": self._on_apply, "zk-append": self._on_append, "metadata-applied": self._on_metadata}
+            "zk-apply": self._on_apply,
+            "zk-append": self._on_append,
+            "metadata-applied": self._on_metadata,
+        }
         return handlers.get(event.f) or self._on_other
 
     def _on_append(self, event: Event) -> None:
@@ -105,16 +121,20 @@ class Decisions(BaseChecker):
             self._epochs.setdefault(promised, set()).add(event.node)
         elif what.startswith("producer id") and promised[1] > self._next_producer_id:
             self._report(
-                event, f"used producer ids up to {promised[1]}, but only those below {self._next_producer_id} are "
-                "allocated in the committed metadata")
+                event,
+                f"used producer ids up to {promised[1]}, but only those below {self._next_producer_id} are "
+                "allocated in the committed metadata",
+            )
 
     def _check_committed(self, event: Event, field: str) -> None:
         state = self.state.metadata.partitions.get(identity(event.key or "", event.value["topic_id"]))
         epoch = (event.epochs or {})[field]
         if state is not None and epoch > getattr(state, field) and self.state.metadata.contradicted is None:
             self._report(
-                event, f"used the {field.replace('_', ' ')} {epoch} of {event.key}, but only {getattr(state, field)} "
-                "is committed")
+                event,
+                f"used the {field.replace('_', ' ')} {epoch} of {event.key}, but only {getattr(state, field)} "
+                "is committed",
+            )
 
     def _check_majority(self, event: Event, did: str, agreed: set[Any], members: int) -> None:
         if 2 * len(agreed) <= members:

@@ -20,11 +20,16 @@ from fencepost.histories.event import Event
 PROMISE = "promise"
 
 DURABLE = Rule(
-    "DurableBeforePromised", "A node syncs a vote, epoch, snapshot or log entry before it acknowledges or uses it.",
-    "Raft, Zab", assumes=())
+    "DurableBeforePromised",
+    "A node syncs a vote, epoch, snapshot or log entry before it acknowledges or uses it.",
+    "Raft, Zab",
+    assumes=(),
+)
 KEPT = Rule(
-    "PromiseKept", "No vote, accepted epoch or acknowledgement is withdrawn, and no producer id is given out twice.",
-    "Raft, Zab, KIP-730")
+    "PromiseKept",
+    "No vote, accepted epoch or acknowledgement is withdrawn, and no producer id is given out twice.",
+    "Raft, Zab, KIP-730",
+)
 
 _PRODUCER_IDS = ("producer id", "producer id block")
 
@@ -36,8 +41,9 @@ class Promises(BaseChecker):
     rules = (DURABLE, KEPT)
     views = (View.WHOLE,)
     needs = frozenset({PROMISE})
-    consumes = frozenset({
-        PROMISE, "raft-state", "raft-append", "raft-truncate", "zk-state", "disk-lost", "node-started"})
+    consumes = frozenset(
+        {PROMISE, "raft-state", "raft-append", "raft-truncate", "zk-state", "disk-lost", "node-started"}
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -84,13 +90,15 @@ class Promises(BaseChecker):
         vote = event.node if state in ("leader", "candidate") else event.value["voted"]
         if durable_epoch < epoch or (durable_epoch == epoch and vote not in (None, durable_vote)):
             self._report_not_durable(
-                event, f"became {state} with the epoch and vote {[epoch, vote]}", [durable_epoch, durable_vote])
+                event, f"became {state} with the epoch and vote {[epoch, vote]}", [durable_epoch, durable_vote]
+            )
         given = self._votes.get(event.node)
         # A former leader needs no vote in memory: it remains the leader of its epoch.
         kept = event.node if event.value["leader"] == event.node or durable_vote == event.node else vote
         if given is not None and given[0] == epoch and given[1] != kept:
             self._report_withdrawn(
-                event, f"became {state} in epoch {epoch} without its vote for {given[1]} in that epoch", given[2])
+                event, f"became {state} in epoch {epoch} without its vote for {given[1]} in that epoch", given[2]
+            )
         if vote is not None:
             self._votes[event.node] = (epoch, vote, event.index)
 
@@ -98,29 +106,40 @@ class Promises(BaseChecker):
         append, end_offset = self._appends.pop(event.node, None), event.value["end_offset"]
         if append is not None and append.epochs == event.epochs and end_offset < append.value["end_offset"]:
             self._report_withdrawn(
-                event, f"truncated its metadata log to offset {end_offset}, although it had acknowledged offset "
-                f"{append.value['end_offset']} to the leader of its epoch", append.index)
+                event,
+                f"truncated its metadata log to offset {end_offset}, although it had acknowledged offset "
+                f"{append.value['end_offset']} to the leader of its epoch",
+                append.index,
+            )
 
     def _check_accepted(self, event: Event, epoch: int, did: str) -> None:
         promise = self._accepted.get(event.node)
         if promise is not None and epoch < promise.value["promised"]:
             self._report_withdrawn(
-                event, f"{did} {epoch}, although it had accepted epoch {promise.value['promised']}", promise.index)
+                event, f"{did} {epoch}, although it had accepted epoch {promise.value['promised']}", promise.index
+            )
 
     def _on_producer_ids(self, event: Event, what: str, first: int, end: int) -> None:
         for other in self._producer_ids[what]:
             if first < other.value["promised"][1] and other.value["promised"][0] < end:
                 self._report_withdrawn(
-                    event, f"used the {what} [{first}, {end}), which overlaps one of node {other.node}", other.index)
+                    event, f"used the {what} [{first}, {end}), which overlaps one of node {other.node}", other.index
+                )
                 break
         self._producer_ids[what].append(event)
 
     def _report_not_durable(self, event: Event, did: str, durable: Any) -> None:
         self.report(
-            DURABLE, f"At {seconds(event.time_us)} node {event.node} {did}, but its disk had only {durable}. A power "
-            "loss now would break the promise.", event)
+            DURABLE,
+            f"At {seconds(event.time_us)} node {event.node} {did}, but its disk had only {durable}. A power "
+            "loss now would break the promise.",
+            event,
+        )
 
     def _report_withdrawn(self, event: Event, did: str, promise_index: int) -> None:
         self.report(
-            KEPT, f"At {seconds(event.time_us)} node {event.node} {did} (event {promise_index}).", event,
-            (promise_index,))
+            KEPT,
+            f"At {seconds(event.time_us)} node {event.node} {did} (event {promise_index}).",
+            event,
+            (promise_index,),
+        )

@@ -30,7 +30,10 @@ STALE_LEADER = Rule(
     "StaleLeaderBoundedTime",
     "A leader of the quorum resigns if no majority has fetched from it for 1.5 fetch timeouts (3 with four or more "
     "voters).",
-    "KAFKA-15489", modes=WITH_QUORUM, assumes=INTACT_CLOCKS)
+    "KAFKA-15489",
+    modes=WITH_QUORUM,
+    assumes=INTACT_CLOCKS,
+)
 
 
 #: Faults that delay a node's timers or its fsyncs, for which the Raft thread waits; faults that move its wall clock.
@@ -81,11 +84,21 @@ class StaleLeader(BaseChecker):
     rules = (STALE_LEADER,)
     views = (View.QUORUM,)
     needs = frozenset({"raft-state", "raft-fetch"})
-    consumes = frozenset({
-        "raft-fetch", "node-started", "node-stopped", "node-paused", "node-resumed", "heal", "quiet-end",
-        ENDED_EARLY, *VoterSets.CONSUMES,
-        *DELAY_FAULTS, *CLOCK_FAULTS,
-    })
+    consumes = frozenset(
+        {
+            "raft-fetch",
+            "node-started",
+            "node-stopped",
+            "node-paused",
+            "node-resumed",
+            "heal",
+            "quiet-end",
+            ENDED_EARLY,
+            *VoterSets.CONSUMES,
+            *DELAY_FAULTS,
+            *CLOCK_FAULTS,
+        }
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -201,7 +214,10 @@ class StaleLeader(BaseChecker):
             f"{seconds(contact_us)}. Until {seconds(event.time_us)}, too few other voters fetched from it (it needs "
             f"{leader.needed} of {len(leader.others)}), and it was not paused. It must resign within "
             f"{seconds(promised_us)} ({seconds(limit_us)} with the checker's margin).",
-            event, (leader.event, leader.last_event), node=node)
+            event,
+            (leader.event, leader.last_event),
+            node=node,
+        )
 
     def finish(self) -> Result:
         """Check the nodes that still lead at the end."""

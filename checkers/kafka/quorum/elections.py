@@ -26,17 +26,29 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 ELECTION_SAFETY = Rule(
-    "ElectionSafety", "At most one voter becomes the leader of an epoch.",
-    "Raft", modes=WITH_QUORUM, assumes=())
+    "ElectionSafety", "At most one voter becomes the leader of an epoch.", "Raft", modes=WITH_QUORUM, assumes=()
+)
 SINGLE_LEADER = Rule(
-    "SingleLeader", "All nodes that know the leader of an epoch name the same node.",
-    "KIP-595", modes=WITH_QUORUM, assumes=())
+    "SingleLeader",
+    "All nodes that know the leader of an epoch name the same node.",
+    "KIP-595",
+    modes=WITH_QUORUM,
+    assumes=(),
+)
 VOTE_ONCE = Rule(
-    "VoteOncePerEpoch", "A voter votes for at most one candidate in an epoch, even across restarts and power loss.",
-    "KIP-595", modes=WITH_QUORUM, assumes=())
+    "VoteOncePerEpoch",
+    "A voter votes for at most one candidate in an epoch, even across restarts and power loss.",
+    "KIP-595",
+    modes=WITH_QUORUM,
+    assumes=(),
+)
 MONOTONIC_EPOCH = Rule(
-    "MonotonicEpoch", "The epoch of a node never decreases, even across restarts.",
-    "KIP-595", modes=WITH_QUORUM, assumes=())
+    "MonotonicEpoch",
+    "The epoch of a node never decreases, even across restarts.",
+    "KIP-595",
+    modes=WITH_QUORUM,
+    assumes=(),
+)
 
 
 class RaftElections(BaseChecker):
@@ -83,7 +95,9 @@ class RaftElections(BaseChecker):
                 MONOTONIC_EPOCH,
                 f"At {seconds(event.time_us)} node {node} entered state {replica.state} in epoch {epoch}, after it had "
                 f"been in epoch {known[0]} (event {known[1]}). An epoch must be synced before it is used.",
-                event, (known[1],))
+                event,
+                (known[1],),
+            )
         self._epochs[node] = (epoch, event.index)
         if replica.state == "leader":
             self._on_leader(event, node, epoch)
@@ -96,7 +110,8 @@ class RaftElections(BaseChecker):
             return
         message = (
             f"At {seconds(event.time_us)} voter {node} became leader of epoch {epoch}, which voter {first[0]} leads "
-            f"already (event {first[1]}). An epoch must have at most one leader.")
+            f"already (event {first[1]}). An epoch must have at most one leader."
+        )
         self._report_second_leader(ELECTION_SAFETY, message, event, epoch, first)
 
     def _on_named(self, event: Event, node: int, leader: int, epoch: int) -> None:
@@ -105,7 +120,8 @@ class RaftElections(BaseChecker):
             return
         message = (
             f"At {seconds(event.time_us)} node {node} named {leader} as the leader of epoch {epoch}, but {first[0]} "
-            f"was named before (event {first[1]}). All nodes must agree on the leader of an epoch.")
+            f"was named before (event {first[1]}). All nodes must agree on the leader of an epoch."
+        )
         self._report_second_leader(SINGLE_LEADER, message, event, epoch, first)
 
     def _report_second_leader(self, rule: Rule, message: str, event: Event, epoch: int, first: tuple[int, int]) -> None:
@@ -114,9 +130,18 @@ class RaftElections(BaseChecker):
         votes = [voter for voter in voters if self._votes.get((voter, epoch), (None, 0))[0] == leader]
         forgot = [voter for voter in votes if self._has_forgotten(voter, epoch, self._votes[voter, epoch][1])]
         if forgot and majority_can_forget(len(votes) - len(forgot), len(voters)):
-            self.report(rule, message, event, (index,), cause=Cause(
-                causes.WIPED_DISK, f"The disks of {forgot}, which had voted for {leader}, were wiped, and too few "
-                "voters still remembered their vote", tuple(self._wiped[voter][1] for voter in forgot)))
+            self.report(
+                rule,
+                message,
+                event,
+                (index,),
+                cause=Cause(
+                    causes.WIPED_DISK,
+                    f"The disks of {forgot}, which had voted for {leader}, were wiped, and too few "
+                    "voters still remembered their vote",
+                    tuple(self._wiped[voter][1] for voter in forgot),
+                ),
+            )
         else:
             granted = [self._votes[(voter, epoch)][1] for voter in voters if (voter, epoch) in self._votes]
             self.report(rule, message, event, (index, *granted))
@@ -134,7 +159,8 @@ class RaftElections(BaseChecker):
         message = (
             f"At {seconds(event.time_us)} voter {node} granted candidate {candidate} its vote of epoch {epoch}, which "
             f"it had given to candidate {last[0]} (event {last[1]}). A voter must sync its vote before it responds, "
-            "and vote only once in an epoch.")
+            "and vote only once in an epoch."
+        )
         cause = NO_CAUSE
         if self._has_forgotten(node, epoch, last[1]):
             cause = Cause(causes.WIPED_DISK, "Its disk was wiped in between", (self._wiped[node][1],))

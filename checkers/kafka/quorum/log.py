@@ -38,28 +38,48 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 LOG_MATCHING = Rule(
-    "LogMatching", "Metadata logs that have a batch with the same offset and epoch are equal up to that batch.",
-    "Raft", modes=WITH_QUORUM)
+    "LogMatching",
+    "Metadata logs that have a batch with the same offset and epoch are equal up to that batch.",
+    "Raft",
+    modes=WITH_QUORUM,
+)
 MAJORITY = Rule(
     "MajorityReachedHighWatermark",
     "A majority of the voters has synced all metadata below the leader's high watermark.",
-    "KIP-595", modes=WITH_QUORUM)
+    "KIP-595",
+    modes=WITH_QUORUM,
+)
 COMPLETENESS = Rule(
-    "LeaderCompleteness", "A new leader of the quorum has all metadata that was committed in earlier epochs.",
-    "Raft", modes=WITH_QUORUM)
+    "LeaderCompleteness",
+    "A new leader of the quorum has all metadata that was committed in earlier epochs.",
+    "Raft",
+    modes=WITH_QUORUM,
+)
 CONSISTENT = Rule(
-    "ConsistentCommittedData", "All voters have the same batches below their high watermarks.",
-    "Raft", modes=WITH_QUORUM)
+    "ConsistentCommittedData",
+    "All voters have the same batches below their high watermarks.",
+    "Raft",
+    modes=WITH_QUORUM,
+)
 MONOTONIC = Rule(
     "MonotonicHighWatermark",
     "The high watermark of the metadata log never decreases within a process, or from one leader to the next.",
-    "KIP-595", modes=WITH_QUORUM)
+    "KIP-595",
+    modes=WITH_QUORUM,
+)
 NO_TRUNCATION = Rule(
-    "NoTruncationBelowHighWatermark", "No node truncates its metadata log below its own high watermark.",
-    "KAFKA-12460", modes=WITH_QUORUM, assumes=())
+    "NoTruncationBelowHighWatermark",
+    "No node truncates its metadata log below its own high watermark.",
+    "KAFKA-12460",
+    modes=WITH_QUORUM,
+    assumes=(),
+)
 NO_ILLEGAL_STATE = Rule(
-    "NoIllegalState", "No Raft replica or controller exits because of an impossible state.",
-    "KIP-595", modes=WITH_QUORUM)
+    "NoIllegalState",
+    "No Raft replica or controller exits because of an impossible state.",
+    "KIP-595",
+    modes=WITH_QUORUM,
+)
 
 
 _COMPONENTS = {"raft-fatal": "Raft replica", "controller-fatal": "controller"}
@@ -75,10 +95,19 @@ class RaftLogRules(BaseChecker):
     rules = (LOG_MATCHING, MAJORITY, COMPLETENESS, CONSISTENT, MONOTONIC, NO_TRUNCATION, NO_ILLEGAL_STATE)
     views = (View.QUORUM,)
     needs = frozenset({"raft-append", "raft-high-watermark"})
-    consumes = frozenset({
-        "raft-append", "raft-truncate", "raft-high-watermark", "raft-log-start", "raft-state", "disk-lost",
-        "node-started", "raft-snapshot-created", *_COMPONENTS,
-    })
+    consumes = frozenset(
+        {
+            "raft-append",
+            "raft-truncate",
+            "raft-high-watermark",
+            "raft-log-start",
+            "raft-state",
+            "disk-lost",
+            "node-started",
+            "raft-snapshot-created",
+            *_COMPONENTS,
+        }
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -99,10 +128,15 @@ class RaftLogRules(BaseChecker):
         self._elected: dict[int, tuple[int, int, int]] = {}
         self._newest_elected = -1
         self._handlers = {
-            "raft-append": self._on_append, "raft-truncate": self._on_truncate, "disk-lost": self._on_disk_lost,
-            "raft-high-watermark": self._on_high_watermark, "raft-log-start": self._on_log_start,
-            "raft-state": self._on_state, "node-started": self._on_started,
-            "raft-snapshot-created": self._on_snapshot, **dict.fromkeys(_COMPONENTS, self._on_fatal),
+            "raft-append": self._on_append,
+            "raft-truncate": self._on_truncate,
+            "disk-lost": self._on_disk_lost,
+            "raft-high-watermark": self._on_high_watermark,
+            "raft-log-start": self._on_log_start,
+            "raft-state": self._on_state,
+            "node-started": self._on_started,
+            "raft-snapshot-created": self._on_snapshot,
+            **dict.fromkeys(_COMPONENTS, self._on_fatal),
         }
 
     def handler_for(self, event: Event) -> Handler | None:
@@ -115,7 +149,8 @@ class RaftLogRules(BaseChecker):
     def _on_fatal(self, event: Event) -> None:
         message = (
             f"At {seconds(event.time_us)} the {_COMPONENTS[event.f]} of node {event.node} stopped its process: "
-            f"{event.value['reason']}. This must never happen in a correct quorum.")
+            f"{event.value['reason']}. This must never happen in a correct quorum."
+        )
         last = None if self._furthest is None else self._furthest.last
         if last is None:
             self.report(NO_ILLEGAL_STATE, message, event)
@@ -147,24 +182,32 @@ class RaftLogRules(BaseChecker):
         other, other_before = known
         if batch.digest != other.digest or batch.end != other.end:
             self._log_violation(
-                event, batch, (other.event,),
+                event,
+                batch,
+                (other.event,),
                 f"has different content ({batch.digest}, to offset {batch.end}) from the batch of the same offset and "
-                f"epoch that was written at event {other.event} ({other.digest}, to offset {other.end})")
+                f"epoch that was written at event {other.event} ({other.digest}, to offset {other.end})",
+            )
         elif before_identity is not None and other_before is None:
             self._known[identity] = (other, before_identity)
         elif before_identity is not None and before_identity != other_before and other_before is not None:
             self._log_violation(
-                event, batch, (other.event,),
+                event,
+                batch,
+                (other.event,),
                 f"follows the batch at offset {before_identity[0]} of epoch {before_identity[1]}. When it was first "
                 f"written (event {other.event}), it followed the batch at offset {other_before[0]} of epoch "
-                f"{other_before[1]}")
+                f"{other_before[1]}",
+            )
 
     def _log_violation(self, event: Event, batch: Batch, others: tuple[int, ...], what: str) -> None:
         self.report(
             LOG_MATCHING,
             f"At {seconds(event.time_us)} voter {event.node} wrote a metadata batch at offset {batch.base} of epoch "
             f"{batch.epoch}, which {what}. Logs that share an offset and epoch must be equal up to that offset.",
-            event, others)
+            event,
+            others,
+        )
 
     # --- truncation and lost disks ----------------------------------------------------------------------------------
 
@@ -195,7 +238,9 @@ class RaftLogRules(BaseChecker):
                 f"At {seconds(event.time_us)} voter {event.node} truncated its metadata log from offset "
                 f"{event.value['old_end_offset']} to {end}, below its high watermark {high_watermark}. Committed "
                 "records must never be truncated.",
-                event, () if previous is None else (previous[1],))
+                event,
+                () if previous is None else (previous[1],),
+            )
         self._truncate(event, end)
 
     def _on_log_start(self, event: Event) -> None:
@@ -229,10 +274,15 @@ class RaftLogRules(BaseChecker):
         if batch is None:
             return
         self._require_majority(
-            event, batch, self._ledger.holders(batch, furthest.voters), furthest.voters, (furthest.event, batch.event),
+            event,
+            batch,
+            self._ledger.holders(batch, furthest.voters),
+            furthest.voters,
+            (furthest.event, batch.event),
             f"At {seconds(event.time_us)} voter {event.node} lost power, and with it the unsynced offsets from "
             f"{from_offset} of its metadata log. Leader {furthest.node} of epoch {furthest.epoch} had committed "
-            f"everything below {furthest.end}")
+            f"everything below {furthest.end}",
+        )
 
     # --- high watermarks --------------------------------------------------------------------------------------------
 
@@ -245,7 +295,9 @@ class RaftLogRules(BaseChecker):
                 MONOTONIC,
                 f"At {seconds(event.time_us)} the high watermark of voter {node} fell from {previous[0]} to {end}. "
                 "It must never decrease within a process.",
-                event, (previous[1],))
+                event,
+                (previous[1],),
+            )
         self._high_watermarks[node] = (end, event.index)
         if event.value["state"] == "leader":
             self._on_leader_high_watermark(event, node, end)
@@ -266,7 +318,9 @@ class RaftLogRules(BaseChecker):
             self.report(
                 MAJORITY,
                 f"At {seconds(event.time_us)} leader {node} of epoch {epoch} moved its high watermark to {end}, beyond "
-                f"the end of its own metadata log at {log.end}.", event)
+                f"the end of its own metadata log at {log.end}.",
+                event,
+            )
         self._check_later_leaders(event, commit)
         self._reports[epoch] = (commit if reports is None else reports[0], commit)
         if self._furthest is None or end > self._furthest.end:
@@ -285,7 +339,9 @@ class RaftLogRules(BaseChecker):
                 f"At {seconds(event.time_us)} leader {later.node} of epoch {later.epoch} has a high watermark of "
                 f"{later.end} (event {later.event}), below the {earlier.end} of leader {earlier.node} of the earlier "
                 f"epoch {earlier.epoch} (event {earlier.event}). Later leaders must have committed at least as much.",
-                event, (earlier.event, later.event))
+                event,
+                (earlier.event, later.event),
+            )
 
     def _check_majority(self, event: Event, commit: Commit, last: Batch) -> None:
         holders = self._ledger.holders(last, commit.voters)
@@ -296,19 +352,30 @@ class RaftLogRules(BaseChecker):
         if len(holders) > len(commit.voters) // 2:
             return
         self._require_majority(
-            event, last, holders, commit.voters, (last.event,),
+            event,
+            last,
+            holders,
+            commit.voters,
+            (last.event,),
             f"At {seconds(event.time_us)} leader {commit.node} of epoch {commit.epoch} moved its high watermark to "
-            f"{commit.end}" + (f", with its own log synced only to {synced}" if unsynced else ""))
+            f"{commit.end}" + (f", with its own log synced only to {synced}" if unsynced else ""),
+        )
 
     def _require_majority(
-        self, event: Event, batch: Batch, holders: list[int], voters: tuple[int, ...], others: tuple[int, ...],
+        self,
+        event: Event,
+        batch: Batch,
+        holders: list[int],
+        voters: tuple[int, ...],
+        others: tuple[int, ...],
         what: str,
     ) -> None:
         if len(holders) > len(voters) // 2:
             return
         message = (
             f"{what}. The batch that ends at offset {batch.end} is then held by {_nodes(holders)}, which is not a "
-            f"majority of the {len(voters)} voters.")
+            f"majority of the {len(voters)} voters."
+        )
         self._report_loss(MAJORITY, message, event, batch, others)
 
     def _compare_committed(self, event: Event, node: int, end: int) -> None:
@@ -327,7 +394,8 @@ class RaftLogRules(BaseChecker):
                     f"At {seconds(event.time_us)} voter {node} moved its high watermark to {end}. At offset "
                     f"{batch.base} it has a batch of epoch {batch.epoch} ({batch.digest}), but voter {other_node} had "
                     f"committed a batch of epoch {other.epoch} ({other.digest}) there. Committed metadata must be the "
-                    "same on all voters.")
+                    "same on all voters."
+                )
                 self._report_loss(CONSISTENT, message, event, other, (other.event, batch.event))
         if compared < end and compared < log.end:
             self._compared[node] = end if end < log.end else log.end
@@ -341,8 +409,10 @@ class RaftLogRules(BaseChecker):
         self._elected[epoch] = (event.node, log.reach, event.index)
         self._newest_elected = max(self._newest_elected, epoch)
         earlier = max(
-            (last for other, (_, last) in self._reports.items() if other < epoch), key=lambda last: last.end,
-            default=None)
+            (last for other, (_, last) in self._reports.items() if other < epoch),
+            key=lambda last: last.end,
+            default=None,
+        )
         if earlier is not None and earlier.last is not None and not log.holds(earlier.last):
             self._report_incomplete(event, event.node, epoch, log.end, earlier, earlier.last)
 
@@ -356,13 +426,21 @@ class RaftLogRules(BaseChecker):
                 self._report_incomplete(event, node, epoch, end, commit, commit.last, index)
 
     def _report_incomplete(
-        self, event: Event, node: int, epoch: int, end: int, earlier: Commit, batch: Batch, elected: int | None = None,
+        self,
+        event: Event,
+        node: int,
+        epoch: int,
+        end: int,
+        earlier: Commit,
+        batch: Batch,
+        elected: int | None = None,
     ) -> None:
         message = (
             f"Found at {seconds(event.time_us)}: voter {node} became leader of epoch {epoch} with a metadata "
             f"log that ends at offset {end} and lacks the batch at offset {batch.base} of epoch {batch.epoch}, which "
             f"leader {earlier.node} of epoch {earlier.epoch} had committed (high watermark {earlier.end}, "
-            f"event {earlier.event}). A leader must have everything that was committed before its epoch.")
+            f"event {earlier.event}). A leader must have everything that was committed before its epoch."
+        )
         others = [batch.event, earlier.event, *([] if elected is None else [elected])]
         others += [loss.event for loss in self._ledger.losses if loss.node == node]
         self._report_loss(COMPLETENESS, message, event, batch, tuple(others), node)
@@ -370,14 +448,23 @@ class RaftLogRules(BaseChecker):
     # --- causes -----------------------------------------------------------------------------------------------------
 
     def _report_loss(
-        self, rule: Rule, message: str, event: Event, batch: Batch, others: tuple[int, ...], node: int | None = None,
+        self,
+        rule: Rule,
+        message: str,
+        event: Event,
+        batch: Batch,
+        others: tuple[int, ...],
+        node: int | None = None,
     ) -> None:
         """Report the loss of a committed batch. Its cause is the wiped disks, if they have left too few copies."""
         losses, cause = self._ledger.excusing_losses(batch, rule != MAJORITY), NO_CAUSE
         if losses:
             wiped = _nodes(sorted({loss.node for loss in losses}))
-            cause = Cause(causes.QUORUM_WIPED, f"The disks of {wiped} were wiped, and too few voters still had it",
-                          tuple(loss.event for loss in losses))
+            cause = Cause(
+                causes.QUORUM_WIPED,
+                f"The disks of {wiped} were wiped, and too few voters still had it",
+                tuple(loss.event for loss in losses),
+            )
         self.report(rule, message, event, others, node, cause=cause)
 
 

@@ -23,9 +23,12 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 LEADER_STABILITY = Rule(
-    "LeaderStability", "With pre-vote, a voter does not start an election while a majority still follows the leader.",
-    "KIP-996", modes=WITH_QUORUM, assumes=INTACT_CLOCKS)
-
+    "LeaderStability",
+    "With pre-vote, a voter does not start an election while a majority still follows the leader.",
+    "KIP-996",
+    modes=WITH_QUORUM,
+    assumes=INTACT_CLOCKS,
+)
 
 
 class LeaderStability(BaseChecker):
@@ -69,8 +72,9 @@ class LeaderStability(BaseChecker):
 
     def _check(self, event: Event, node: int, epoch: int, pre_vote: Event) -> None:
         voters = self.state.voters.of(node)
-        loyal = {voter: since for voter, since in self._loyal.items()
-                   if voter in voters and since.index < pre_vote.index}
+        loyal = {
+            voter: since for voter, since in self._loyal.items() if voter in voters and since.index < pre_vote.index
+        }
         others = len(voters) - len(loyal)
         if others > len(voters) // 2:
             return
@@ -79,7 +83,10 @@ class LeaderStability(BaseChecker):
             f"At {seconds(event.time_us)} voter {node} became a candidate in epoch {epoch}, although voters "
             f"{', '.join(map(str, sorted(loyal)))} still supported their leader when its pre-vote began (at "
             f"{seconds(pre_vote.time_us)}). No majority can have granted that pre-vote. The election deposes a working "
-            "leader.", event, (pre_vote.index, *(since.index for since in loyal.values())))
+            "leader.",
+            event,
+            (pre_vote.index, *(since.index for since in loyal.values())),
+        )
 
     def finish(self) -> Result:
         return super().finish() if self._has_pre_vote else self.not_applicable()

@@ -33,19 +33,27 @@ AT_LOG_START = Rule(
     "SnapshotAtLogStart",
     "A snapshot covers everything before the start of the metadata log, and its name is a committed position in that "
     "log.",
-    "KIP-630", modes=WITH_QUORUM)
+    "KIP-630",
+    modes=WITH_QUORUM,
+)
 DURABLE = Rule(
-    "SnapshotDurable", "A snapshot is synced before it gets its final name.",
-    "KIP-630", modes=WITH_QUORUM, assumes=())
+    "SnapshotDurable", "A snapshot is synced before it gets its final name.", "KIP-630", modes=WITH_QUORUM, assumes=()
+)
 NEVER_LOAD = Rule(
-    "LeaderNeverLoadSnapshot", "The active controller never loads a snapshot.",
-    "KIP-630", modes=WITH_QUORUM)
+    "LeaderNeverLoadSnapshot", "The active controller never loads a snapshot.", "KIP-630", modes=WITH_QUORUM
+)
 EQUIVALENCE = Rule(
-    "SnapshotEquivalence", "A snapshot has the same metadata as a replay of the log up to its offset.",
-    "KIP-630", modes=WITH_QUORUM)
+    "SnapshotEquivalence",
+    "A snapshot has the same metadata as a replay of the log up to its offset.",
+    "KIP-630",
+    modes=WITH_QUORUM,
+)
 NOT_STARTING = Rule(
-    "NoSnapshotWhileStarting", "A broker writes no snapshot before it has caught up with its own registration.",
-    "KAFKA-13968", modes=WITH_QUORUM)
+    "NoSnapshotWhileStarting",
+    "A broker writes no snapshot before it has caught up with its own registration.",
+    "KAFKA-13968",
+    modes=WITH_QUORUM,
+)
 
 
 #: The suffix of a finished snapshot's file. An unfinished one has a different suffix.
@@ -59,11 +67,24 @@ class RaftSnapshots(BaseChecker):
     rules = (AT_LOG_START, DURABLE, NEVER_LOAD, EQUIVALENCE, NOT_STARTING)
     views = (View.QUORUM,)
     needs = frozenset({"raft-snapshot-created"})
-    consumes = frozenset({
-        "raft-snapshot-created", "raft-snapshot-loaded", "raft-log-start", "raft-append", "raft-truncate", "disk-lost",
-        "raft-high-watermark", "metadata-applied", "metadata-write", "controller-claimed", "controller-renounced",
-        "node-started", "node-stopped", "broker-state",
-    })
+    consumes = frozenset(
+        {
+            "raft-snapshot-created",
+            "raft-snapshot-loaded",
+            "raft-log-start",
+            "raft-append",
+            "raft-truncate",
+            "disk-lost",
+            "raft-high-watermark",
+            "metadata-applied",
+            "metadata-write",
+            "controller-claimed",
+            "controller-renounced",
+            "node-started",
+            "node-stopped",
+            "broker-state",
+        }
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -83,12 +104,20 @@ class RaftSnapshots(BaseChecker):
         #: The end offsets of the batches of metadata records that controllers wrote, committed or not.
         self._written: list[int] = []
         self._handlers: dict[str, Handler] = {
-            "raft-snapshot-created": self._on_created, "raft-snapshot-loaded": self._on_loaded,
-            "raft-log-start": self._on_log_start, "raft-append": self._on_append, "raft-truncate": self._on_truncate,
-            "disk-lost": self._on_disk_lost, "raft-high-watermark": self._on_high_watermark,
-            "metadata-applied": self._on_applied, "metadata-write": self._on_written,
-            "controller-claimed": self._on_claimed, "controller-renounced": self._on_renounced,
-            "node-started": self._on_process, "node-stopped": self._on_process, "broker-state": self._on_broker_state,
+            "raft-snapshot-created": self._on_created,
+            "raft-snapshot-loaded": self._on_loaded,
+            "raft-log-start": self._on_log_start,
+            "raft-append": self._on_append,
+            "raft-truncate": self._on_truncate,
+            "disk-lost": self._on_disk_lost,
+            "raft-high-watermark": self._on_high_watermark,
+            "metadata-applied": self._on_applied,
+            "metadata-write": self._on_written,
+            "controller-claimed": self._on_claimed,
+            "controller-renounced": self._on_renounced,
+            "node-started": self._on_process,
+            "node-stopped": self._on_process,
+            "broker-state": self._on_broker_state,
         }
 
     def handler_for(self, event: Event) -> Handler | None:
@@ -123,7 +152,8 @@ class RaftSnapshots(BaseChecker):
                 DURABLE,
                 f"At {seconds(event.time_us)} node {event.node} lost its snapshot {event.key}, which was not synced. A "
                 "snapshot must be synced before it gets its final name, because the log below it may be deleted.",
-                event)
+                event,
+            )
 
     def _on_high_watermark(self, event: NodeEvent) -> None:
         self._high_watermarks[event.node] = event.value["high_watermark"]
@@ -159,7 +189,9 @@ class RaftSnapshots(BaseChecker):
             self.report(
                 AT_LOG_START,
                 f"At {seconds(event.time_us)} the metadata log of node {node} begins at offset {start}, but the node "
-                f"{has}. A snapshot must cover everything before the start of the log.", event)
+                f"{has}. A snapshot must cover everything before the start of the log.",
+                event,
+            )
 
     def _on_created(self, event: NodeEvent) -> None:
         node = event.node
@@ -170,8 +202,10 @@ class RaftSnapshots(BaseChecker):
             self.report(
                 NOT_STARTING,
                 f"At {seconds(event.time_us)} broker {node} wrote a snapshot that ends at offset {end}, while it was "
-                "starting. It must first catch up with its own registration.", event,
-                (self._starting[node],))
+                "starting. It must first catch up with its own registration.",
+                event,
+                (self._starting[node],),
+            )
         self._note_snapshot(event, end, event.value["digest"])
 
     def _check_name(self, event: Event, node: int, end: int, epoch: int) -> None:
@@ -181,14 +215,18 @@ class RaftSnapshots(BaseChecker):
             self.report(
                 AT_LOG_START,
                 f"At {seconds(event.time_us)} node {node} wrote a snapshot that ends at offset {end}, while its high "
-                f"watermark was {known}. A snapshot must contain only committed records.", event)
+                f"watermark was {known}. A snapshot must contain only committed records.",
+                event,
+            )
         batch = self._log(node).ending_at_or_after(end)
         if batch is not None and batch.epoch != epoch:
             self.report(
                 AT_LOG_START,
                 f"At {seconds(event.time_us)} node {node} wrote a snapshot named ({end}, epoch {epoch}), but the "
                 f"record before offset {end} has epoch {batch.epoch}. The name must have that epoch.",
-                event, (batch.event,))
+                event,
+                (batch.event,),
+            )
 
     # --- LeaderNeverLoadSnapshot ------------------------------------------------------------------------------------
 
@@ -205,7 +243,10 @@ class RaftSnapshots(BaseChecker):
                 NEVER_LOAD,
                 f"At {seconds(event.time_us)} node {node} loaded the snapshot that ends at offset {end} while its "
                 f"controller was active (claimed at event {claim}) and its replica led the quorum. The active "
-                "controller already has all committed records.", event, (claim,))
+                "controller already has all committed records.",
+                event,
+                (claim,),
+            )
         self._note_snapshot(event, end, event.value["digest"])
 
     # --- SnapshotEquivalence ----------------------------------------------------------------------------------------
@@ -217,7 +258,10 @@ class RaftSnapshots(BaseChecker):
                 EQUIVALENCE,
                 f"At {seconds(event.time_us)} node {event.node} has a snapshot that ends at offset {end} with the "
                 f"image {digest}; node {first[1].node} had one of the same offset with the image {first[0]} (event "
-                f"{first[1].index}). Equal offsets must give equal images.", event, (first[1].index,))
+                f"{first[1].index}). Equal offsets must give equal images.",
+                event,
+                (first[1].index,),
+            )
 
     def _on_applied(self, event: NodeEvent) -> None:
         self._images.setdefault(event.value["end_offset"], (event.value["digest"], event.index))
@@ -242,4 +286,6 @@ class RaftSnapshots(BaseChecker):
                     f"At {seconds(event.time_us)} node {event.node} has a snapshot that ends at offset {end} with the "
                     f"image {digest}. The records below offset {end} give the image {image}, which was reached at "
                     f"offset {nearest} (event {index}). A snapshot and the log up to its offset must be the same.",
-                    event, (index,))
+                    event,
+                    (index,),
+                )

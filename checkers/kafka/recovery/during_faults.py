@@ -111,16 +111,26 @@ class DuringFaults(BaseChecker):
         self._reported: dict[tuple[Recovery, int], None] = {}
         #: No deadline is earlier than `_due_us`, and no time limit is shorter than `_shortest_us`.
         self._due_us = 0
-        self._shortest_us = min((self._limits_us[name] for name in ("quorum", *LIMIT_NAMES.values())), default=0) if (
-            self._limits_us) else 0
+        self._shortest_us = (
+            min((self._limits_us[name] for name in ("quorum", *LIMIT_NAMES.values())), default=0)
+            if (self._limits_us)
+            else 0
+        )
         self._last: Event | None = None
         self._suspended = SuspendedTime()
         self._handlers: dict[str, Callable[[Event], None]] = {
-            "raft-state": self._on_raft_state, VOTERS: self._on_voters, "controller-claimed": self._on_claimed,
-            "controller-renounced": self._on_renounced, "metadata-applied": self._on_metadata,
-            "leader-start": self._on_leader_start, "follower-start": self._on_leader_stop,
-            "replica-stopped": self._on_leader_stop, "coordinator-loaded": self._on_coordinator_loaded,
-            "delete-topic": self._on_deletion, "log-append": self._on_append, "high-watermark": self._on_high_watermark,
+            "raft-state": self._on_raft_state,
+            VOTERS: self._on_voters,
+            "controller-claimed": self._on_claimed,
+            "controller-renounced": self._on_renounced,
+            "metadata-applied": self._on_metadata,
+            "leader-start": self._on_leader_start,
+            "follower-start": self._on_leader_stop,
+            "replica-stopped": self._on_leader_stop,
+            "coordinator-loaded": self._on_coordinator_loaded,
+            "delete-topic": self._on_deletion,
+            "log-append": self._on_append,
+            "high-watermark": self._on_high_watermark,
             **dict.fromkeys(FaultWindows.PROCESS_EVENTS, self._on_disruption),
         }
         self.consumes = frozenset(self._handlers)
@@ -155,7 +165,8 @@ class DuringFaults(BaseChecker):
         if self._suspended.total_us:
             self.notes.append(
                 f"no active controller was required for {seconds(self._suspended.total_us)}, because a majority was "
-                f"affected by {', '.join(sorted(self._suspended.causes)) or 'stopped processes'}")
+                f"affected by {', '.join(sorted(self._suspended.causes)) or 'stopped processes'}"
+            )
         return super().finish()
 
     # --- events ---------------------------------------------------------------------------------------------------
@@ -167,8 +178,13 @@ class DuringFaults(BaseChecker):
         elif event.f == ENDED_EARLY:
             self._slowed.end_early(event)
         if self._is_zookeeper_mode and involves_any(event, self._quorum):
-            self._failover.allow(event.time_us, self._limits_us["quorum"], self.state, self._quorum,
-                                 {broker: self._managed_since_us(broker) for broker in self._brokers})
+            self._failover.allow(
+                event.time_us,
+                self._limits_us["quorum"],
+                self.state,
+                self._quorum,
+                {broker: self._managed_since_us(broker) for broker in self._brokers},
+            )
         if event.f == "node-started" and event.node is not None:
             self._unregistered.pop(event.node, None)
         if event.f == "node-stopped" and event.node is not None:
@@ -184,8 +200,8 @@ class DuringFaults(BaseChecker):
         if self.state.voters.changed:
             lost = self.state.voters.lost
             self._quorum, *others = (
-                tuple(-voter if voter in lost else voter for voter in voters)
-                for voters in self.state.voters.counted)
+                tuple(-voter if voter in lost else voter for voter in voters) for voters in self.state.voters.counted
+            )
             self._other_voters = tuple(others)
             self._contested_us = event.time_us
             self._due_us = 0
@@ -410,8 +426,10 @@ class DuringFaults(BaseChecker):
 
     def _had_unreachable_controller(self, leader: int, since_us: int) -> bool:
         """Return whether a former controller has been unreachable for the leader at any time since `since_us`."""
-        return any(former not in (leader, self._controller) and self._healthy_since_us(leader, former) > since_us
-                   for former in self._former_controllers)
+        return any(
+            former not in (leader, self._controller) and self._healthy_since_us(leader, former) > since_us
+            for former in self._former_controllers
+        )
 
     def _required_brokers(self, rule: Rule, name: str, node: int) -> list[tuple[int, ...]]:
         """Return groups of brokers. The rule applies if one group is healthy, as well as the controller and quorum."""
@@ -456,5 +474,11 @@ class DuringFaults(BaseChecker):
         rule, name, node = recovery
         key = name.partition("/")[0]
         faults = self.state.faults.describe(event.time_us)
-        self.report(rule, describe_missed_deadline(recovery, since_us, due_us, event.time_us, faults), event, (),
-                    None if node < 0 else node, key or None)
+        self.report(
+            rule,
+            describe_missed_deadline(recovery, since_us, due_us, event.time_us, faults),
+            event,
+            (),
+            None if node < 0 else node,
+            key or None,
+        )

@@ -19,7 +19,12 @@ class EnsembleFailover:
         return max(self._server_found_us.get(node, 0) for node in nodes) if self._server_found_us else 0
 
     def allow(
-        self, now_us: int, failover_us: int, state: SharedState, servers: tuple[int, ...], managed_us: dict[int, int],
+        self,
+        now_us: int,
+        failover_us: int,
+        state: SharedState,
+        servers: tuple[int, ...],
+        managed_us: dict[int, int],
     ) -> None:
         """Allow `failover_us` for an election if the leader is affected, or else for each affected broker to reconnect.
 

@@ -39,27 +39,50 @@ from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 
 LEADER_ELECTED = Rule(
-    "EventuallyLeaderElected", "After the faults, all voters or ZooKeeper servers follow one leader in one epoch.",
-    "KIP-595", assumes=INTACT_CLOCKS)
+    "EventuallyLeaderElected",
+    "After the faults, all voters or ZooKeeper servers follow one leader in one epoch.",
+    "KIP-595",
+    assumes=INTACT_CLOCKS,
+)
 CONTROLLER = Rule(
-    "ControllerAvailability", "After the faults, exactly one controller is active, in the latest epoch.",
-    "KIP-631", assumes=INTACT_CLOCKS)
+    "ControllerAvailability",
+    "After the faults, exactly one controller is active, in the latest epoch.",
+    "KIP-631",
+    assumes=INTACT_CLOCKS,
+)
 METADATA = Rule(
-    "EventuallyMetadataConverges", "After the faults, every broker and controller has the committed metadata.",
-    "KIP-631", assumes=INTACT_CLOCKS)
+    "EventuallyMetadataConverges",
+    "After the faults, every broker and controller has the committed metadata.",
+    "KIP-631",
+    assumes=INTACT_CLOCKS,
+)
 UNFENCED = Rule(
-    "EventuallyUnfenced", "After the faults, every broker runs unfenced, under its registered broker epoch.",
-    "KIP-631", modes=WITH_QUORUM, assumes=INTACT_CLOCKS)
+    "EventuallyUnfenced",
+    "After the faults, every broker runs unfenced, under its registered broker epoch.",
+    "KIP-631",
+    modes=WITH_QUORUM,
+    assumes=INTACT_CLOCKS,
+)
 ISR = Rule(
     "IsrEventuallyConverges",
     "After the faults, every partition has a leader, and all running replicas are in its ISR.",
-    "manual", assumes=INTACT_CLOCKS)
+    "manual",
+    assumes=INTACT_CLOCKS,
+)
 REASSIGNED = Rule(
-    "ReassignmentEnds", "After the faults, a reassignment whose target replicas are all in sync has completed.",
-    "KIP-455", modes=WITH_QUORUM, assumes=INTACT_CLOCKS)
+    "ReassignmentEnds",
+    "After the faults, a reassignment whose target replicas are all in sync has completed.",
+    "KIP-455",
+    modes=WITH_QUORUM,
+    assumes=INTACT_CLOCKS,
+)
 STRAY = Rule(
-    "NoStrayReplica", "A broker deletes the log of a partition of which it is no longer a replica.",
-    "KAFKA-16120", modes=WITH_QUORUM, assumes=INTACT_CLOCKS)
+    "NoStrayReplica",
+    "A broker deletes the log of a partition of which it is no longer a replica.",
+    "KAFKA-16120",
+    modes=WITH_QUORUM,
+    assumes=INTACT_CLOCKS,
+)
 
 
 #: The cause of a finding that only a node with a permanent fault could resolve.
@@ -75,11 +98,24 @@ class Liveness(BaseChecker):
     name = "liveness"
     rules = (LEADER_ELECTED, CONTROLLER, METADATA, UNFENCED, ISR, REASSIGNED, STRAY, *SERVICE_RULES, CONSUMED)
     views = (View.QUORUM,)
-    consumes = frozenset({
-        "heal", "recovered", "quiet-end", "metadata-applied", "controller-claimed", "controller-renounced",
-        "node-started", "node-stopped", "unregister-broker", "authorised",
-        "group-generation", "coordinator-loaded", "poll", *SERVICES,
-    })
+    consumes = frozenset(
+        {
+            "heal",
+            "recovered",
+            "quiet-end",
+            "metadata-applied",
+            "controller-claimed",
+            "controller-renounced",
+            "node-started",
+            "node-stopped",
+            "unregister-broker",
+            "authorised",
+            "group-generation",
+            "coordinator-loaded",
+            "poll",
+            *SERVICES,
+        }
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -111,8 +147,10 @@ class Liveness(BaseChecker):
     def handler_for(self, event: Event) -> Handler | None:
         if event.process is None:
             handlers: dict[str, Handler] = {
-                "metadata-applied": self._on_applied, "authorised": self._operations.note_decision,
-                "group-generation": self._operations.note_generation}
+                "metadata-applied": self._on_applied,
+                "authorised": self._operations.note_decision,
+                "group-generation": self._operations.note_generation,
+            }
             return handlers.get(event.f) or self._on_other
         if event.f == "unregister-broker":
             return self._failed.note_unregistration
@@ -181,19 +219,28 @@ class Liveness(BaseChecker):
             identity = existing.get(place or "")
             attempts.ignore_loading(self._loaded_us.get(place or "", -1))
             failed, hanging = attempts.count_failures(
-                self._created_us.get(identity or "", 0), event.time_us - self._api_timeout_us)
+                self._created_us.get(identity or "", 0), event.time_us - self._api_timeout_us
+            )
             if not failed + hanging or (about == "partition" and identity is None):
                 continue
             if operation == "delete-topic" and self._failed.nodes:
                 continue  # In ZooKeeper mode a deletion waits for every replica.
             waits = self._failed.why_not_joined(place) if operation == "subscribe" else None
             if waits is not None:
-                self.report(rule, f"No client joined group {key} after the faults: {waits}", event, (attempts.event,),
-                            cause=NODE_MISSING)
+                self.report(
+                    rule,
+                    f"No client joined group {key} after the faults: {waits}",
+                    event,
+                    (attempts.event,),
+                    cause=NODE_MISSING,
+                )
                 continue
             last = "is still open" if hanging else f"ended with {attempts.error}"
-            what = (f"The only {words} {key} after the faults did not succeed" if failed + hanging == 1 else
-                    f"No {words} {key} succeeded in {failed + hanging} attempts after the faults")
+            what = (
+                f"The only {words} {key} after the faults did not succeed"
+                if failed + hanging == 1
+                else f"No {words} {key} succeeded in {failed + hanging} attempts after the faults"
+            )
             why = self._why_no_groups() if about == "group" and place is None else None
             # In ZooKeeper mode, which has no voters, brokers do not forward requests.
             if about == "cluster" and attempts.error == "TIMED_OUT" and self.state.voters.known:
@@ -211,8 +258,10 @@ class Liveness(BaseChecker):
                 self._report_service(rule, what, f". The last attempt {last}", identity, key, event, attempts.event)
         for key, written, polls in self._operations.unconsumed():
             if key in existing:
-                what = (f"A write to {key} was acknowledged at {seconds(written.time_us)}, but none of {polls} later "
-                        "polls returned any record of that partition")
+                what = (
+                    f"A write to {key} was acknowledged at {seconds(written.time_us)}, but none of {polls} later "
+                    "polls returned any record of that partition"
+                )
                 self._report_service(CONSUMED, what, "", existing[key], key, event, written.index)
 
     def _offsets_partition(self, group: str) -> str | None:
@@ -272,9 +321,14 @@ class Liveness(BaseChecker):
             return
         self._ended = True
         for broker in self._failed.add_unregistered(self._unregistered):
-            self.report(UNFENCED, f"Broker {broker} was unregistered at "
-                        f"{seconds(self._unregistered[broker].time_us)}, as a client had requested", event,
-                        (self._unregistered[broker].index,), cause=Cause(causes.UNREGISTERED))
+            self.report(
+                UNFENCED,
+                f"Broker {broker} was unregistered at "
+                f"{seconds(self._unregistered[broker].time_us)}, as a client had requested",
+                event,
+                (self._unregistered[broker].index,),
+                cause=Cause(causes.UNREGISTERED),
+            )
         nodes = event.value["nodes"]
         states: dict[int, dict[str, Any]] = {node: nodes[str(node)] for node in self._failed.surviving(map(int, nodes))}
         if self._is_majority_lost(event):
@@ -282,8 +336,10 @@ class Liveness(BaseChecker):
         self._brokers = tuple(self._failed.surviving(self._brokers))
         # Brokers may have been added since the header was written.
         self._brokers += tuple(
-            node for node, state in sorted(states.items())
-            if "broker" in state.get("roles", ()) and node not in self._brokers)
+            node
+            for node, state in sorted(states.items())
+            if "broker" in state.get("roles", ()) and node not in self._brokers
+        )
         self._check_quorum(event, states)
         self._check_metadata(event, states)
         self._check_brokers(event, states)
@@ -295,7 +351,8 @@ class Liveness(BaseChecker):
         """Return whether the run ends in this checker's mode: KRaft after a migration, ZooKeeper after a rollback."""
         operator = end.value.get("operator")
         return operator is None or (
-            operator.get("next") is None and bool(operator.get("rolls_back")) == (self.header.get("mode") == ZK))
+            operator.get("next") is None and bool(operator.get("rolls_back")) == (self.header.get("mode") == ZK)
+        )
 
     def _present_voters(self) -> list[int]:
         """Return the surviving voters that have not lost their disks."""
@@ -308,8 +365,12 @@ class Liveness(BaseChecker):
         if not self.state.voters.can_change or 2 * len(left) > len(voters):
             return False
         loss = f"Only {left} of the voters {voters} are left. That is not a majority" if left else "No voter is left"
-        self.report(LEADER_ELECTED, f"{loss}, so the quorum can never elect a leader or change its voters",
-                    event, cause=Cause(causes.MAJORITY_LOST))
+        self.report(
+            LEADER_ELECTED,
+            f"{loss}, so the quorum can never elect a leader or change its voters",
+            event,
+            cause=Cause(causes.MAJORITY_LOST),
+        )
         return True
 
     def _check_quorum(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
@@ -324,20 +385,32 @@ class Liveness(BaseChecker):
         not_following = [
             f"{voter} ({raft.get('state', 'not running')}, epoch {raft.get('epoch')}, leader {raft.get('leader')})"
             for voter, raft in rafts.items()
-            if leader is None or raft.get("epoch") != epoch or raft.get("leader") != leader]
+            if leader is None or raft.get("epoch") != epoch or raft.get("leader") != leader
+        ]
         if not_following:
             known = "no voter leads" if leader is None else f"voter {leader} leads"
             self._report_final(
-                LEADER_ELECTED, f"{known} in epoch {epoch}, the highest of the metadata quorum, and these "
-                f"voters do not follow: {', '.join(not_following)}", event)
+                LEADER_ELECTED,
+                f"{known} in epoch {epoch}, the highest of the metadata quorum, and these "
+                f"voters do not follow: {', '.join(not_following)}",
+                event,
+            )
         elif leader not in rafts:
             self._report_final(
-                LEADER_ELECTED, f"node {leader} leads the metadata quorum in epoch {epoch}, but is not among "
-                f"the voters {list(rafts)}. It was removed, and should have resigned", event, leader)
+                LEADER_ELECTED,
+                f"node {leader} leads the metadata quorum in epoch {epoch}, but is not among "
+                f"the voters {list(rafts)}. It was removed, and should have resigned",
+                event,
+                leader,
+            )
         if leader is not None and self._active.get(leader, (-1, 0))[0] != epoch:
             self._report_final(
-                CONTROLLER, f"voter {leader} leads the metadata quorum in epoch {epoch}, but its controller is "
-                "not active in that epoch, so the cluster has no controller", event, leader)
+                CONTROLLER,
+                f"voter {leader} leads the metadata quorum in epoch {epoch}, but its controller is "
+                "not active in that epoch, so the cluster has no controller",
+                event,
+                leader,
+            )
 
     def _check_metadata(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
         required = self._images.end_at(event.time_us - GRACE_US)
@@ -350,13 +423,21 @@ class Liveness(BaseChecker):
                 expected = self._images.at(offset)
                 if offset < required:
                     self._report_final(
-                        METADATA, f"the {role} of node {node} has applied the metadata only up to offset "
-                        f"{offset}. Another node applied offset {required} long before", event, node)
+                        METADATA,
+                        f"the {role} of node {node} has applied the metadata only up to offset "
+                        f"{offset}. Another node applied offset {required} long before",
+                        event,
+                        node,
+                    )
                 elif expected is not None and expected[0] != digest:
                     self._report_final(
-                        METADATA, f"the {role} of node {node} has the metadata image {digest} at offset "
+                        METADATA,
+                        f"the {role} of node {node} has the metadata image {digest} at offset "
                         f"{offset}, where the committed records give {expected[0]} (event {expected[1]})",
-                        event, node, (expected[1],))
+                        event,
+                        node,
+                        (expected[1],),
+                    )
 
     def _check_brokers(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
         for broker in self._brokers:
@@ -367,14 +448,21 @@ class Liveness(BaseChecker):
                 self._report_final(UNFENCED, f"broker {broker} is not running", event, broker)
             elif state["state"] != "RUNNING":
                 self._report_final(
-                    UNFENCED, f"broker {broker} is still in state {state['state']}", event, broker, (index,))
+                    UNFENCED, f"broker {broker} is still in state {state['state']}", event, broker, (index,)
+                )
             elif registered is None or registered.fenced:
                 self._report_final(
-                    UNFENCED, f"broker {broker} is fenced in the committed metadata", event, broker, (index,))
+                    UNFENCED, f"broker {broker} is fenced in the committed metadata", event, broker, (index,)
+                )
             elif state["broker_epoch"] != registered.broker_epoch:
                 self._report_final(
-                    UNFENCED, f"broker {broker} uses broker epoch {state['broker_epoch']}, but "
-                    f"{registered.broker_epoch} is registered", event, broker, (index,))
+                    UNFENCED,
+                    f"broker {broker} uses broker epoch {state['broker_epoch']}, but "
+                    f"{registered.broker_epoch} is registered",
+                    event,
+                    broker,
+                    (index,),
+                )
 
     def _check_isrs(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
         running = [broker for broker in self._brokers if states.get(broker, {}).get("broker") is not None]
@@ -390,22 +478,45 @@ class Liveness(BaseChecker):
                 self._report_final(ISR, f"partition {name} has no leader (ISR {isr})", event, None, others, name)
             elif lost:
                 self._report_final(
-                    ISR, f"partition {name} (leader {partition.leader}, ISR {isr}) still depends on the failed "
-                    f"nodes {lost}", event, None, others, name)
-            elif self.state.voters.known and (partition.adding or partition.removing) and not (
-                    set(partition.replicas).difference(partition.removing, isr)):
+                    ISR,
+                    f"partition {name} (leader {partition.leader}, ISR {isr}) still depends on the failed nodes {lost}",
+                    event,
+                    None,
+                    others,
+                    name,
+                )
+            elif (
+                self.state.voters.known
+                and (partition.adding or partition.removing)
+                and not (set(partition.replicas).difference(partition.removing, isr))
+            ):
                 self._report_final(
-                    REASSIGNED, f"the reassignment of partition {name} has not completed (adding "
+                    REASSIGNED,
+                    f"the reassignment of partition {name} has not completed (adding "
                     f"{list(partition.adding)}, removing {list(partition.removing)}), although all target "
-                    f"replicas are in the ISR {isr}", event, None, others, name)
+                    f"replicas are in the ISR {isr}",
+                    event,
+                    None,
+                    others,
+                    name,
+                )
             elif missing and (waits := self._why_not_deleted(identity)) is not None:
                 self.report(
-                    ISR, f"The ISR of partition {name} is {isr}, without the running replicas {missing}: {waits}",
-                    event, others, cause=NODE_MISSING)
+                    ISR,
+                    f"The ISR of partition {name} is {isr}, without the running replicas {missing}: {waits}",
+                    event,
+                    others,
+                    cause=NODE_MISSING,
+                )
             elif missing:
                 self._report_final(
-                    ISR, f"the ISR of partition {name} is {isr}, without the running replicas {missing}", event,
-                    None, others, name)
+                    ISR,
+                    f"the ISR of partition {name} is {isr}, without the running replicas {missing}",
+                    event,
+                    None,
+                    others,
+                    name,
+                )
 
     def _check_strays(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
         for node, state in sorted(states.items()):
@@ -417,16 +528,32 @@ class Liveness(BaseChecker):
                 partition = self.state.metadata.partitions.get(name)
                 if partition is None or node not in partition.replicas:
                     self._report_final(
-                        STRAY, f"broker {node} still has a log of {name.partition('/')[0]}, although it is no "
-                        "longer a replica", event, node, (), name.partition("/")[0])
+                        STRAY,
+                        f"broker {node} still has a log of {name.partition('/')[0]}, although it is no "
+                        "longer a replica",
+                        event,
+                        node,
+                        (),
+                        name.partition("/")[0],
+                    )
 
     def _report_final(
-        self, rule: Rule, what: str, event: Event, node: int | None = None, others: tuple[int, ...] = (),
+        self,
+        rule: Rule,
+        what: str,
+        event: Event,
+        node: int | None = None,
+        others: tuple[int, ...] = (),
         key: str | None = None,
     ) -> None:
         self.report(
-            rule, f"At the end of the recovery period ({seconds(event.time_us)}), {what}. "
-            f"{self._healed.capitalize()}.", event, others, node, key)
+            rule,
+            f"At the end of the recovery period ({seconds(event.time_us)}), {what}. {self._healed.capitalize()}.",
+            event,
+            others,
+            node,
+            key,
+        )
 
 
 def topic_of(identity: str) -> str:

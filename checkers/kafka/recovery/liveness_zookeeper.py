@@ -33,8 +33,10 @@ from fencepost.histories.event import Event
 REGISTERED = Rule(
     "LiveBrokerEventuallyRegistered",
     "After the faults, every broker runs and is registered in ZooKeeper under its own broker epoch.",
-    "KAFKA-7165", modes=WITH_ZOOKEEPER, assumes=INTACT_CLOCKS)
-
+    "KAFKA-7165",
+    modes=WITH_ZOOKEEPER,
+    assumes=INTACT_CLOCKS,
+)
 
 
 class ZkLiveness(Liveness):
@@ -63,23 +65,29 @@ class ZkLiveness(Liveness):
         not_following = [
             f"{server} ({peer.get('state', 'not running')}, epoch {peer.get('current_epoch')})"
             for server, peer in peers.items()
-            if peer.get("state") not in ("leading", "following") or peer.get("current_epoch") != epoch]
+            if peer.get("state") not in ("leading", "following") or peer.get("current_epoch") != epoch
+        ]
         if peers and not_following:
             known = f"server {leaders[0]} leads" if len(leaders) == 1 else f"the servers {leaders} lead"
             self._report_final(
-                LEADER_ELECTED, f"{known} the ensemble, and these do not follow: {', '.join(not_following)}",
-                event)
+                LEADER_ELECTED, f"{known} the ensemble, and these do not follow: {', '.join(not_following)}", event
+            )
         self._check_controller(event, states)
 
     def _check_controller(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
         newest = max((epoch for epoch, _ in self._claims.values()), default=-1)
         active = {
-            broker: states[broker]["controller"]["controller_epoch"] for broker in self._brokers
-            if (states.get(broker, {}).get("controller") or {}).get("active")}
+            broker: states[broker]["controller"]["controller_epoch"]
+            for broker in self._brokers
+            if (states.get(broker, {}).get("controller") or {}).get("active")
+        }
         if list(active.values()) != [newest]:
             self._report_final(
-                CONTROLLER, f"the active controllers are the brokers {sorted(active)}, in the epochs "
-                f"{sorted(active.values())}. There must be exactly one, in epoch {newest}", event)
+                CONTROLLER,
+                f"the active controllers are the brokers {sorted(active)}, in the epochs "
+                f"{sorted(active.values())}. There must be exactly one, in epoch {newest}",
+                event,
+            )
 
     def _check_metadata(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
         for broker in self._brokers:
@@ -95,22 +103,33 @@ class ZkLiveness(Liveness):
                 if known == wanted:
                     continue
                 name = identity.partition("/")[0]
-                what = (f"has {known} as the leader, leader epoch, partition epoch and ISR of {name}, but {wanted} is "
-                        "committed")
+                what = (
+                    f"has {known} as the leader, leader epoch, partition epoch and ISR of {name}, but {wanted} is "
+                    "committed"
+                )
                 # The controller sends no updates for a topic that is being deleted.
                 why = self._why_not_deleted(identity)
                 if why is not None:
                     self.report(METADATA, f"Broker {broker} {what}: {why}", event, cause=NODE_MISSING)
                 else:
                     self._report_final(
-                        METADATA, f"broker {broker} {what}", event, broker,
-                        (self._changed.get(identity, event.index),), name)
+                        METADATA,
+                        f"broker {broker} {what}",
+                        event,
+                        broker,
+                        (self._changed.get(identity, event.index),),
+                        name,
+                    )
 
     def _why_not_deleted(self, identity: str) -> str | None:
         """Return why the deletion of the partition's topic cannot complete, or None."""
         topic_id = identity.partition("/")[2]
-        replicas = [replica for other, state in self.state.metadata.partitions.items()
-                    if other.partition("/")[2] == topic_id for replica in state.replicas]
+        replicas = [
+            replica
+            for other, state in self.state.metadata.partitions.items()
+            if other.partition("/")[2] == topic_id
+            for replica in state.replicas
+        ]
         return self._failed.why_not_deleted(replicas, topic_of(identity), self._created_us.get(identity, 0))
 
     def _why_without_leader(self, identity: str, state: PartitionMetadata) -> str | None:
@@ -126,11 +145,18 @@ class ZkLiveness(Liveness):
                 self._report_final(REGISTERED, f"broker {broker} is not running", event, broker)
             elif state["state"] != "RUNNING":
                 self._report_final(
-                    REGISTERED, f"broker {broker} is still in state {state['state']}", event, broker, (index,))
+                    REGISTERED, f"broker {broker} is still in state {state['state']}", event, broker, (index,)
+                )
             elif registered is None:
                 self._report_final(
-                    REGISTERED, f"broker {broker} runs but is not in /brokers/ids", event, broker, (index,))
+                    REGISTERED, f"broker {broker} runs but is not in /brokers/ids", event, broker, (index,)
+                )
             elif state["broker_epoch"] != registered.broker_epoch:
                 self._report_final(
-                    REGISTERED, f"broker {broker} uses broker epoch {state['broker_epoch']}, but "
-                    f"{registered.broker_epoch} is registered", event, broker, (index,))
+                    REGISTERED,
+                    f"broker {broker} uses broker epoch {state['broker_epoch']}, but "
+                    f"{registered.broker_epoch} is registered",
+                    event,
+                    broker,
+                    (index,),
+                )

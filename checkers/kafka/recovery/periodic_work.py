@@ -23,11 +23,18 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INVOKE, Event
 
 LAGGING = Rule(
-    "LaggingFollowerRemoved", "A healthy leader drops a follower that lags for 1.5 times `replica.lag.time.max.ms`.",
-    "manual", assumes=INTACT_CLOCKS)
+    "LaggingFollowerRemoved",
+    "A healthy leader drops a follower that lags for 1.5 times `replica.lag.time.max.ms`.",
+    "manual",
+    assumes=INTACT_CLOCKS,
+)
 PREFERRED = Rule(
-    "PreferredLeaderRestored", "Outside a migration, automatic balancing elects an in-sync preferred replica within "
-    "one interval.", "manual", modes=(KRAFT, ZK), assumes=INTACT_CLOCKS)
+    "PreferredLeaderRestored",
+    "Outside a migration, automatic balancing elects an in-sync preferred replica within one interval.",
+    "manual",
+    modes=(KRAFT, ZK),
+    assumes=INTACT_CLOCKS,
+)
 
 #: The time for messages and disks.
 _MARGIN_US = 300_000
@@ -66,8 +73,15 @@ class LaggingFollowers(_PeriodicWork):
     rules = (LAGGING,)
     needs = frozenset({"log-append", "isr-proposed"})
     consumes = needs | {
-        "high-watermark", "isr-changed", "leader-start", "follower-start", "replica-stopped", "node-stopped",
-        "alter-config", "alter-client"}
+        "high-watermark",
+        "isr-changed",
+        "leader-start",
+        "follower-start",
+        "replica-stopped",
+        "node-stopped",
+        "alter-config",
+        "alter-client",
+    }
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -83,7 +97,10 @@ class LaggingFollowers(_PeriodicWork):
         if event.process is not None:
             return self._on_setting if event.type == INVOKE else None
         handlers: dict[str, Handler] = {
-            "log-append": self._on_append, "high-watermark": self._on_high_watermark, "node-stopped": self._on_stopped}
+            "log-append": self._on_append,
+            "high-watermark": self._on_high_watermark,
+            "node-stopped": self._on_stopped,
+        }
         handler: Handler = handlers.get(event.f, self._on_role)
         return handler
 
@@ -143,10 +160,15 @@ class LaggingFollowers(_PeriodicWork):
         if event.time_us > due_us and len(leader.isr) >= needed:
             leader.is_proposing = True  # Report each wait once.
             self.report(
-                LAGGING, f"The high watermark of {start.key} has stood at {leader.high_watermark}, below the log's "
+                LAGGING,
+                f"The high watermark of {start.key} has stood at {leader.high_watermark}, below the log's "
                 f"end, since {seconds(waiting.time_us)}. The leader {start.node} was healthy, and should have proposed "
-                f"to shrink the ISR {leader.isr} by {seconds(due_us)}. At {seconds(event.time_us)} it had not", event,
-                (waiting.index,), start.node, start.key)
+                f"to shrink the ISR {leader.isr} by {seconds(due_us)}. At {seconds(event.time_us)} it had not",
+                event,
+                (waiting.index,),
+                start.node,
+                start.key,
+            )
 
 
 class PreferredLeaders(_PeriodicWork):
@@ -212,8 +234,13 @@ class PreferredLeaders(_PeriodicWork):
             if not before or not state or before.replicas != state.replicas or _is_moving(before) or _is_moving(state):
                 self._shares = None
             # Only the partitions that might be electable are kept, because each change looks at all of them.
-            if not state or not state.replicas or state.leader == NO_LEADER or state.leader == state.replicas[0] or (
-                    state.replicas[0] not in state.isr or _is_moving(state)):
+            if (
+                not state
+                or not state.replicas
+                or state.leader == NO_LEADER
+                or state.leader == state.replicas[0]
+                or (state.replicas[0] not in state.isr or _is_moving(state))
+            ):
                 self._displaced.pop(change.partition, None)
             else:
                 self._displaced[change.partition] = state
@@ -223,15 +250,18 @@ class PreferredLeaders(_PeriodicWork):
     def _find_electable(self) -> list[tuple[str, int]]:
         """On ZooKeeper, a reassignment suspends the balance, and a broker may lack a share of its partitions."""
         partitions, brokers = self.state.metadata.partitions, self.state.metadata.brokers
-        found = [(name, first) for name, state in self._displaced.items()
-                 if (first := state.replicas[0]) in brokers and brokers[first].eligible
-                 and not self._may_be_deleted(name)]
+        found = [
+            (name, first)
+            for name, state in self._displaced.items()
+            if (first := state.replicas[0]) in brokers and brokers[first].eligible and not self._may_be_deleted(name)
+        ]
         if not found or not self._zookeepers:
             return found
         if self._shares is None:
             is_suspended = any(map(_is_moving, partitions.values()))
-            self._shares = Counter(() if is_suspended else [
-                state.replicas[0] for state in partitions.values() if state.replicas])
+            self._shares = Counter(
+                () if is_suspended else [state.replicas[0] for state in partitions.values() if state.replicas]
+            )
         shares, lacking = self._shares, [first for _, first in found]
         is_short = {first: 100 * lacking.count(first) > self._percentage * shares[first] for first in shares}
         return [each for each in found if is_short.get(each[1])]
@@ -251,10 +281,15 @@ class PreferredLeaders(_PeriodicWork):
                 del self._electable[name, first]
                 key = name.partition("/")[0]
                 self.report(
-                    PREFERRED, f"Broker {first}, the preferred replica of {key}, has been in sync since "
+                    PREFERRED,
+                    f"Broker {first}, the preferred replica of {key}, has been in sync since "
                     f"{seconds(since.time_us)}. Controller {claim.node} was healthy, and should have elected it by "
-                    f"{seconds(due_us)}. At {seconds(event.time_us)} broker {leader} still led", event,
-                    (since.index, claim.index), claim.node, key)
+                    f"{seconds(due_us)}. At {seconds(event.time_us)} broker {leader} still led",
+                    event,
+                    (since.index, claim.index),
+                    claim.node,
+                    key,
+                )
 
     def _may_be_deleted(self, name: str) -> bool:
         key, _, topic_id = name.partition("/")

@@ -87,8 +87,10 @@ class RemainingFaults:
         wanted = int(view.setting(topic, "min.insync.replicas", "1"))
         if len(partition.isr) >= wanted or not self.nodes.intersection(partition.replicas):
             return None
-        return (f"its ISR {list(partition.isr)} is smaller than min.insync.replicas={wanted}, because some of the "
-                f"replicas {list(partition.replicas)} have failed")
+        return (
+            f"its ISR {list(partition.isr)} is smaller than min.insync.replicas={wanted}, because some of the "
+            f"replicas {list(partition.replicas)} have failed"
+        )
 
     def why_not_created(self, replicas: int, brokers: Sequence[int]) -> str | None:
         """Explain why a topic with this replication factor cannot be created on the surviving brokers."""

@@ -18,39 +18,63 @@ from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
 from fencepost.histories.event import COMPLETIONS, INVOKE, OK, Event
 
 WRITTEN = Rule(
-    "EventuallyWriteAcked", "After the faults, each partition acknowledges a write with `acks=all`.",
-    "manual", assumes=INTACT_CLOCKS)
-READABLE = Rule(
-    "EventuallyReadable", "After the faults, each partition can be read.",
-    "manual", assumes=INTACT_CLOCKS)
-JOINED = Rule(
-    "GroupEventuallyJoined", "After the faults, each group can be joined.",
-    "manual", assumes=INTACT_CLOCKS)
+    "EventuallyWriteAcked",
+    "After the faults, each partition acknowledges a write with `acks=all`.",
+    "manual",
+    assumes=INTACT_CLOCKS,
+)
+READABLE = Rule("EventuallyReadable", "After the faults, each partition can be read.", "manual", assumes=INTACT_CLOCKS)
+JOINED = Rule("GroupEventuallyJoined", "After the faults, each group can be joined.", "manual", assumes=INTACT_CLOCKS)
 COMMITTED = Rule(
-    "CommitEventuallyAccepted", "After the faults, each group can commit offsets.",
-    "manual", assumes=INTACT_CLOCKS)
+    "CommitEventuallyAccepted", "After the faults, each group can commit offsets.", "manual", assumes=INTACT_CLOCKS
+)
 FETCHED = Rule(
-    "CommitEventuallyReadable", "After the faults, each group can fetch its committed offsets.",
-    "manual", assumes=INTACT_CLOCKS)
+    "CommitEventuallyReadable",
+    "After the faults, each group can fetch its committed offsets.",
+    "manual",
+    assumes=INTACT_CLOCKS,
+)
 ADMINISTERED = Rule(
     "EventuallyAdministered",
     "After the faults, clients can create and delete topics, create ACLs, and change settings.",
-    "manual", assumes=INTACT_CLOCKS)
+    "manual",
+    assumes=INTACT_CLOCKS,
+)
 CONSUMED = Rule(
-    "EventuallyConsumed", "After the faults, consumers get records from every partition that was written.",
-    "manual", assumes=INTACT_CLOCKS)
+    "EventuallyConsumed",
+    "After the faults, consumers get records from every partition that was written.",
+    "manual",
+    assumes=INTACT_CLOCKS,
+)
 
 #: Permanent refusals, which say nothing about recovery.
 FINAL_ERRORS = (
-    "AUTHORIZATION_FAILED", "UNKNOWN_TOPIC_OR_PARTITION", "UNKNOWN_TOPIC_ID", "INVALID_TOPIC_EXCEPTION",
-    "INVALID_REQUEST", "INVALID_PRODUCER_EPOCH", "OUT_OF_ORDER_SEQUENCE_NUMBER", "INVALID_GROUP_ID",
-    "TOPIC_ALREADY_EXISTS", "SECURITY_DISABLED", "INVALID_PARTITIONS", "INVALID_CONFIG", "GROUP_MAX_SIZE_REACHED",
+    "AUTHORIZATION_FAILED",
+    "UNKNOWN_TOPIC_OR_PARTITION",
+    "UNKNOWN_TOPIC_ID",
+    "INVALID_TOPIC_EXCEPTION",
+    "INVALID_REQUEST",
+    "INVALID_PRODUCER_EPOCH",
+    "OUT_OF_ORDER_SEQUENCE_NUMBER",
+    "INVALID_GROUP_ID",
+    "TOPIC_ALREADY_EXISTS",
+    "SECURITY_DISABLED",
+    "INVALID_PARTITIONS",
+    "INVALID_CONFIG",
+    "GROUP_MAX_SIZE_REACHED",
 )
 #: Errors for a stale leader, a stale group generation, or a connection to a host that lost power. The client then
 #: refreshes its metadata, rejoins or reconnects.
 STALE = (
-    "NOT_LEADER_OR_FOLLOWER", "FENCED_LEADER_EPOCH", "NOT_COORDINATOR", "DISCONNECTED", "ILLEGAL_GENERATION",
-    "UNKNOWN_MEMBER_ID", "REBALANCE_IN_PROGRESS", "FENCED_INSTANCE_ID", "STALE_MEMBER_EPOCH",
+    "NOT_LEADER_OR_FOLLOWER",
+    "FENCED_LEADER_EPOCH",
+    "NOT_COORDINATOR",
+    "DISCONNECTED",
+    "ILLEGAL_GENERATION",
+    "UNKNOWN_MEMBER_ID",
+    "REBALANCE_IN_PROGRESS",
+    "FENCED_INSTANCE_ID",
+    "STALE_MEMBER_EPOCH",
 )
 #: Preferred elections move coordinators even in a healthy cluster. So this error is ignored if a load ends later.
 LOADING = "COORDINATOR_LOAD_IN_PROGRESS"

@@ -8,25 +8,40 @@ from fencepost.histories.vocabulary import MARKS
 CONTROLLER = Rule(
     "ControllerBoundedTime",
     "While a majority of the voters or ZooKeeper servers is healthy, a controller becomes active within a time limit.",
-    "KIP-631", assumes=INTACT_CLOCKS)
+    "KIP-631",
+    assumes=INTACT_CLOCKS,
+)
 UNFENCED = Rule(
-    "UnfencedBoundedTime", "A healthy broker is registered and unfenced within a time limit.",
-    "KIP-631", assumes=INTACT_CLOCKS)
+    "UnfencedBoundedTime",
+    "A healthy broker is registered and unfenced within a time limit.",
+    "KIP-631",
+    assumes=INTACT_CLOCKS,
+)
 LEADER = Rule(
     "LeaderBoundedTime",
     "A partition whose leader or another ISR member is healthy has a working leader within a time limit.",
-    "manual", assumes=INTACT_CLOCKS)
+    "manual",
+    assumes=INTACT_CLOCKS,
+)
 ISR = Rule(
-    "IsrBoundedTime", "A healthy replica of a healthy leader joins the ISR within a time limit.",
-    "manual", assumes=INTACT_CLOCKS)
+    "IsrBoundedTime",
+    "A healthy replica of a healthy leader joins the ISR within a time limit.",
+    "manual",
+    assumes=INTACT_CLOCKS,
+)
 COORDINATOR = Rule(
-    "CoordinatorBoundedTime", "A healthy leader of an offsets partition loads its groups within a time limit.",
-    "manual", assumes=INTACT_CLOCKS)
+    "CoordinatorBoundedTime",
+    "A healthy leader of an offsets partition loads its groups within a time limit.",
+    "manual",
+    assumes=INTACT_CLOCKS,
+)
 COMMIT = Rule(
     "CommitBoundedTime",
     "If the leader and enough ISR members are healthy, writes commit within a time limit, because lagging followers "
     "leave the ISR.",
-    "manual", assumes=INTACT_CLOCKS)
+    "manual",
+    assumes=INTACT_CLOCKS,
+)
 
 
 #: rule -> the name of its limit in the header's `recovery_us`
@@ -50,12 +65,20 @@ def describe_missed_deadline(recovery: Recovery, since_us: int, due_us: int, now
     """Return the message for a recovery that has been pending since `since_us`. faults: those active at `now_us`."""
     rule, partition, node = recovery
     expected, actual = _MESSAGES[rule]
-    healthy = "A majority of the quorum was" if rule == CONTROLLER else (
-        "The brokers involved, the controller and a majority of the quorum were")
-    others = f"Faults elsewhere at {seconds(now_us)}: {faults}" if faults != "nothing" else (
-        f"No fault was active at {seconds(now_us)}")
-    return (f"{expected.format(node=node, key=partition.partition('/')[0])} by {seconds(due_us)}. {actual} since "
-            f"{seconds(since_us)}. {healthy} healthy. {others}.")
+    healthy = (
+        "A majority of the quorum was"
+        if rule == CONTROLLER
+        else ("The brokers involved, the controller and a majority of the quorum were")
+    )
+    others = (
+        f"Faults elsewhere at {seconds(now_us)}: {faults}"
+        if faults != "nothing"
+        else (f"No fault was active at {seconds(now_us)}")
+    )
+    return (
+        f"{expected.format(node=node, key=partition.partition('/')[0])} by {seconds(due_us)}. {actual} since "
+        f"{seconds(since_us)}. {healthy} healthy. {others}."
+    )
 
 
 class SuspendedTime:

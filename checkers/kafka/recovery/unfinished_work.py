@@ -16,16 +16,22 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 
-REASSIGNMENT = Rule(
-    "ReassignmentTakesEffect", "An acknowledged reassignment is committed.", "KIP-455")
+REASSIGNMENT = Rule("ReassignmentTakesEffect", "An acknowledged reassignment is committed.", "KIP-455")
 RESIGNS = Rule(
-    "CoordinatorResigns", "A broker unloads the groups of a partition that it no longer leads.", "manual",
-    assumes=INTACT_CLOCKS)
+    "CoordinatorResigns",
+    "A broker unloads the groups of a partition that it no longer leads.",
+    "manual",
+    assumes=INTACT_CLOCKS,
+)
 REBALANCE = Rule(
-    "RebalanceCompletes", "After the faults, a group that keeps rebalancing gets an assignment.", "manual",
-    assumes=INTACT_CLOCKS)
+    "RebalanceCompletes",
+    "After the faults, a group that keeps rebalancing gets an assignment.",
+    "manual",
+    assumes=INTACT_CLOCKS,
+)
 ANSWERED = Rule(
-    "RequestAnswered", "A running server answers every request, even if too late.", "manual", assumes=INTACT_CLOCKS)
+    "RequestAnswered", "A running server answers every request, even if too late.", "manual", assumes=INTACT_CLOCKS
+)
 
 #: Work that began less than this before the end may be unfinished. A coordinator's thread can be busy for a second.
 _GRACE_US = 2_000_000
@@ -45,11 +51,25 @@ class UnfinishedWork(BaseChecker):
 
     name = "unfinished-work"
     rules = (REASSIGNMENT, RESIGNS, REBALANCE, ANSWERED)
-    consumes = frozenset({
-        "heal", "recovered", "quiet-end", "reassign", "metadata-applied", "group-generation", "group-assignment",
-        "coordinator-loaded", "coordinator-unloaded", "leader-start", "follower-start", "replica-stopped",
-        "node-stopped", "request-unanswered", "consumer-group-changed",
-    })
+    consumes = frozenset(
+        {
+            "heal",
+            "recovered",
+            "quiet-end",
+            "reassign",
+            "metadata-applied",
+            "group-generation",
+            "group-assignment",
+            "coordinator-loaded",
+            "coordinator-unloaded",
+            "leader-start",
+            "follower-start",
+            "replica-stopped",
+            "node-stopped",
+            "request-unanswered",
+            "consumer-group-changed",
+        }
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -129,8 +149,11 @@ class UnfinishedWork(BaseChecker):
         value = event.value
         if self._late_us is not None and value["timed_out_us"] <= self._heal_us:
             self.report(
-                ANSWERED, f"Node {event.node} received a {value['request']} from node {value['from']}, which gave up "
-                f"at {seconds(value['timed_out_us'])}. The process has run ever since, but never responded", event)
+                ANSWERED,
+                f"Node {event.node} received a {value['request']} from node {value['from']}, which gave up "
+                f"at {seconds(value['timed_out_us'])}. The process has run ever since, but never responded",
+                event,
+            )
 
     def _on_end(self, end: Event) -> None:
         if self._late_us is None:
@@ -140,21 +163,36 @@ class UnfinishedWork(BaseChecker):
         for request, response in self._acknowledged:
             if response.time_us <= due_us and not _is_committed(request, response):
                 self.report(
-                    REASSIGNMENT, f"The reassignment of {response.key} to {request.invocation.value['replicas']} was "
+                    REASSIGNMENT,
+                    f"The reassignment of {response.key} to {request.invocation.value['replicas']} was "
                     f"acknowledged at {seconds(response.time_us)}, but the committed metadata never had these replicas",
-                    end, (request.invocation.index, response.index), key=response.key)
+                    end,
+                    (request.invocation.index, response.index),
+                    key=response.key,
+                )
         for replica, load in self._loaded.items():
             deposed = self._deposed.get(replica)
             if deposed is not None and max(deposed.time_us, load.time_us) <= due_us:
                 self.report(
-                    RESIGNS, f"Broker {load.node} stopped leading {load.key} at {seconds(deposed.time_us)}, but it "
-                    "still has the groups of that partition loaded", end, (load.index, deposed.index), *replica)
+                    RESIGNS,
+                    f"Broker {load.node} stopped leading {load.key} at {seconds(deposed.time_us)}, but it "
+                    "still has the groups of that partition loaded",
+                    end,
+                    (load.index, deposed.index),
+                    *replica,
+                )
         for group, generations in self._generations.items():
             due = [generation for generation in generations or () if generation.time_us <= due_us]
             if len(due) >= _FRUITLESS_GENERATIONS and due[-1].time_us >= self._late_us:
                 self.report(
-                    REBALANCE, f"Group {group} completed {len(due)} joins after the faults had ended, but its members "
-                    "never got an assignment", end, (due[0].index, due[-1].index), due[-1].node, group)
+                    REBALANCE,
+                    f"Group {group} completed {len(due)} joins after the faults had ended, but its members "
+                    "never got an assignment",
+                    end,
+                    (due[0].index, due[-1].index),
+                    due[-1].node,
+                    group,
+                )
 
 
 def _targets(partitions: Iterable[tuple[str, PartitionMetadata]]) -> set[tuple[str, frozenset[int]]]:
@@ -163,8 +201,11 @@ def _targets(partitions: Iterable[tuple[str, PartitionMetadata]]) -> set[tuple[s
     If a request removes no replica, Kafka's controller commits its replicas but keeps the `removingReplicas` of the
     reassignment in progress (changePartitionReassignment). The partition then ends with fewer replicas than requested.
     """
-    return {(name, frozenset(state.replicas).difference(removing))
-            for name, state in partitions for removing in (state.removing, ())}
+    return {
+        (name, frozenset(state.replicas).difference(removing))
+        for name, state in partitions
+        for removing in (state.removing, ())
+    }
 
 
 def _is_committed(request: _Reassignment, response: Event) -> bool:

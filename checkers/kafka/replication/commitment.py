@@ -39,19 +39,19 @@ from fencepost.histories.event import OK, Event
 ANSWERED = Rule(
     "AnsweredOnceCommitted",
     "An `acks=all` write or an offset commit is acknowledged only after the high watermark has passed it.",
-    "manual", assumes=())
-READ = Rule(
-    "OnlyCommittedRead", "A consumer gets only records below a high watermark.",
-    "manual", assumes=())
+    "manual",
+    assumes=(),
+)
+READ = Rule("OnlyCommittedRead", "A consumer gets only records below a high watermark.", "manual", assumes=())
 FETCHED = Rule(
     "OnlyCommittedOffsetsFetched",
     "A fetch of offsets returns only commits below a high watermark.",
-    "KIP-447", assumes=())
+    "KIP-447",
+    assumes=(),
+)
 WITHIN = Rule(
-    "HighWatermarkWithinLog", "A replica's high watermark is never beyond the end of its log.",
-    "TLA+", assumes=())
-
-
+    "HighWatermarkWithinLog", "A replica's high watermark is never beyond the end of its log.", "TLA+", assumes=()
+)
 
 
 class Commitment(BaseChecker):
@@ -60,9 +60,20 @@ class Commitment(BaseChecker):
     name = "commitment"
     rules = (ANSWERED, READ, FETCHED, WITHIN)
     needs = frozenset({"log-opened", "leader-start", "high-watermark", "log-append", "log-truncate"})
-    consumes = frozenset({
-        *needs, "produce-answered", "poll", "final-read", "commit-offsets", "offset-commit-accepted",
-        "txn", "txn-offsets-accepted", *OFFSET_FETCHES, *OFFSET_DELETIONS})
+    consumes = frozenset(
+        {
+            *needs,
+            "produce-answered",
+            "poll",
+            "final-read",
+            "commit-offsets",
+            "offset-commit-accepted",
+            "txn",
+            "txn-offsets-accepted",
+            *OFFSET_FETCHES,
+            *OFFSET_DELETIONS,
+        }
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -77,8 +88,11 @@ class Commitment(BaseChecker):
     def handler_for(self, event: Event) -> Handler | None:
         if event.process is None:
             handlers: dict[str, Handler] = {
-                "offset-commit-accepted": self._commit_accepted, "txn-offsets-accepted": self._commit_accepted,
-                "produce-answered": self._check_acknowledgement, "log-append": self._appended}
+                "offset-commit-accepted": self._commit_accepted,
+                "txn-offsets-accepted": self._commit_accepted,
+                "produce-answered": self._check_acknowledgement,
+                "log-append": self._appended,
+            }
             return handlers.get(event.f) or self._position_changed
         if event.type != OK:
             return None
@@ -103,8 +117,11 @@ class Commitment(BaseChecker):
         end_offset = self._ends.get(replica)
         if end_offset is not None and high_watermark > end_offset:
             self.report(
-                WITHIN, f"Broker {event.node} had the high watermark {high_watermark} for {key} at "
-                f"{seconds(event.time_us)} ({event.f}), but its log ended at offset {end_offset}", event)
+                WITHIN,
+                f"Broker {event.node} had the high watermark {high_watermark} for {key} at "
+                f"{seconds(event.time_us)} ({event.f}), but its log ended at offset {end_offset}",
+                event,
+            )
 
     def _check_acknowledgement(self, event: Event) -> None:
         response = ProduceAnswered(event)
@@ -113,8 +130,11 @@ class Commitment(BaseChecker):
             return
         if response.end_offset > high_watermark:
             self.report(
-                ANSWERED, f"Broker {event.node} acknowledged {response.records[0]} at offset {response.base_offset} of "
-                f"{event.key} at {seconds(event.time_us)}, but its high watermark was only {high_watermark}", event)
+                ANSWERED,
+                f"Broker {event.node} acknowledged {response.records[0]} at offset {response.base_offset} of "
+                f"{event.key} at {seconds(event.time_us)}, but its high watermark was only {high_watermark}",
+                event,
+            )
 
     def _check_offset_commit(self, event: Event) -> None:
         commit = OffsetCommit(event)
@@ -122,16 +142,24 @@ class Commitment(BaseChecker):
         if key is not None and commit.record_offset >= self._highest.get(key, 0):
             what = "An offset commit" if event.f == "commit-offsets" else f"A {event.f}"
             self.report(
-                ANSWERED, f"{what} of group {event.key} was acknowledged at {seconds(event.time_us)}. Its "
-                f"record is at offset {commit.record_offset} of {key}, {self._not_committed(key)}", event, key=key)
+                ANSWERED,
+                f"{what} of group {event.key} was acknowledged at {seconds(event.time_us)}. Its "
+                f"record is at offset {commit.record_offset} of {key}, {self._not_committed(key)}",
+                event,
+                key=key,
+            )
 
     def _check_read(self, event: Event) -> None:
         for key, records in (each for poll in polls_of(event) for each in poll.items()):
             last = records[-1][0] if records else -1
             if last >= self._highest.get(key, 0):
                 self.report(
-                    READ, f"A consumer read {records[-1][1]} at offset {last} of {key} at {seconds(event.time_us)}, "
-                    f"{self._not_committed(key)}", event, key=key)
+                    READ,
+                    f"A consumer read {records[-1][1]} at offset {last} of {key} at {seconds(event.time_us)}, "
+                    f"{self._not_committed(key)}",
+                    event,
+                    key=key,
+                )
 
     def _commit_accepted(self, event: Event) -> None:
         commit = OffsetCommitAccepted(event)
@@ -145,9 +173,14 @@ class Commitment(BaseChecker):
             record_offset, key, accepted = self._commits.get((event.key or "", partition, offset), (-1, "", 0))
             if record_offset >= self._highest.get(key, 0):
                 self.report(
-                    FETCHED, f"An offset fetch returned offset {offset} of {partition} for group "
+                    FETCHED,
+                    f"An offset fetch returned offset {offset} of {partition} for group "
                     f"{event.key} at {seconds(event.time_us)}. That commit is at offset {record_offset} of {key}, "
-                    f"{self._not_committed(key)}", event, (accepted,), key=key)
+                    f"{self._not_committed(key)}",
+                    event,
+                    (accepted,),
+                    key=key,
+                )
 
     def _not_committed(self, key: str) -> str:
         return f"but no replica's high watermark had been above {self._highest.get(key, 0)}"

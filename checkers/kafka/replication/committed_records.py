@@ -25,15 +25,24 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 COMPLETENESS = Rule(
-    "LeaderCompleteness", "A new leader of a partition has every record that was committed in earlier epochs.",
-    "TLA+", assumes=INTACT_RECORDS)
+    "LeaderCompleteness",
+    "A new leader of a partition has every record that was committed in earlier epochs.",
+    "TLA+",
+    assumes=INTACT_RECORDS,
+)
 NOWHERE = Rule(
-    "NoCommittedRecordLostGlobally", "If a new leader lacks a committed record, at least one replica still has it.",
-    "TLA+", assumes=INTACT_RECORDS)
+    "NoCommittedRecordLostGlobally",
+    "If a new leader lacks a committed record, at least one replica still has it.",
+    "TLA+",
+    assumes=INTACT_RECORDS,
+)
 LASTS = Rule(
-    "TopicLastsUntilDeleted", "A topic is removed only if a client requested the deletion of that topic.",
-    "KIP-516", modes=(KRAFT,), assumes=INTACT_RECORDS)
-
+    "TopicLastsUntilDeleted",
+    "A topic is removed only if a client requested the deletion of that topic.",
+    "KIP-516",
+    modes=(KRAFT,),
+    assumes=INTACT_RECORDS,
+)
 
 
 class CommittedRecords(BaseChecker):
@@ -71,12 +80,20 @@ class CommittedRecords(BaseChecker):
         start, partition = loss.start, loss.partition
         message = (
             f"Broker {start.node} became the leader of {partition.key} in epoch {start.epoch} at "
-            f"{seconds(start.event.time_us)} without these committed records: {_first_few(map(repr, loss.entries))}")
+            f"{seconds(start.event.time_us)} without these committed records: {_first_few(map(repr, loss.entries))}"
+        )
         others = (start.event.index, *loss.committed_by)
         self.report(COMPLETENESS, message, loss.event, others, start.node, partition.key, cause=loss.cause)
         if loss.nowhere and not self.state.policy.tolerates(loss.cause):
-            self.report(NOWHERE, f"{message}. No replica has {_first_few(map(repr, loss.nowhere))} any more",
-                        loss.event, others, start.node, partition.key, cause=loss.cause)
+            self.report(
+                NOWHERE,
+                f"{message}. No replica has {_first_few(map(repr, loss.nowhere))} any more",
+                loss.event,
+                others,
+                start.node,
+                partition.key,
+                cause=loss.cause,
+            )
 
     def _check_removal(self, partition: PartitionLedger, event: Event) -> None:
         removal, reported = self.state.metadata.removed.get(partition.topic_id), self._removed_without_request
@@ -86,8 +103,14 @@ class CommittedRecords(BaseChecker):
         if self.state.ledger.requests.deletion(partition.topic, partition.topic_id, created, removal) is None:
             reported[partition.topic_id] = None
             self.report(
-                LASTS, f"Topic {partition.topic} ({partition.topic_id}) was removed at {seconds(removal.time_us)}, "
-                "but no client had requested its deletion", event, (created, removal.event), None, partition.topic)
+                LASTS,
+                f"Topic {partition.topic} ({partition.topic_id}) was removed at {seconds(removal.time_us)}, "
+                "but no client had requested its deletion",
+                event,
+                (created, removal.event),
+                None,
+                partition.topic,
+            )
 
 
 def _first_few(things: Iterable[str]) -> str:

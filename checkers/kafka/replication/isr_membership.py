@@ -35,37 +35,56 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 ONE_LEADER = Rule(
-    "AtMostOneLeaderPerLeaderEpoch", "At most one broker leads a partition in a leader epoch.",
-    "KIP-101", assumes=INTACT_RECORDS)
+    "AtMostOneLeaderPerLeaderEpoch",
+    "At most one broker leads a partition in a leader epoch.",
+    "KIP-101",
+    assumes=INTACT_RECORDS,
+)
 LEADER_IN_ISR = Rule(
-    "LeaderInIsr", "The leader of a partition is in the controller's committed ISR.",
-    "TLA+", assumes=INTACT_RECORDS)
+    "LeaderInIsr", "The leader of a partition is in the controller's committed ISR.", "TLA+", assumes=INTACT_RECORDS
+)
 IN_SYNC = Rule(
     "OnlyInSyncReplicasJoin",
     "A leader proposes a replica for the ISR only if that replica has reached the high watermark and the start of the"
     " leader's epoch.",
-    "KAFKA-7128", assumes=INTACT_RECORDS)
+    "KAFKA-7128",
+    assumes=INTACT_RECORDS,
+)
 NEVER_EMPTY = Rule(
-    "IsrNeverEmpty", "An ISR keeps its last member, unless eligible leader replicas are on.",
-    "KIP-966", assumes=INTACT_RECORDS)
+    "IsrNeverEmpty",
+    "An ISR keeps its last member, unless eligible leader replicas are on.",
+    "KIP-966",
+    assumes=INTACT_RECORDS,
+)
 FENCED = Rule(
     "NoFencedBrokerInIsr",
     "A broker that is fenced, unregistered or shutting down is in no ISR, except as its last member when eligible "
     "leader replicas are off.",
-    "KIP-841", modes=WITH_QUORUM, assumes=INTACT_RECORDS)
+    "KIP-841",
+    modes=WITH_QUORUM,
+    assumes=INTACT_RECORDS,
+)
 UNCLEAN = Rule(
     "UncleanReplicaExcluded",
     "A replica that lost committed records rejoins the ISR only after it has fetched them again, under its new broker"
     " epoch.",
-    "KIP-903", modes=WITH_QUORUM, assumes=INTACT_RECORDS)
+    "KIP-903",
+    modes=WITH_QUORUM,
+    assumes=INTACT_RECORDS,
+)
 SUPERSET = Rule(
     "ReplicationQuorumSuperset",
     "The current leader waits for every member of the controller's committed ISR before it commits a record.",
-    "KIP-497", assumes=INTACT_RECORDS)
+    "KIP-497",
+    assumes=INTACT_RECORDS,
+)
 COMPARED = Rule(
-    "IsrComparedAndSet", "A leader's ISR change takes effect only on the partition state that the leader based it on.",
-    "KIP-497", modes=WITH_ZOOKEEPER, assumes=INTACT_RECORDS)
-
+    "IsrComparedAndSet",
+    "A leader's ISR change takes effect only on the partition state that the leader based it on.",
+    "KIP-497",
+    modes=WITH_ZOOKEEPER,
+    assumes=INTACT_RECORDS,
+)
 
 
 class IsrMembership(BaseChecker):
@@ -112,9 +131,13 @@ class IsrMembership(BaseChecker):
         first = self._leaders.setdefault((partition.name, epoch), event)
         if first.node != event.node:
             self.report(
-                ONE_LEADER, f"Broker {event.node} became the leader of {partition.key} in epoch {epoch} at "
+                ONE_LEADER,
+                f"Broker {event.node} became the leader of {partition.key} in epoch {epoch} at "
                 f"{seconds(event.time_us)}, but broker {first.node} has led in the same epoch since "
-                f"{seconds(first.time_us)}", event, (first.index,))
+                f"{seconds(first.time_us)}",
+                event,
+                (first.index,),
+            )
 
     def _superset(self, partition: PartitionLedger, event: Event) -> None:
         state = self.state.metadata.partitions.get(partition.name)
@@ -128,11 +151,16 @@ class IsrMembership(BaseChecker):
             uncounted = [node for node in state.isr if node not in leader.maximal]
             if uncounted and self._is_new(SUPERSET, partition.name, leader.node, state.partition_epoch):
                 self.report(
-                    SUPERSET, f"The controller's committed ISR of {partition.key} is {list(state.isr)} (partition "
+                    SUPERSET,
+                    f"The controller's committed ISR of {partition.key} is {list(state.isr)} (partition "
                     f"epoch {state.partition_epoch}). But at {seconds(event.time_us)}, broker {leader.node}, the "
                     f"leader in epoch {leader.epoch}, waits only for {list(leader.maximal)}. It can commit records "
                     f"without {uncounted}",
-                    event, (leader.event,), leader.node, partition.key)
+                    event,
+                    (leader.event,),
+                    leader.node,
+                    partition.key,
+                )
 
     def _in_sync(self, partition: PartitionLedger, event: Event) -> None:
         """Check that the replicas that a leader proposes have caught up.
@@ -145,8 +173,14 @@ class IsrMembership(BaseChecker):
             return
         if partition.newest is not None and partition.newest.epoch > epoch:
             return
-        began = next((len(start.entries) for start in reversed(partition.starts)
-                      if start.epoch == epoch and start.node == leader.node), 0)
+        began = next(
+            (
+                len(start.entries)
+                for start in reversed(partition.starts)
+                if start.epoch == epoch and start.node == leader.node
+            ),
+            0,
+        )
         required = max(leader.high_watermark, began)
         for node in IsrChange(event).isr:
             log = partition.replica(node)
@@ -155,10 +189,15 @@ class IsrMembership(BaseChecker):
                 continue
             if self._is_new(IN_SYNC, partition.name, node, event.index):
                 self.report(
-                    IN_SYNC, f"Broker {leader.node}, the leader of {partition.key} in epoch {epoch}, proposed replica "
+                    IN_SYNC,
+                    f"Broker {leader.node}, the leader of {partition.key} in epoch {epoch}, proposed replica "
                     f"{node} for the ISR at {seconds(event.time_us)}, but that replica's log ends at offset {log.end}. "
                     f"The leader's high watermark is {leader.high_watermark}, and its epoch started at offset {began}",
-                    event, (leader.event,), leader.node, partition.key)
+                    event,
+                    (leader.event,),
+                    leader.node,
+                    partition.key,
+                )
 
     # --- the controller's committed ISR ---------------------------------------------------------------------------
 
@@ -192,9 +231,15 @@ class IsrMembership(BaseChecker):
         if not any(sorted(IsrChange(proposal).isr) == sorted(after.isr) for proposal in proposals):
             key = change.partition.partition("/")[0]
             self.report(
-                COMPARED, f"The ISR of {key} changed from {list(before.isr)} to {list(after.isr)} at "
+                COMPARED,
+                f"The ISR of {key} changed from {list(before.isr)} to {list(after.isr)} at "
                 f"{seconds(event.time_us)}, but no leader had proposed that change for leader epoch "
-                f"{after.leader_epoch} and partition epoch {before.partition_epoch}", event, (), None, key)
+                f"{after.leader_epoch} and partition epoch {before.partition_epoch}",
+                event,
+                (),
+                None,
+                key,
+            )
 
     def _leader_in_isr(self, name: str, event: Event) -> None:
         state = self.state.metadata.partitions.get(name)
@@ -203,10 +248,15 @@ class IsrMembership(BaseChecker):
         if self._is_new(LEADER_IN_ISR, name, state.leader, state.partition_epoch):
             key = name.partition("/")[0]
             self.report(
-                LEADER_IN_ISR, f"Broker {state.leader} is the leader of {key} in epoch {state.leader_epoch}, but the "
+                LEADER_IN_ISR,
+                f"Broker {state.leader} is the leader of {key} in epoch {state.leader_epoch}, but the "
                 f"controller's committed ISR is {list(state.isr)} (partition epoch {state.partition_epoch}, at "
                 f"{seconds(event.time_us)})",
-                event, (), state.leader, key)
+                event,
+                (),
+                state.leader,
+                key,
+            )
 
     def _empty(self, change: PartitionChange, event: Event) -> None:
         before, after = change.before, change.after
@@ -216,8 +266,12 @@ class IsrMembership(BaseChecker):
         if not self.state.metadata.is_on(key.rpartition("-")[0], "eligible.leader.replicas.enable"):
             was = "" if before is None else f". It was {list(before.isr)} before"
             self.report(
-                NEVER_EMPTY, f"The controller's committed ISR of {key} became empty at {seconds(event.time_us)} "
-                f"(leader epoch {after.leader_epoch}, partition epoch {after.partition_epoch}){was}", event, key=key)
+                NEVER_EMPTY,
+                f"The controller's committed ISR of {key} became empty at {seconds(event.time_us)} "
+                f"(leader epoch {after.leader_epoch}, partition epoch {after.partition_epoch}){was}",
+                event,
+                key=key,
+            )
 
     def _fenced(self, name: str, event: Event) -> None:
         view = self.state.metadata
@@ -235,9 +289,14 @@ class IsrMembership(BaseChecker):
                 why = "is not registered" if broker is None else "is fenced" if broker.fenced else "is shutting down"
                 key = name.partition("/")[0]
                 self.report(
-                    FENCED, f"Broker {node} {why} (broker epoch {epoch}), but the controller's committed ISR of {key} "
+                    FENCED,
+                    f"Broker {node} {why} (broker epoch {epoch}), but the controller's committed ISR of {key} "
                     f"is {list(state.isr)} (partition epoch {state.partition_epoch}, at {seconds(event.time_us)})",
-                    event, (), node, key)
+                    event,
+                    (),
+                    node,
+                    key,
+                )
 
     def _unclean_members(self, partition: PartitionLedger, event: Event) -> None:
         """Report ISR members that lost committed records and registered again, except the last replica standing."""
@@ -253,9 +312,15 @@ class IsrMembership(BaseChecker):
                 lost = [entry for entry in fault.still_lost if partition.is_committed(entry) and not log.holds(entry)]
                 if lost and self._is_new(UNCLEAN, partition.name, node, fault.event):
                     self.report(
-                        UNCLEAN, f"Broker {node} lost {lost[0]} of {partition.key} in the disk fault at "
+                        UNCLEAN,
+                        f"Broker {node} lost {lost[0]} of {partition.key} in the disk fault at "
                         f"{seconds(fault.time_us)} and has not fetched it again. But the controller's committed ISR is "
-                        f"{list(state.isr)} at {seconds(event.time_us)}", event, (fault.event,), node, partition.key)
+                        f"{list(state.isr)} at {seconds(event.time_us)}",
+                        event,
+                        (fault.event,),
+                        node,
+                        partition.key,
+                    )
 
     def _stale_proposal(self, change: PartitionChange, event: Event) -> None:
         """Check that each new ISR member was proposed with its current broker epoch."""
@@ -274,10 +339,16 @@ class IsrMembership(BaseChecker):
                 epoch, proposal = proposed[-1]
                 key = change.partition.partition("/")[0]
                 self.report(
-                    UNCLEAN, f"The controller committed the ISR {list(after.isr)} for {key} at "
+                    UNCLEAN,
+                    f"The controller committed the ISR {list(after.isr)} for {key} at "
                     f"{seconds(event.time_us)} from a stale proposal. Broker {proposal.node} had proposed broker "
                     f"{node} with broker epoch {epoch} at {seconds(proposal.time_us)}, but broker {node} has since "
-                    f"registered again with broker epoch {broker.broker_epoch}", event, (proposal.index,), node, key)
+                    f"registered again with broker epoch {broker.broker_epoch}",
+                    event,
+                    (proposal.index,),
+                    node,
+                    key,
+                )
 
     def _is_new(self, rule: Rule, name: str, node: int, number: int) -> bool:
         """Whether the finding has not been reported yet."""

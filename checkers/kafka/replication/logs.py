@@ -37,24 +37,36 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 WEAK = Rule(
-    "WeakIsr", "Every replica that a leader counts as in sync has the leader's log up to the high watermark.",
-    "TLA+", assumes=INTACT_RECORDS)
+    "WeakIsr",
+    "Every replica that a leader counts as in sync has the leader's log up to the high watermark.",
+    "TLA+",
+    assumes=INTACT_RECORDS,
+)
 STRONG = Rule(
     "StrongIsr",
     "Every member of the controller's committed ISR has the current leader's log up to the high watermark.",
-    "TLA+", assumes=INTACT_RECORDS)
+    "TLA+",
+    assumes=INTACT_RECORDS,
+)
 CANDIDATES = Rule(
-    "LeaderCandidateCompleteness", "Every replica that can be elected cleanly has all committed records.",
-    "TLA+", assumes=INTACT_RECORDS)
+    "LeaderCandidateCompleteness",
+    "Every replica that can be elected cleanly has all committed records.",
+    "TLA+",
+    assumes=INTACT_RECORDS,
+)
 MATCHING = Rule(
-    "LogMatching", "Two replicas of a partition have the same records below both of their high watermarks.",
-    "KIP-101", assumes=INTACT_RECORDS)
+    "LogMatching",
+    "Two replicas of a partition have the same records below both of their high watermarks.",
+    "KIP-101",
+    assumes=INTACT_RECORDS,
+)
 MONOTONIC = Rule(
     "MonotonicHighWatermark",
     "Within a leader epoch, a partition's high watermark never decreases on the leader, or on a follower after its "
     "first fetch.",
-    "TLA+", assumes=INTACT_RECORDS)
-
+    "TLA+",
+    assumes=INTACT_RECORDS,
+)
 
 
 #: How far a replica is in its epoch. A follower's high watermark may decrease until the last phase.
@@ -79,20 +91,36 @@ class Replication(BaseChecker):
     name = "replication"
     rules = (WEAK, STRONG, CANDIDATES, MATCHING, MONOTONIC)
     needs = frozenset({"log-append", "log-truncate", "leader-start", "high-watermark", "metadata-applied"})
-    consumes = frozenset({
-        "high-watermark", "leader-start", "follower-start", "isr-changed", "log-append", "log-truncate", "log-opened",
-        "disk-lost", "replica-stopped", "metadata-applied",
-    })
+    consumes = frozenset(
+        {
+            "high-watermark",
+            "leader-start",
+            "follower-start",
+            "isr-changed",
+            "log-append",
+            "log-truncate",
+            "log-opened",
+            "disk-lost",
+            "replica-stopped",
+            "metadata-applied",
+        }
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._high_watermarks: dict[tuple[str, int], _LastHighWatermark] = {}
         self._reported: dict[tuple[Rule, str, int, int, int], None] = {}
         self._handlers: dict[str, Handler] = {
-            "high-watermark": self._high_watermark, "leader-start": self._leader_start,
-            "follower-start": self._follower_start, "isr-changed": self._isr_changed, "log-append": self._log_append,
-            "log-truncate": self._shrunk, "log-opened": self._shrunk, "disk-lost": self._disk_lost,
-            "replica-stopped": self._forget, "metadata-applied": self._metadata_applied,
+            "high-watermark": self._high_watermark,
+            "leader-start": self._leader_start,
+            "follower-start": self._follower_start,
+            "isr-changed": self._isr_changed,
+            "log-append": self._log_append,
+            "log-truncate": self._shrunk,
+            "log-opened": self._shrunk,
+            "disk-lost": self._disk_lost,
+            "replica-stopped": self._forget,
+            "metadata-applied": self._metadata_applied,
         }
 
     def handler_for(self, event: Event) -> Handler | None:
@@ -120,7 +148,8 @@ class Replication(BaseChecker):
             for replica in partition.replicas:
                 self._high_watermarks.pop((partition.name, replica), None)
         self._high_watermarks[(partition.name, event.node)] = _LastHighWatermark(
-            leader.epoch, leader.high_watermark, event.index, _MONOTONIC)
+            leader.epoch, leader.high_watermark, event.index, _MONOTONIC
+        )
         self._check_leader(partition, leader, event)
         self._check_candidates(partition, event)
 
@@ -178,9 +207,14 @@ class Replication(BaseChecker):
         if last.phase == _MONOTONIC and value < last.value and not partition.forked:
             role = "the leader" if leads else "a follower"
             self.report(
-                MONOTONIC, f"The high watermark of broker {node}, {role} of {partition.key} in epoch {epoch}, "
-                f"decreased from {last.value} to {value} at {seconds(event.time_us)}", event, (last.event,), node,
-                partition.key)
+                MONOTONIC,
+                f"The high watermark of broker {node}, {role} of {partition.key} in epoch {epoch}, "
+                f"decreased from {last.value} to {value} at {seconds(event.time_us)}",
+                event,
+                (last.event,),
+                node,
+                partition.key,
+            )
         if last.phase == _APPENDED:
             last.phase = _MONOTONIC
         last.value, last.event = value, event.index
@@ -200,10 +234,15 @@ class Replication(BaseChecker):
                 continue
             if self._is_new(MATCHING, partition, log.node, other.node, mine.epoch):
                 self.report(
-                    MATCHING, f"Two replicas of {partition.key} differ below their high watermarks "
+                    MATCHING,
+                    f"Two replicas of {partition.key} differ below their high watermarks "
                     f"({log.high_watermark} and {other.high_watermark}). Replica {log.node} has {mine}, but replica "
                     f"{other.node} has {theirs}",
-                    event, (), log.node, partition.key)
+                    event,
+                    (),
+                    log.node,
+                    partition.key,
+                )
 
     # --- in-sync replicas -----------------------------------------------------------------------------------------
 
@@ -226,7 +265,12 @@ class Replication(BaseChecker):
                 self._check_member(STRONG, partition, leader, member, event)
 
     def _check_member(
-        self, rule: Rule, partition: PartitionLedger, leader: LeaderView, member: int, event: Event,
+        self,
+        rule: Rule,
+        partition: PartitionLedger,
+        leader: LeaderView,
+        member: int,
+        event: Event,
         pending: bool = False,
     ) -> None:
         """Check that a member has the leader's log up to the leader's high watermark."""
@@ -257,9 +301,15 @@ class Replication(BaseChecker):
         isr = "the leader's ISR" if rule == WEAK else "the controller's committed ISR"
         difference = f"its log ends at offset {theirs.end}" if held is None else f"it has {held}"
         self.report(
-            rule, f"Broker {leader.node} leads {partition.key} in epoch {leader.epoch} and has {entry} below its high "
+            rule,
+            f"Broker {leader.node} leads {partition.key} in epoch {leader.epoch} and has {entry} below its high "
             f"watermark {leader.high_watermark}. Replica {member} is in {isr} at {seconds(event.time_us)}, but "
-            f"{difference}", event, (leader.event,), leader.node, partition.key)
+            f"{difference}",
+            event,
+            (leader.event,),
+            leader.node,
+            partition.key,
+        )
 
     def _is_replaced(self, partition: PartitionLedger, leader: LeaderView) -> bool:
         """Whether the controller has committed a newer leader epoch."""
@@ -286,8 +336,10 @@ class Replication(BaseChecker):
             return
         for node in incomplete:
             missing = [
-                entry for entry in partition.missing(partition.replica(node))
-                if self.state.ledger.is_required(partition, entry, event)]
+                entry
+                for entry in partition.missing(partition.replica(node))
+                if self.state.ledger.is_required(partition, entry, event)
+            ]
             if missing and self._is_new(CANDIDATES, partition, node, -1, missing[0].offset):
                 self._report_candidate(partition, node, missing, event)
 
@@ -295,15 +347,25 @@ class Replication(BaseChecker):
         log, entry = partition.replica(node), missing[0]
         committed = partition.committed_by(entry)
         self.report(
-            CANDIDATES, f"Replica {node} of {partition.key} can be elected at {seconds(event.time_us)}, because it is "
+            CANDIDATES,
+            f"Replica {node} of {partition.key} can be elected at {seconds(event.time_us)}, because it is "
             f"in the controller's committed ISR or is an eligible leader replica. But it lacks {len(missing)} "
             f"committed {'record' if len(missing) == 1 else 'records'}, starting with {entry}. Its log ends at offset "
-            f"{log.end}", event, () if committed is None else (committed,), node, partition.key)
+            f"{log.end}",
+            event,
+            () if committed is None else (committed,),
+            node,
+            partition.key,
+        )
 
     def _lacks(self, partition: PartitionLedger, node: int) -> bool:
         log = partition.replica(node)
-        return (log.hosted and bool(partition.missing(log)) and not log.is_exempt_in_committed_isr()
-                and not self.state.ledger.is_exempt(partition, log))
+        return (
+            log.hosted
+            and bool(partition.missing(log))
+            and not log.is_exempt_in_committed_isr()
+            and not self.state.ledger.is_exempt(partition, log)
+        )
 
     # --- reporting each finding once ------------------------------------------------------------------------------
 

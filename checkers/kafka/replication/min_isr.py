@@ -29,10 +29,15 @@ ACKS = Rule(
     "AcksAllNeedsMinIsr",
     "A leader appends and acknowledges an `acks=all` write or an offset commit only while its ISR has "
     "`min.insync.replicas` members.",
-    "manual", assumes=())
+    "manual",
+    assumes=(),
+)
 HIGH_WATERMARK = Rule(
-    "HighWatermarkNeedsMinIsr", "The high watermark advances only while the ISR has `min.insync.replicas` members.",
-    "KAFKA-15583", assumes=())
+    "HighWatermarkNeedsMinIsr",
+    "The high watermark advances only while the ISR has `min.insync.replicas` members.",
+    "KAFKA-15583",
+    assumes=(),
+)
 
 
 _OFFSETS_PREFIX = f"{OFFSETS_TOPIC}-"
@@ -84,8 +89,11 @@ class MinIsr(BaseChecker):
         """Whether the node leads in the event's epoch, with fewer members in its ISR than it needs."""
         partition = self.state.ledger.of(event)
         leader = partition.leaders.get(event.node or 0)
-        return (leader is not None and leader.epoch == (event.epochs or {}).get("leader_epoch", -1)
-                and len(leader.isr) < self.state.ledger.required_isr_size(partition, leader))
+        return (
+            leader is not None
+            and leader.epoch == (event.epochs or {}).get("leader_epoch", -1)
+            and len(leader.isr) < self.state.ledger.required_isr_size(partition, leader)
+        )
 
     def _report(self, rule: Rule, action: str, event: Event) -> None:
         partition = self.state.ledger.of(event)
@@ -96,6 +104,12 @@ class MinIsr(BaseChecker):
             return
         self._reported[key] = None
         self.report(
-            rule, f"Broker {leader.node}, the leader of {partition.key} in epoch {leader.epoch}, {action} at "
+            rule,
+            f"Broker {leader.node}, the leader of {partition.key} in epoch {leader.epoch}, {action} at "
             f"{seconds(event.time_us)}. Its ISR was {list(leader.isr)}, but min.insync.replicas requires {required} "
-            "members", event, (leader.event,), leader.node, partition.key)
+            "members",
+            event,
+            (leader.event,),
+            leader.node,
+            partition.key,
+        )

@@ -10,7 +10,8 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 KEEPS_COPIES = Rule(
-    "ReassignmentKeepsCopies", "A reassignment removes replicas only once the new ones are in sync.", "KIP-455")
+    "ReassignmentKeepsCopies", "A reassignment removes replicas only once the new ones are in sync.", "KIP-455"
+)
 
 
 class Reassignments(BaseChecker):
@@ -32,6 +33,10 @@ class Reassignments(BaseChecker):
             if removed and lagging:
                 key = change.partition.partition("/")[0]
                 self.report(
-                    KEEPS_COPIES, f"At {seconds(event.time_us)} the replicas of {key} went from "
+                    KEEPS_COPIES,
+                    f"At {seconds(event.time_us)} the replicas of {key} went from "
                     f"{list(before.replicas)} to {list(after.replicas)}. That removed {sorted(removed)}, although "
-                    f"{sorted(lagging)} had not joined the ISR {list(after.isr)}", event, key=key)
+                    f"{sorted(lagging)} had not joined the ISR {list(after.isr)}",
+                    event,
+                    key=key,
+                )

@@ -20,10 +20,12 @@ OPT_OUT = 'if that is intended, give these operations "asked": false'
 _GAPS = {
     PRODUCE: "no produce of the workload succeeded, so no record could be lost",
     SEND: "no transaction of the workload wrote a record, so none could be lost or exposed",
-    PIPELINE: "the pipeline committed no output, so exactly-once processing was not tested"}
+    PIPELINE: "the pipeline committed no output, so exactly-once processing was not tested",
+}
 _NOTES = {
     COMMIT: "no transaction of the workload committed, so commits were not tested",
-    POLL: "no poll returned a record, so consumers were not tested"}
+    POLL: "no poll returned a record, so consumers were not tested",
+}
 
 
 class AskedOperations:
@@ -70,8 +72,11 @@ class AskedOperations:
         self._written[partition] = self._written.get(partition, False) or may_be_written
 
     def _is_untested(self, purpose: str) -> bool:
-        return (purpose in self.asked and purpose not in self._served_early
-                and self._successes[purpose] <= self._added.get(purpose, 0))
+        return (
+            purpose in self.asked
+            and purpose not in self._served_early
+            and self._successes[purpose] <= self._added.get(purpose, 0)
+        )
 
     def _why(self, purpose: str) -> str:
         for error, number in self._errors[purpose].most_common(1):

@@ -14,7 +14,9 @@ from fencepost.histories.durations import seconds
 #: assumption -> the consequence of its destruction, and the rules that are then not checked
 _CONSEQUENCES = {
     Assumption.METADATA: (
-        "the quorum may have lost committed metadata", "all rules except those that each node can keep on its own"),
+        "the quorum may have lost committed metadata",
+        "all rules except those that each node can keep on its own",
+    ),
     Assumption.RECORDS: ("partitions may have lost acknowledged records", "the rules about records and offsets"),
     Assumption.TIME: ("timeouts are unreliable", "the rules with a time limit"),
 }

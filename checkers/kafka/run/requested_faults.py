@@ -21,8 +21,16 @@ from fencepost.histories.fault_traits import TRAITS, Trait, has_trait
 
 #: Such a fault does nothing unless it lasts for some time.
 _NEEDS_TIME = (
-    Trait.CUTS_LINKS | Trait.DELAYS_MESSAGES | Trait.HOLDS_MESSAGES | Trait.LOSES_PACKETS | Trait.PAUSES_PROCESS
-    | Trait.SLOWS_PROCESS | Trait.DELAYS_TIMERS | Trait.DELAYS_FSYNC | Trait.FILLS_DISK)
+    Trait.CUTS_LINKS
+    | Trait.DELAYS_MESSAGES
+    | Trait.HOLDS_MESSAGES
+    | Trait.LOSES_PACKETS
+    | Trait.PAUSES_PROCESS
+    | Trait.SLOWS_PROCESS
+    | Trait.DELAYS_TIMERS
+    | Trait.DELAYS_FSYNC
+    | Trait.FILLS_DISK
+)
 
 
 class RequestedFaults(BaseChecker):
@@ -74,7 +82,8 @@ class RequestedFaults(BaseChecker):
             if event.error is None and fault.fault in self._until:
                 self._not_reached[fault.fault] = (
                     f"fault {fault.fault}, {event.f}, never reached its until point {self._until[fault.fault]}, so it "
-                    "lasted its whole duration")
+                    "lasted its whole duration"
+                )
             if event.error is not None and (fault.asked or fault.fault in self._requested):
                 self._skipped.append(description)
             elif fault.asked and _lasts_no_time(event):

@@ -65,8 +65,10 @@ class ServedClients(BaseChecker):
             if f not in self._done:
                 errors = self._errors.get(f, {})
                 most = max(errors, key=lambda error: errors[error], default=_NO_RESPONSE)
-                self.notes.append(f"{f} never succeeded in {count(tried, 'attempt')}, so it was not tested; the most "
-                                  f"common result was {most}")
+                self.notes.append(
+                    f"{f} never succeeded in {count(tried, 'attempt')}, so it was not tested; the most "
+                    f"common result was {most}"
+                )
         if self.header.get("has_final_reads") and "final-read" not in self._tried:
             self.gap("the clients never reached the final reads, so a loss of records might not show")
         if "txn" in self._tried and not has_transactions(self.header):

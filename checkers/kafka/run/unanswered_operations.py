@@ -26,9 +26,17 @@ class UnansweredOperations(BaseChecker):
 
     name = "unanswered-operations"
     views = (View.WHOLE,)
-    consumes = frozenset({
-        *METADATA_READS, *OFFSET_DELETIONS, "alter-client", "create-partitions", "delete-acl", "elect-leader",
-        "reassign"})
+    consumes = frozenset(
+        {
+            *METADATA_READS,
+            *OFFSET_DELETIONS,
+            "alter-client",
+            "create-partitions",
+            "delete-acl",
+            "elect-leader",
+            "reassign",
+        }
+    )
     consumes_faults = True
 
     @classmethod
@@ -70,6 +78,8 @@ class UnansweredOperations(BaseChecker):
     def finish(self) -> Result:
         for f, invocation in self._unanswered.items():
             if f not in self._answered:
-                self.gap(f"{f} never got an answer, not even without faults at {seconds(invocation.time_us)}, so it "
-                         "was not tested")
+                self.gap(
+                    f"{f} never got an answer, not even without faults at {seconds(invocation.time_us)}, so it "
+                    "was not tested"
+                )
         return super().finish()

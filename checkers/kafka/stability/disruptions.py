@@ -22,8 +22,12 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, Event
 
 NEEDLESS = Rule(
-    "NoNeedlessDisruption", "Without a fault that explains it, no member, broker, session, leader or controller is "
-    "expelled, fenced or deposed.", "manual", assumes=INTACT_CLOCKS)
+    "NoNeedlessDisruption",
+    "Without a fault that explains it, no member, broker, session, leader or controller is "
+    "expelled, fenced or deposed.",
+    "manual",
+    assumes=INTACT_CLOCKS,
+)
 
 _ESTABLISHED = ("leader", "follower", "leading", "following")
 
@@ -35,9 +39,19 @@ class Disruptions(BaseChecker):
     rules = (NEEDLESS,)
     consumes_faults = True
     consumes = Health.CONSUMES | {
-        "raft-state", "zk-state", "controller-claimed", "controller-renounced", "broker-registered",
-        "zk-session-expired", "metadata-applied", "group-heartbeats", MEMBER_EXPIRED, "unregister-broker",
-        "add-controller", "remove-controller"}
+        "raft-state",
+        "zk-state",
+        "controller-claimed",
+        "controller-renounced",
+        "broker-registered",
+        "zk-session-expired",
+        "metadata-applied",
+        "group-heartbeats",
+        MEMBER_EXPIRED,
+        "unregister-broker",
+        "add-controller",
+        "remove-controller",
+    }
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -106,8 +120,11 @@ class Disruptions(BaseChecker):
         servers = self._zookeepers if event.f == "zk-state" else self.state.voters.known
         if self._slack[event.f] and self._health.is_settled(servers, event.time_us, "quorum"):
             self._report(
-                event, f"node {event.node} went from {before.value['state']} to {event.value['state']}", event.node,
-                before.index)
+                event,
+                f"node {event.node} went from {before.value['state']} to {event.value['state']}",
+                event.node,
+                before.index,
+            )
 
     def _on_renounced(self, event: Event) -> None:
         claim = next((claim for claim in reversed(self._controllers) if claim.node == event.node), None)
@@ -122,9 +139,11 @@ class Disruptions(BaseChecker):
         servers = self._servers()
         controllers = [claim.node or 0 for claim in self._controllers[-2:]]
         return (
-            self._slack["zk-state" if self._zookeepers else "raft-state"] and self._slack["broker"]
+            self._slack["zk-state" if self._zookeepers else "raft-state"]
+            and self._slack["broker"]
             and self._health.is_settled(servers, event.time_us, "quorum", "brokers", *parts)
-            and self._health.is_settled((*servers, *controllers, *nodes), event.time_us, "brokers", *parts))
+            and self._health.is_settled((*servers, *controllers, *nodes), event.time_us, "brokers", *parts)
+        )
 
     # --- brokers and partitions -------------------------------------------------------------------------------------
 
@@ -184,12 +203,18 @@ class Disruptions(BaseChecker):
         prefix = f"{event.value['partition']}/"
         return event.value["waited_us"] < event.time_us and any(
             name.startswith(prefix) and state.leader == event.node
-            for name, state in self.state.metadata.partitions.items())
+            for name, state in self.state.metadata.partitions.items()
+        )
 
     def _report(self, event: Event, what: str, node: int | None, *others: int) -> None:
         self.report(
-            NEEDLESS, f"At {seconds(event.time_us)} {what}, although no recent fault affected the nodes involved. "
-            f"Active faults elsewhere: {self.state.faults.describe(event.time_us)}.", event, others, node)
+            NEEDLESS,
+            f"At {seconds(event.time_us)} {what}, although no recent fault affected the nodes involved. "
+            f"Active faults elsewhere: {self.state.faults.describe(event.time_us)}.",
+            event,
+            others,
+            node,
+        )
 
 
 def has_known_timing(header: dict[str, Any]) -> bool:
@@ -208,15 +233,20 @@ def _slack(header: dict[str, Any]) -> dict[str, bool]:
         "raft-state": has_slack(timing["controller_quorum_fetch_timeout_us"], timing["raft_max_fetch_wait_us"])
         and has_slack(timing["controller_quorum_request_timeout_us"], timing["raft_max_fetch_wait_us"]),
         "zk-state": has_slack(int(zookeeper.get("syncLimit", 0)) * tick_us, tick_us // 2),
-        "broker": (not zookeeper or has_slack(timing["zookeeper_session_timeout_us"], 2 * tick_us)) and (
+        "broker": (not zookeeper or has_slack(timing["zookeeper_session_timeout_us"], 2 * tick_us))
+        and (
             header["mode"] == "zk"
-            or has_slack(timing["broker_session_timeout_us"], timing["broker_heartbeat_interval_us"])),
+            or has_slack(timing["broker_session_timeout_us"], timing["broker_heartbeat_interval_us"])
+        ),
         "replica": has_slack(
             min(timing["replica_lag_time_max_us"], timing["replica_socket_timeout_us"]),
-            timing["replica_fetch_wait_max_us"] + timing["replica_fetch_backoff_us"]),
-        "member": has_slack(_us(properties["session.timeout.ms"]), _us(properties["heartbeat.interval.ms"])) and (
-            not header.get("reports_rebalances") or has_slack(
-                timing["group_consumer_session_timeout_us"], timing["group_consumer_heartbeat_interval_us"])),
+            timing["replica_fetch_wait_max_us"] + timing["replica_fetch_backoff_us"],
+        ),
+        "member": has_slack(_us(properties["session.timeout.ms"]), _us(properties["heartbeat.interval.ms"]))
+        and (
+            not header.get("reports_rebalances")
+            or has_slack(timing["group_consumer_session_timeout_us"], timing["group_consumer_heartbeat_interval_us"])
+        ),
     }
 
 

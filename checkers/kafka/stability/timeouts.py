@@ -15,8 +15,11 @@ from fencepost.histories.event import FAULT, Event
 from fencepost.histories.fault_traits import Trait, kinds_with
 
 EARLY = Rule(
-    "NoEarlyTimeout", "A member is expelled only after a whole timeout, which each new leader restarts.", "manual",
-    assumes=INTACT_CLOCKS)
+    "NoEarlyTimeout",
+    "A member is expelled only after a whole timeout, which each new leader restarts.",
+    "manual",
+    assumes=INTACT_CLOCKS,
+)
 
 MEMBER_EXPIRED = "group-member-expired"
 
@@ -27,9 +30,20 @@ class Timeouts(BaseChecker):
     name = "timeouts"
     rules = (EARLY,)
     views = (View.WHOLE,)
-    consumes = frozenset({
-        MEMBER_EXPIRED, "coordinator-loading", "broker-changed", "controller-claimed", "zk-session-expired", "zk-state",
-        "isr-proposed", "isr-changed", "leader-start", *kinds_with(Trait.MOVES_CLOCK)})
+    consumes = frozenset(
+        {
+            MEMBER_EXPIRED,
+            "coordinator-loading",
+            "broker-changed",
+            "controller-claimed",
+            "zk-session-expired",
+            "zk-state",
+            "isr-proposed",
+            "isr-changed",
+            "leader-start",
+            *kinds_with(Trait.MOVES_CLOCK),
+        }
+    )
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -71,8 +85,11 @@ class Timeouts(BaseChecker):
         waited_us = event.value["waited_us"]
         if waited_us < timeout_us:
             self.report(
-                EARLY, f"At {seconds(event.time_us)} node {event.node} expelled {who} after {seconds(waited_us)} of "
-                f"its {event.value['timer']} timeout of {seconds(timeout_us)}.", event)
+                EARLY,
+                f"At {seconds(event.time_us)} node {event.node} expelled {who} after {seconds(waited_us)} of "
+                f"its {event.value['timer']} timeout of {seconds(timeout_us)}.",
+                event,
+            )
         else:
             self._check_role(event, who, "coordinator-loading", event.value["partition"], timeout_us)
 
@@ -86,6 +103,10 @@ class Timeouts(BaseChecker):
         began = self._roles.get((role, event.node, key))
         if began is not None and event.time_us - began.time_us < timeout_us:
             self.report(
-                EARLY, f"At {seconds(event.time_us)} node {event.node} expelled {who}, only "
+                EARLY,
+                f"At {seconds(event.time_us)} node {event.node} expelled {who}, only "
                 f"{seconds(event.time_us - began.time_us)} after it took over (event {began.index}). The timeout is "
-                f"{seconds(timeout_us)}.", event, (began.index,))
+                f"{seconds(timeout_us)}.",
+                event,
+                (began.index,),
+            )

@@ -20,20 +20,35 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOP
 INTACT_RECORDS_AND_CLOCKS = (*INTACT_CLOCKS, Assumption.RECORDS)
 
 ATOMICITY = Rule(
-    "TxnAtomicity", "All records and offsets of a transaction commit or abort together, as its client was answered.",
-    "KIP-98", assumes=INTACT_RECORDS)
+    "TxnAtomicity",
+    "All records and offsets of a transaction commit or abort together, as its client was answered.",
+    "KIP-98",
+    assumes=INTACT_RECORDS,
+)
 PRECOMMITTED = Rule(
-    "NoPrecommittedRead", "`read_committed` returns no record before its transaction commits.", "KIP-98",
-    assumes=INTACT_RECORDS)
+    "NoPrecommittedRead",
+    "`read_committed` returns no record before its transaction commits.",
+    "KIP-98",
+    assumes=INTACT_RECORDS,
+)
 FENCING = Rule(
-    "ProducerFencing", "A replaced producer or coordinator can neither commit nor write with its old epoch.", "KIP-98",
-    assumes=INTACT_RECORDS)
+    "ProducerFencing",
+    "A replaced producer or coordinator can neither commit nor write with its old epoch.",
+    "KIP-98",
+    assumes=INTACT_RECORDS,
+)
 HANGING = Rule(
-    "NoHangingTransaction", "Every open transaction is known to its coordinator, and ends after its timeout.",
-    "KIP-664", assumes=INTACT_RECORDS_AND_CLOCKS)
+    "NoHangingTransaction",
+    "Every open transaction is known to its coordinator, and ends after its timeout.",
+    "KIP-664",
+    assumes=INTACT_RECORDS_AND_CLOCKS,
+)
 ENDS = Rule(
-    "TxnEventuallyEnds", "After the faults, each transactional id can be initialised and commit.", "KIP-98",
-    assumes=INTACT_RECORDS_AND_CLOCKS)
+    "TxnEventuallyEnds",
+    "After the faults, each transactional id can be initialised and commit.",
+    "KIP-98",
+    assumes=INTACT_RECORDS_AND_CLOCKS,
+)
 
 
 class TransactionChecker(BaseChecker):
@@ -49,7 +64,10 @@ class TransactionChecker(BaseChecker):
         return self.header.get("target") == "kafka"
 
     def cause_of(
-        self, *transactions: Transaction, shared: Collection[str] = (), offset: tuple[str, int] | None = None,
+        self,
+        *transactions: Transaction,
+        shared: Collection[str] = (),
+        offset: tuple[str, int] | None = None,
         shown_by: Event | None = None,
     ) -> Cause:
         """Return the cause of a finding about these transactions. `Subject` explains the other arguments."""

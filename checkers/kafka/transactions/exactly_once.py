@@ -22,8 +22,11 @@ from fencepost.histories.event import FAIL, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 
 EXACTLY_ONCE = Rule(
-    "ExactlyOnceTransform", "Each input below a pipeline's committed offset has exactly one committed output, and no "
-    "other has any.", "KIP-447", assumes=INTACT_RECORDS)
+    "ExactlyOnceTransform",
+    "Each input below a pipeline's committed offset has exactly one committed output, and no other has any.",
+    "KIP-447",
+    assumes=INTACT_RECORDS,
+)
 
 
 class _Output(NamedTuple):
@@ -53,8 +56,9 @@ class ExactlyOnce(TransactionChecker):
         if checked:
             return super().finish()
         if groups:
-            self._untested("no output of the pipeline was read at read_committed, so exactly-once processing was not "
-                           "tested")
+            self._untested(
+                "no output of the pipeline was read at read_committed, so exactly-once processing was not tested"
+            )
         return self.not_applicable()
 
     def _untested(self, reason: str) -> None:
@@ -75,11 +79,15 @@ class ExactlyOnce(TransactionChecker):
             if others:
                 both_read = max(first.read.event, others[0].read.event, key=lambda event: event.index)
                 self.report(
-                    EXACTLY_ONCE, f"Group {group} processed offset {offset} of {partition} more than once: the "
+                    EXACTLY_ONCE,
+                    f"Group {group} processed offset {offset} of {partition} more than once: the "
                     f"{first.writer} committed the output {first.record}, and the {others[0].writer} committed "
-                    f"{others[0].record}", others[0].read.event, (*first.writer.events, *others[0].writer.events),
+                    f"{others[0].record}",
+                    others[0].read.event,
+                    (*first.writer.events, *others[0].writer.events),
                     key=partition,
-                    cause=self._cause(group, partition, first.writer, others[0].writer, shown_by=both_read))
+                    cause=self._cause(group, partition, first.writer, others[0].writer, shown_by=both_read),
+                )
         self._check_aborted_inputs(group, outputs)
         final = self.state.transactions.final_offsets.get(group)
         if final is not None and self._is_settled(group, transactions, final):
@@ -100,37 +108,57 @@ class ExactlyOnce(TransactionChecker):
         history = self.state.transactions
         finals = [history.final_reads.get(partition) for each in transactions for partition in each.partitions]
         began = min([offsets.invocation.index, *(final.call.invocation.index for final in finals if final)])
-        return (all(final is not None and final.start == 0 and final.stable >= final.end for final in finals)
-                and all(each.completion.index < began or not each.did.sends for each in transactions)
-                and all(invocation.value.get("group") != group for invocation in history.open))
+        return (
+            all(final is not None and final.start == 0 and final.stable >= final.end for final in finals)
+            and all(each.completion.index < began or not each.did.sends for each in transactions)
+            and all(invocation.value.get("group") != group for invocation in history.open)
+        )
 
     def _check_partition(
-        self, group: str, partition: str, committed: int, transactions: list[Transaction],
-        outputs: dict[tuple[str, int], list[_Output]], final: Call,
+        self,
+        group: str,
+        partition: str,
+        committed: int,
+        transactions: list[Transaction],
+        outputs: dict[tuple[str, int], list[_Output]],
+        final: Call,
     ) -> None:
-        ahead = [(offset, found[0]) for (key, offset), found in outputs.items()
-                 if key == partition and offset >= committed]
+        ahead = [
+            (offset, found[0]) for (key, offset), found in outputs.items() if key == partition and offset >= committed
+        ]
         for offset, output in ahead[:1]:
             self.report(
-                EXACTLY_ONCE, f"The {output.writer} committed the output {output.record} for offset {offset} of "
+                EXACTLY_ONCE,
+                f"The {output.writer} committed the output {output.record} for offset {offset} of "
                 f"{partition}, but the final offset of group {group} is {committed}. The next worker will process that "
-                "input again", final.completion, output.writer.events, key=partition,
-                cause=self._cause(group, partition, output.writer))
+                "input again",
+                final.completion,
+                output.writer.events,
+                key=partition,
+                cause=self._cause(group, partition, output.writer),
+            )
         inputs: FinalReadCommitted | None = self.state.transactions.final_reads.get(partition)
         if inputs is None:
             if committed:
                 self._untested(f"the input {partition} was not read back at read_committed")
             return
-        skipped = [(offset, record) for record, offset in inputs.offsets.items()
-                   if offset < committed and (partition, offset) not in outputs]
+        skipped = [
+            (offset, record)
+            for record, offset in inputs.offsets.items()
+            if offset < committed and (partition, offset) not in outputs
+        ]
         for offset, record in skipped[:1]:
             passing = [each for each in transactions if each.did.offsets.get(partition, 0) > offset]
             writer = self.state.transactions.writers.get(record)
             self.report(
-                EXACTLY_ONCE, f"The final offset of group {group} for {partition} is {committed}, but {record} at "
+                EXACTLY_ONCE,
+                f"The final offset of group {group} for {partition} is {committed}, but {record} at "
                 f"offset {offset} has no committed output" + (f", like {len(skipped) - 1} more" if skipped[1:] else ""),
-                final.completion, [index for each in passing[:3] for index in each.events], key=partition,
-                cause=self._cause(group, partition, *passing, *(() if writer is None else (writer,))))
+                final.completion,
+                [index for each in passing[:3] for index in each.events],
+                key=partition,
+                cause=self._cause(group, partition, *passing, *(() if writer is None else (writer,))),
+            )
 
     def _check_aborted_inputs(self, group: str, outputs: dict[tuple[str, int], list[_Output]]) -> None:
         """Report the first aborted input that a worker at read_uncommitted transformed. `reads` reports the others."""
@@ -141,8 +169,12 @@ class ExactlyOnce(TransactionChecker):
             writer = next(filter(None, map(self.state.transactions.writers.get, polled)), None)
             if writer is not None and writer.completion.type == FAIL:
                 self.report(
-                    EXACTLY_ONCE, f"Group {group} committed the output {output.record} for offset {offset} of "
+                    EXACTLY_ONCE,
+                    f"Group {group} committed the output {output.record} for offset {offset} of "
                     f"{partition}, which belongs to the aborted {writer}. Set isolation.level=read_committed",
-                    output.read.event, (*writer.events, *output.writer.events), key=partition,
-                    cause=Cause(causes.READ_UNCOMMITTED))
+                    output.read.event,
+                    (*writer.events, *output.writer.events),
+                    key=partition,
+                    cause=Cause(causes.READ_UNCOMMITTED),
+                )
                 return

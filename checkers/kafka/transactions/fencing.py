@@ -23,13 +23,17 @@ class ReplacedProducers(TransactionChecker):
     def finish(self) -> Result:
         history = self.state.transactions
         visible, successors = history.visible(), self._successors()
-        replaced = [(each, successor) for each in history.all
-                    if (successor := successors.get((each.id, each.did.producer))) is not None
-                    and successor.completion.time_us < each.ending_us]
+        replaced = [
+            (each, successor)
+            for each in history.all
+            if (successor := successors.get((each.id, each.did.producer))) is not None
+            and successor.completion.time_us < each.ending_us
+        ]
         for transaction, successor in replaced:
             did = transaction.did
             if (transaction.completion.type == OK and (did.sends or did.offsets)) or any(
-                    record in visible for _, record, _ in did.sends):
+                record in visible for _, record, _ in did.sends
+            ):
                 self._report(transaction, successor)
         return super().finish() if replaced else self.not_applicable()
 
@@ -38,16 +42,25 @@ class ReplacedProducers(TransactionChecker):
         calls = self.state.transactions.initialised
         found: dict[tuple[str, str], Call] = {}
         for place, own in enumerate(calls):
-            later = next((other for other in calls[place + 1:] if other.completion.key == own.completion.key
-                          and other.invocation.index > own.completion.index), None)
+            later = next(
+                (
+                    other
+                    for other in calls[place + 1 :]
+                    if other.completion.key == own.completion.key and other.invocation.index > own.completion.index
+                ),
+                None,
+            )
             if later is not None:
                 found[own.completion.key or "", own.invocation.value["producer"]] = later
         return found
 
     def _report(self, transaction: Transaction, successor: Call) -> None:
         self.report(
-            FENCING, f"Producer {successor.invocation.value['producer']} had initialised {transaction.id} by "
+            FENCING,
+            f"Producer {successor.invocation.value['producer']} had initialised {transaction.id} by "
             f"{seconds(successor.completion.time_us)}, which must fence producer {transaction.did.producer}. But that "
             f"producer's transaction was still open at {seconds(transaction.ending_us)}, and committed",
-            transaction.completion, (transaction.invocation.index, successor.completion.index),
-            cause=self.cause_of(transaction))
+            transaction.completion,
+            (transaction.invocation.index, successor.completion.index),
+            cause=self.cause_of(transaction),
+        )

@@ -42,9 +42,17 @@ def over_by(state: SharedState, transaction: Transaction) -> int:
 
     A coordinator lets the next transaction of an id commit only after that.
     """
-    return next((each.completion.index for each in state.transactions.all
-                 if each.id == transaction.id and each.completion.type == OK and each.did.sends
-                 and each.invocation.index > transaction.completion.index), NEVER)
+    return next(
+        (
+            each.completion.index
+            for each in state.transactions.all
+            if each.id == transaction.id
+            and each.completion.type == OK
+            and each.did.sends
+            and each.invocation.index > transaction.completion.index
+        ),
+        NEVER,
+    )
 
 
 def loss_behind(state: SharedState, subject: Subject) -> Cause | None:
@@ -57,10 +65,14 @@ def loss_behind(state: SharedState, subject: Subject) -> Cause | None:
             continue
         for loss in partition.known_losses:
             if loss.start.event.index < subject.shown_by and _has_hit(state, subject, partition, loss):
-                return Cause(causes.LOST_WITH_LOG if loss.excused else None,
-                             f"{partition.key} had lost committed records", (loss.start.event.index,))
+                return Cause(
+                    causes.LOST_WITH_LOG if loss.excused else None,
+                    f"{partition.key} had lost committed records",
+                    (loss.start.event.index,),
+                )
         if partition.forked and any(
-                start.resumed and start.event.index < subject.shown_by for start in partition.starts):
+            start.resumed and start.event.index < subject.shown_by for start in partition.starts
+        ):
             return Cause(causes.UNSEEN_BOUNCE, f"The replicas of {partition.key} had diverged")
     return None
 
@@ -70,14 +82,22 @@ def _has_hit(state: SharedState, subject: Subject, partition: PartitionLedger, l
         return True
     if not subject.ids.keys() <= state.transaction_logs.states.keys():
         return True  # The history does not show what was written for that id.
-    if subject.offset is not None and subject.offset[0] == partition.key and any(
-            map(loss.covers, _entries_at(partition, subject.offset[1]))):
+    if (
+        subject.offset is not None
+        and subject.offset[0] == partition.key
+        and any(map(loss.covers, _entries_at(partition, subject.offset[1])))
+    ):
         return True
     start = loss.start
     return any(
-        each.partition is partition and each.replicated is not None and each.event.index < over
-        and start.follows(each.entry) and not start.holds(each.entry)
-        for key, over in subject.ids.items() for each in _written_for(state, key))
+        each.partition is partition
+        and each.replicated is not None
+        and each.event.index < over
+        and start.follows(each.entry)
+        and not start.holds(each.entry)
+        for key, over in subject.ids.items()
+        for each in _written_for(state, key)
+    )
 
 
 def _written_for(state: SharedState, transactional_id: str) -> Iterator[Written]:

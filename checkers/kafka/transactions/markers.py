@@ -36,10 +36,12 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 
 DECISION = Rule(
-    "DecisionIsFinal", "Markers follow a replicated decision, which is complete only when all of them are replicated.",
-    "KIP-98", assumes=INTACT_RECORDS)
-OWN = Rule(
-    "MarkerEndsItsOwnTxn", "A marker ends no records of another transaction.", "KIP-890", assumes=INTACT_RECORDS)
+    "DecisionIsFinal",
+    "Markers follow a replicated decision, which is complete only when all of them are replicated.",
+    "KIP-98",
+    assumes=INTACT_RECORDS,
+)
+OWN = Rule("MarkerEndsItsOwnTxn", "A marker ends no records of another transaction.", "KIP-890", assumes=INTACT_RECORDS)
 
 
 class Markers(TransactionChecker):
@@ -73,58 +75,95 @@ class Markers(TransactionChecker):
     def _cause(self, *written: Appended) -> Cause:
         ids = self.state.transaction_logs.ids
         return self.cause_in(
-            [each.partition.key for each in written], [ids.get(each.producer_id, "") for each in written])
+            [each.partition.key for each in written], [ids.get(each.producer_id, "") for each in written]
+        )
 
     # --- appends --------------------------------------------------------------------------------------------------
 
     def _check_append(self, new: Appended) -> None:
         what = "records" if new.verdict is None else f"the marker {new.verdict}"
-        words = (f"At {seconds(new.event.time_us)} broker {new.event.node} appended {what} of producer "
-                 f"{new.producer_id} in epoch {new.producer_epoch} to {new.partition.key}")
+        words = (
+            f"At {seconds(new.event.time_us)} broker {new.event.node} appended {what} of producer "
+            f"{new.producer_id} in epoch {new.producer_epoch} to {new.partition.key}"
+        )
         previous = new.previous
-        if previous is not None and (previous.verdict is None or (
-                new.event.time_us - previous.event.time_us + self._clocks.bound_us < self._expiration_us)):
+        if previous is not None and (
+            previous.verdict is None
+            or (new.event.time_us - previous.event.time_us + self._clocks.bound_us < self._expiration_us)
+        ):
             self._check_epochs(new, previous, words)
         if new.verdict is not None:
             self._check_marker(new, words)
 
     def _check_epochs(self, new: Appended, previous: Appended, words: str) -> None:
         if new.producer_epoch < previous.producer_epoch:
-            self.report(FENCING, f"{words}, although offset {previous.entry.offset} has the newer epoch "
-                        f"{previous.producer_epoch}", new.event, (previous.event.index,), cause=self._cause(new))
+            self.report(
+                FENCING,
+                f"{words}, although offset {previous.entry.offset} has the newer epoch {previous.producer_epoch}",
+                new.event,
+                (previous.event.index,),
+                cause=self._cause(new),
+            )
         marker = previous if previous.verdict is not None else None
         if new.verdict is not None and marker is not None and new.coordinator_epoch < marker.coordinator_epoch:
             self.report(
-                FENCING, f"{words}. It came from the coordinator of epoch {new.coordinator_epoch}, although the "
-                f"marker at offset {marker.entry.offset} has epoch {marker.coordinator_epoch}", new.event,
-                (marker.event.index,), cause=self._cause(new))
+                FENCING,
+                f"{words}. It came from the coordinator of epoch {new.coordinator_epoch}, although the "
+                f"marker at offset {marker.entry.offset} has epoch {marker.coordinator_epoch}",
+                new.event,
+                (marker.event.index,),
+                cause=self._cause(new),
+            )
 
     def _check_marker(self, marker: Appended, words: str) -> None:
         logs, key = self.state.transaction_logs, marker.partition.key
         states = logs.states.get(logs.ids.get(marker.producer_id, ""), [])
         decisions = [
-            state for state in states if PREPARED.get(state.name) == marker.verdict and key in state.partitions
-            and (state.producer_id, state.producer_epoch) == (marker.producer_id, marker.producer_epoch)]
+            state
+            for state in states
+            if PREPARED.get(state.name) == marker.verdict
+            and key in state.partitions
+            and (state.producer_id, state.producer_epoch) == (marker.producer_id, marker.producer_epoch)
+        ]
         replicated = [state for state in decisions if state.replicated is not None]
         records = marker.open_records()
         if replicated and records:
-            completed = next((state for state in states if state.name in COMPLETED
-                              and replicated[-1].event.index < state.event.index < records[0].event.index), None)
+            completed = next(
+                (
+                    state
+                    for state in states
+                    if state.name in COMPLETED
+                    and replicated[-1].event.index < state.event.index < records[0].event.index
+                ),
+                None,
+            )
             if completed is None:
                 return
             if decisions[-1].event.index < completed.event.index:
                 self.report(
-                    OWN, f"{words}. Its transaction was complete at {seconds(completed.event.time_us)}, so it ended "
-                    f"the next one, with {records[0].entry.record} at offset {records[0].entry.offset}", marker.event,
-                    (completed.event.index, records[0].event.index), cause=self._cause(marker))
+                    OWN,
+                    f"{words}. Its transaction was complete at {seconds(completed.event.time_us)}, so it ended "
+                    f"the next one, with {records[0].entry.record} at offset {records[0].entry.offset}",
+                    marker.event,
+                    (completed.event.index, records[0].event.index),
+                    cause=self._cause(marker),
+                )
                 return
         elif replicated:
             return
-        why = (f"{decisions[-1].name} at offset {decisions[-1].entry.offset} of {decisions[-1].partition.key} was not "
-               "replicated, so another coordinator may decide otherwise" if decisions else
-               "no coordinator had written this decision")
-        self.report(DECISION, f"{words}, but {why}", marker.event, [state.event.index for state in decisions[-1:]],
-                    cause=self._cause(marker))
+        why = (
+            f"{decisions[-1].name} at offset {decisions[-1].entry.offset} of {decisions[-1].partition.key} was not "
+            "replicated, so another coordinator may decide otherwise"
+            if decisions
+            else "no coordinator had written this decision"
+        )
+        self.report(
+            DECISION,
+            f"{words}, but {why}",
+            marker.event,
+            [state.event.index for state in decisions[-1:]],
+            cause=self._cause(marker),
+        )
 
     def _check_state(self, state: State) -> None:
         decision, key = state.previous, state.event.key or ""
@@ -132,18 +171,33 @@ class Markers(TransactionChecker):
             return
         words = f"At {seconds(state.event.time_us)} broker {state.event.node} wrote {state.name} for {key}"
         if PREPARED.get(decision.name) != COMPLETED[state.name]:
-            self.report(DECISION, f"{words}, but the state before it is {decision.name}", state.event,
-                        (decision.event.index,), cause=self.cause_in((), [key]))
+            self.report(
+                DECISION,
+                f"{words}, but the state before it is {decision.name}",
+                state.event,
+                (decision.event.index,),
+                cause=self.cause_in((), [key]),
+            )
             return
-        marked = {each.partition.key for each in self.state.transaction_logs.appended.values()
-                  if each.producer_id == decision.producer_id and each.verdict == COMPLETED[state.name]
-                  and each.producer_epoch == decision.producer_epoch and each.replicated is not None
-                  and each.event.index > _first_copy(decision).event.index}
+        marked = {
+            each.partition.key
+            for each in self.state.transaction_logs.appended.values()
+            if each.producer_id == decision.producer_id
+            and each.verdict == COMPLETED[state.name]
+            and each.producer_epoch == decision.producer_epoch
+            and each.replicated is not None
+            and each.event.index > _first_copy(decision).event.index
+        }
         deletions = self.state.ledger.requests.deletions
         for partition in decision.partitions:
             if partition not in marked and not deletions(partition.rpartition("-")[0]):
-                self.report(DECISION, f"{words}, but {partition} had not replicated its marker", state.event,
-                            (decision.event.index,), cause=self.cause_in([partition], [key]))
+                self.report(
+                    DECISION,
+                    f"{words}, but {partition} had not replicated its marker",
+                    state.event,
+                    (decision.event.index,),
+                    cause=self.cause_in([partition], [key]),
+                )
 
     def _note_offsets(self, event: Event) -> None:
         accepted, logs = OffsetCommitAccepted(event), self.state.transaction_logs
@@ -159,13 +213,21 @@ class Markers(TransactionChecker):
         for poll in polls_of(event):
             for key, records in poll.items():
                 for offset, record in records:
-                    copies = [appended[entry] for _, entry in self.state.ledger.written(key, record)
-                              if entry.offset == offset and entry in appended]
+                    copies = [
+                        appended[entry]
+                        for _, entry in self.state.ledger.written(key, record)
+                        if entry.offset == offset and entry in appended
+                    ]
                     if copies and not any(marker.replicated for copy in copies for marker in copy.ended_by):
                         self.report(
-                            PRECOMMITTED, f"By {seconds(event.time_us)} process {event.process} had read {record} "
-                            f"from {key} at read_committed, but no marker for it was below a high watermark", event,
-                            (copies[0].event.index,), key=key, cause=self._cause(copies[0]))
+                            PRECOMMITTED,
+                            f"By {seconds(event.time_us)} process {event.process} had read {record} "
+                            f"from {key} at read_committed, but no marker for it was below a high watermark",
+                            event,
+                            (copies[0].event.index,),
+                            key=key,
+                            cause=self._cause(copies[0]),
+                        )
                         break
 
     # --- whole transactions ---------------------------------------------------------------------------------------
@@ -190,9 +252,13 @@ class Markers(TransactionChecker):
         if len(ended) > 1:
             (one, first), (other, second), *_ = ended.items()
             self.report(
-                OWN, f"The marker {marker.verdict} at offset {marker.entry.offset} of {marker.partition.key} ends "
-                f"{first.entry.record} of the {one}, and also {second.entry.record} of the {other}", marker.event,
-                (first.event.index, second.event.index), cause=self.cause_of(one, other))
+                OWN,
+                f"The marker {marker.verdict} at offset {marker.entry.offset} of {marker.partition.key} ends "
+                f"{first.entry.record} of the {one}, and also {second.entry.record} of the {other}",
+                marker.event,
+                (first.event.index, second.event.index),
+                cause=self.cause_of(one, other),
+            )
 
     def _check_gaps(self, transaction: Transaction, records: list[Appended]) -> None:
         """Each partition must have the first records that were sent to it, unless a send failed in the client."""
@@ -204,17 +270,26 @@ class Markers(TransactionChecker):
                     lacking.setdefault(partition, record)
             elif partition in lacking:
                 self.report(
-                    ORDER, f"The {transaction} sent {lacking[partition]} before {record}, but {partition} has only "
-                    "the later record", written[record].event, transaction.events, cause=self.cause_of(transaction))
+                    ORDER,
+                    f"The {transaction} sent {lacking[partition]} before {record}, but {partition} has only "
+                    "the later record",
+                    written[record].event,
+                    transaction.events,
+                    cause=self.cause_of(transaction),
+                )
                 return
 
     def _offsets_of(self, transaction: Transaction) -> list[Appended]:
         """Return the committed records of the transaction's offsets. Its retries may have written them again."""
         epochs = transaction.completion.epochs or {}
         commits = self._offsets.get((transaction.id, str(sorted(transaction.did.offsets.items()))), ())
-        return [each for each in commits if each.partition.is_committed(each.entry)
-                and (each.producer_id, each.producer_epoch) == (epochs.get("producer_id"), epochs.get("producer_epoch"))
-                and transaction.invocation.index < each.event.index < transaction.completion.index]
+        return [
+            each
+            for each in commits
+            if each.partition.is_committed(each.entry)
+            and (each.producer_id, each.producer_epoch) == (epochs.get("producer_id"), epochs.get("producer_epoch"))
+            and transaction.invocation.index < each.event.index < transaction.completion.index
+        ]
 
     def _check_verdicts(self, transaction: Transaction, records: list[Appended]) -> None:
         offsets = self._offsets_of(transaction)
@@ -233,19 +308,29 @@ class Markers(TransactionChecker):
             return
         verdicts = " and ".join(
             f"the marker {marker.verdict} at offset {marker.entry.offset} of {marker.partition.key} ends "
-            f"{'its offsets' if each in offsets else each.entry.record}" for each, marker in shown)
+            f"{'its offsets' if each in offsets else each.entry.record}"
+            for each, marker in shown
+        )
         events = [index for each, marker in shown for index in (each.event.index, marker.event.index)]
         last = max((transaction.completion, *(marker.event for _, marker in shown)), key=_index)
-        self.report(ATOMICITY, f"The {transaction} {words}{': ' if verdicts else ''}{verdicts}", last,
-                    (*transaction.events, *events), key=transaction.id, cause=self.cause_of(transaction))
+        self.report(
+            ATOMICITY,
+            f"The {transaction} {words}{': ' if verdicts else ''}{verdicts}",
+            last,
+            (*transaction.events, *events),
+            key=transaction.id,
+            cause=self.cause_of(transaction),
+        )
 
     def _lacking(self, transaction: Transaction, records: list[Appended], offsets: list[Appended]) -> str:
         """Name what the transaction was given, but is in no committed log."""
         written = {each.entry.record for each in records}
         ledger = self.state.ledger
         for partition, record, _ in transaction.did.sends:
-            is_acknowledged = any(found.is_required(entry) and entry in found.acknowledged_only
-                                  for found, entry in ledger.written(partition, record))
+            is_acknowledged = any(
+                found.is_required(entry) and entry in found.acknowledged_only
+                for found, entry in ledger.written(partition, record)
+            )
             if record not in written and not is_acknowledged:
                 return f"its record {record} for {partition}"
         return "its offsets" if transaction.did.offsets and not offsets else ""

@@ -28,8 +28,11 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OBSERVE, OK, Event
 
 STABLE = Rule(
-    "StableOffsetFetch", "No offset fetch returns an uncommitted offset, and a stable one returns the latest.",
-    "KIP-447", assumes=INTACT_RECORDS)
+    "StableOffsetFetch",
+    "No offset fetch returns an uncommitted offset, and a stable one returns the latest.",
+    "KIP-447",
+    assumes=INTACT_RECORDS,
+)
 
 
 class _Commit(NamedTuple):
@@ -51,8 +54,9 @@ class TransactionalOffsets(TransactionChecker):
     name = "transactional-offsets"
     rules = (STABLE, IN_USE)
     needs = frozenset({"txn-offsets-accepted"})
-    consumes = frozenset({
-        "txn-offsets-accepted", "offset-commit-accepted", "offset-expired", "offset-deleted", *OFFSET_FETCHES})
+    consumes = frozenset(
+        {"txn-offsets-accepted", "offset-commit-accepted", "offset-expired", "offset-deleted", *OFFSET_FETCHES}
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -76,7 +80,8 @@ class TransactionalOffsets(TransactionChecker):
             if event.f == "offset-expired":
                 self._check_expiry(event, tombstone)
             self._commits.setdefault((event.key, tombstone.of or ""), []).append(
-                _Commit((epoch, tombstone.record_offset), NONE_COMMITTED, event))
+                _Commit((epoch, tombstone.record_offset), NONE_COMMITTED, event)
+            )
             return
         accepted = OffsetCommitAccepted(event)
         for partition, record_offset in (accepted.record_offsets or {}).items():
@@ -85,7 +90,8 @@ class TransactionalOffsets(TransactionChecker):
                 log = self.state.ledger.named[accepted.partition].replica(event.node or 0)
                 record = self.state.transaction_logs.appended[log.entries[record_offset]]
             self._commits.setdefault((event.key, partition), []).append(
-                _Commit((epoch, record_offset), accepted.offsets[partition], event, record))
+                _Commit((epoch, record_offset), accepted.offsets[partition], event, record)
+            )
 
     def _check_expiry(self, event: Event, tombstone: Tombstone) -> None:
         log = self.state.ledger.named[tombstone.partition].replica(event.node or 0)
@@ -96,8 +102,12 @@ class TransactionalOffsets(TransactionChecker):
                     break
                 if record is not None and log.holds(record.entry) and not record.ended_by:
                     self.report(
-                        IN_USE, f"At {seconds(event.time_us)} group {group} expired, or its offset of {partition}, "
-                        f"although a transaction had offset {commit.offset} pending", event, (commit.event.index,))
+                        IN_USE,
+                        f"At {seconds(event.time_us)} group {group} expired, or its offset of {partition}, "
+                        f"although a transaction had offset {commit.offset} pending",
+                        event,
+                        (commit.event.index,),
+                    )
                     return
 
     def _check(self, partition: str, offset: int, invocation: Event, event: Event) -> None:
@@ -117,21 +127,33 @@ class TransactionalOffsets(TransactionChecker):
                 continue
             later = [each for each in commits if each.position > commit.position]
             if not record.ended_by and all(each.offset != NONE_COMMITTED for each in later):
-                self._report(f"{words} with requireStable, although offset {commit.offset} was pending in an open "
-                             "transaction. The coordinator must answer UNSTABLE_OFFSET_COMMIT", commit, event)
+                self._report(
+                    f"{words} with requireStable, although offset {commit.offset} was pending in an open "
+                    "transaction. The coordinator must answer UNSTABLE_OFFSET_COMMIT",
+                    commit,
+                    event,
+                )
                 return
-            if record.ended_by and all(marker.verdict == COMMIT for marker in record.ended_by) and not any(
-                    each.offset == offset and each.may_be_visible for each in (commit, *later)):
-                self._report(f"{words} with requireStable, although a transaction had committed offset "
-                             f"{commit.offset} later in the log", commit, event)
+            if (
+                record.ended_by
+                and all(marker.verdict == COMMIT for marker in record.ended_by)
+                and not any(each.offset == offset and each.may_be_visible for each in (commit, *later))
+            ):
+                self._report(
+                    f"{words} with requireStable, although a transaction had committed offset "
+                    f"{commit.offset} later in the log",
+                    commit,
+                    event,
+                )
                 return
 
     def _report(self, words: str, commit: _Commit, event: Event) -> None:
         record = commit.record
         assert record is not None
         cause = self.cause_in([record.partition.key], [self.state.transaction_logs.ids.get(record.producer_id, "")])
-        self.report(STABLE, words, event, (commit.event.index, *(each.event.index for each in record.ended_by)),
-                    cause=cause)
+        self.report(
+            STABLE, words, event, (commit.event.index, *(each.event.index for each in record.ended_by)), cause=cause
+        )
 
 
 def _was_replicated(record: Appended, invocation: Event, epoch: int) -> bool:

@@ -29,13 +29,32 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOP
 from fencepost.histories.plurals import count
 
 #: Errors that the application or its group caused, not the transaction's coordinator or partitions.
-OWN_ERRORS = frozenset({
-    ABORTED_ON_PURPOSE, "RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "UNKNOWN_TOPIC_OR_PARTITION", "ILLEGAL_GENERATION",
-    "UNKNOWN_MEMBER_ID", "FENCED_INSTANCE_ID", "STALE_MEMBER_EPOCH", "FENCED_MEMBER_EPOCH", "REBALANCE_IN_PROGRESS"})
+OWN_ERRORS = frozenset(
+    {
+        ABORTED_ON_PURPOSE,
+        "RECORD_TOO_LARGE",
+        "MESSAGE_TOO_LARGE",
+        "UNKNOWN_TOPIC_OR_PARTITION",
+        "ILLEGAL_GENERATION",
+        "UNKNOWN_MEMBER_ID",
+        "FENCED_INSTANCE_ID",
+        "STALE_MEMBER_EPOCH",
+        "FENCED_MEMBER_EPOCH",
+        "REBALANCE_IN_PROGRESS",
+    }
+)
 #: Errors that say that the producer's epoch, id or sequence is wrong. A lost or delayed message does not justify them.
-STATE_ERRORS = frozenset({
-    "PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH", "INVALID_TXN_STATE", "INVALID_PRODUCER_ID_MAPPING",
-    "TRANSACTION_ABORTABLE", "OUT_OF_ORDER_SEQUENCE_NUMBER", "UNKNOWN_PRODUCER_ID"})
+STATE_ERRORS = frozenset(
+    {
+        "PRODUCER_FENCED",
+        "INVALID_PRODUCER_EPOCH",
+        "INVALID_TXN_STATE",
+        "INVALID_PRODUCER_ID_MAPPING",
+        "TRANSACTION_ABORTABLE",
+        "OUT_OF_ORDER_SEQUENCE_NUMBER",
+        "UNKNOWN_PRODUCER_ID",
+    }
+)
 #: One failure may be left over from the faults.
 _ATTEMPTS = 2
 _REPLICAS = "transaction.state.log.replication.factor"
@@ -71,8 +90,10 @@ class AfterFaults(TransactionChecker):
     def lacks_topic(self, event: Event) -> bool:
         """Whether a simulated transaction sent to a partition that does not exist, or may have been deleted."""
         ledger = self.state.ledger
-        return any(key not in ledger.named or ledger.requests.deletions(key.rpartition("-")[0])
-                   for key, _, _ in event.value.get("sends", ()))
+        return any(
+            key not in ledger.named or ledger.requests.deletions(key.rpartition("-")[0])
+            for key, _, _ in event.value.get("sends", ())
+        )
 
     def report_stuck(self, rule: Rule, message: str, event: Event, others: list[int], key: str, cause: Cause) -> None:
         """Report a lack of progress. It is expected if a node that a permanent fault removed may be needed."""
@@ -86,9 +107,14 @@ class AfterFaults(TransactionChecker):
     def _needs_missing_nodes(self) -> bool:
         """Whether a broker is missing, or so many voters or ZooKeeper servers that the metadata may be stuck."""
         quorums = (self.state.voters.in_force, self.header.get("zookeepers") or ())
-        return self.is_real or not self._missing.isdisjoint(self.header.get("brokers") or ()) or any(
-            quorum and 2 * len(self._missing.union(self.state.voters.lost).intersection(quorum)) >= len(quorum)
-            for quorum in quorums)
+        return (
+            self.is_real
+            or not self._missing.isdisjoint(self.header.get("brokers") or ())
+            or any(
+                quorum and 2 * len(self._missing.union(self.state.voters.lost).intersection(quorum)) >= len(quorum)
+                for quorum in quorums
+            )
+        )
 
 
 class TransactionProgress(AfterFaults):
@@ -148,24 +174,38 @@ class TransactionProgress(AfterFaults):
 
     def _report_id(self, key: str, failures: list[tuple[Event, Event]], heal: Event) -> None:
         last = failures[-1][1]
-        partitions = [each for transaction in self.state.transactions.all if transaction.id == key
-                      for each in (*transaction.partitions, *([OFFSETS_TOPIC] * bool(transaction.did.offsets)))]
+        partitions = [
+            each
+            for transaction in self.state.transactions.all
+            if transaction.id == key
+            for each in (*transaction.partitions, *([OFFSETS_TOPIC] * bool(transaction.did.offsets)))
+        ]
         replicas = int((self.header.get("properties") or {}).get(_REPLICAS, 1))
-        why = (f". {TRANSACTIONS_TOPIC} cannot be created, because {_REPLICAS}={replicas} needs more brokers"
-               if replicas > len(self.header.get("brokers") or range(replicas)) else "")
+        why = (
+            f". {TRANSACTIONS_TOPIC} cannot be created, because {_REPLICAS}={replicas} needs more brokers"
+            if replicas > len(self.header.get("brokers") or range(replicas))
+            else ""
+        )
         self.report_stuck(
-            ENDS, f"No transaction of {key} committed in {count(len(failures), 'attempt')} from "
+            ENDS,
+            f"No transaction of {key} committed in {count(len(failures), 'attempt')} from "
             f"{seconds(failures[0][0].time_us)} on, although the faults had ended at {seconds(heal.time_us)}. The last "
-            f"{'transaction' if last.f == 'txn' else 'initTransactions'} ended with {last.error}{why}", last,
-            [failures[-1][0].index], key, self.cause_in(partitions, [key]))
+            f"{'transaction' if last.f == 'txn' else 'initTransactions'} ended with {last.error}{why}",
+            last,
+            [failures[-1][0].index],
+            key,
+            self.cause_in(partitions, [key]),
+        )
 
     def _check_hanging(self, partition: str, final: FinalReadCommitted, heal: Event) -> None:
         """A transaction may stay open until its timeout, unless a successor was initialised before the read."""
         history, read = self.state.transactions, final.call
         writers = [each for each in history.all if partition in each.partitions]
-        candidates = [each for each in writers if any(
-            key == partition and offset == final.stable for key, _, offset in each.did.sends)] or [
-            each for each in writers if any(key == partition and offset is None for key, _, offset in each.did.sends)]
+        candidates = [
+            each
+            for each in writers
+            if any(key == partition and offset == final.stable for key, _, offset in each.did.sends)
+        ] or [each for each in writers if any(key == partition and offset is None for key, _, offset in each.did.sends)]
         cleanup_us = (self.header.get("timing") or {}).get(CLEANUP_INTERVAL, _KAFKAS_CLEANUP_INTERVAL_US)
         for transaction in candidates:
             calls = [call for call in history.initialised if call.completion.key == transaction.id]
@@ -173,16 +213,22 @@ class TransactionProgress(AfterFaults):
             due_us = max(transaction.completion.time_us, self.late_us or 0) + timeout_us + 2 * cleanup_us
             is_ended = transaction.completion.type == OK or any(
                 transaction.completion.index < call.invocation.index and call.completion.index < read.invocation.index
-                for call in calls)
+                for call in calls
+            )
             if transaction.completion.index > read.invocation.index or (
-                    not is_ended and read.completion.time_us < due_us):
+                not is_ended and read.completion.time_us < due_us
+            ):
                 return
         if history.open or read.invocation.index < heal.index:
             return
         owner = f" The record there belongs to the {candidates[0]}." if len(candidates) == 1 else ""
         self.report_stuck(
-            HANGING, f"A transaction hangs in {partition}: from {seconds(read.invocation.time_us)} to "
+            HANGING,
+            f"A transaction hangs in {partition}: from {seconds(read.invocation.time_us)} to "
             f"{seconds(read.completion.time_us)}, read_committed could not read past offset {final.stable}, although "
-            f"the high watermark was {final.end}.{owner}", read.completion,
-            [index for each in candidates[:1] for index in each.events], partition,
-            self.cause_in([partition], [each.id for each in candidates or writers]))
+            f"the high watermark was {final.end}.{owner}",
+            read.completion,
+            [index for each in candidates[:1] for index in each.events],
+            partition,
+            self.cause_in([partition], [each.id for each in candidates or writers]),
+        )

@@ -27,10 +27,14 @@ from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.plurals import count
 
 ABORTED = Rule(
-    "NoAbortedRead", "`read_committed` returns no record of an aborted transaction.", "Adya's G1a",
-    assumes=INTACT_RECORDS)
+    "NoAbortedRead",
+    "`read_committed` returns no record of an aborted transaction.",
+    "Adya's G1a",
+    assumes=INTACT_RECORDS,
+)
 SKIPPED = Rule(
-    "NoCommittedRecordSkipped", "`read_committed` skips no committed record.", "KIP-98", assumes=INTACT_RECORDS)
+    "NoCommittedRecordSkipped", "`read_committed` skips no committed record.", "KIP-98", assumes=INTACT_RECORDS
+)
 
 
 class TransactionReads(TransactionChecker):
@@ -62,8 +66,10 @@ class TransactionReads(TransactionChecker):
         for transaction in history.all:
             self._check_atomicity(transaction, visible)
         if self.is_real and self._unchecked:
-            self.gap(f"no final read covers {count(len(self._unchecked), 'record')} of committed transactions, such "
-                     f"as {self._unchecked[0]}")
+            self.gap(
+                f"no final read covers {count(len(self._unchecked), 'record')} of committed transactions, such "
+                f"as {self._unchecked[0]}"
+            )
         return self._with_evidence(bool(visible))
 
     def _with_evidence(self, was_read: bool) -> Result:
@@ -86,8 +92,10 @@ class TransactionReads(TransactionChecker):
             writer = self.state.transactions.writers.get(record)
             if writer is None or writer in reported:
                 continue
-            words = (f"Process {read.event.process} had read {record} from {read.partition} at read_committed by "
-                     f"{seconds(read.until_us)}, but the {writer}")
+            words = (
+                f"Process {read.event.process} had read {record} from {read.partition} at read_committed by "
+                f"{seconds(read.until_us)}, but the {writer}"
+            )
             if read.until_us <= writer.ending_us:
                 rule, words = PRECOMMITTED, f"{words} stayed open until {seconds(writer.ending_us)}"
             elif writer.completion.type == FAIL:
@@ -95,8 +103,14 @@ class TransactionReads(TransactionChecker):
             else:
                 continue
             reported.add(writer)
-            self.report(rule, words, read.event, writer.events, key=read.partition,
-                        cause=self.cause_of(writer, shown_by=read.event))
+            self.report(
+                rule,
+                words,
+                read.event,
+                writer.events,
+                key=read.partition,
+                cause=self.cause_of(writer, shown_by=read.event),
+            )
 
     def _check_skips(self, visible: dict[str, Read]) -> None:
         history = self.state.transactions
@@ -113,7 +127,7 @@ class TransactionReads(TransactionChecker):
             final = history.final_reads.get(read.partition)
             if final is not None and final.call.completion is read.event:
                 first, last = final.start, final.stable - 1
-            between = known[bisect_left(known, first):bisect_right(known, last)]
+            between = known[bisect_left(known, first) : bisect_right(known, last)]
             skipped = next((offset for offset in between if offset not in returned), None)
             if skipped is not None and not self._was_recreated(read.partition):
                 self._report_skip(read, first, last, skipped, *committed[read.partition][skipped])
@@ -124,10 +138,15 @@ class TransactionReads(TransactionChecker):
     def _report_skip(self, read: Read, first: int, last: int, offset: int, record: str, other: Read) -> None:
         writer = self.state.transactions.writers.get(record)
         self.report(
-            SKIPPED, f"Process {read.event.process} read offsets {first} to {last} of {read.partition} at "
+            SKIPPED,
+            f"Process {read.event.process} read offsets {first} to {last} of {read.partition} at "
             f"read_committed, but did not get {record} at offset {offset}. That record is committed, and process "
-            f"{other.event.process} read it", read.event, (other.event.index,), key=read.partition,
-            cause=self.cause_of(*filter(None, [writer]), offset=(read.partition, offset)))
+            f"{other.event.process} read it",
+            read.event,
+            (other.event.index,),
+            key=read.partition,
+            cause=self.cause_of(*filter(None, [writer]), offset=(read.partition, offset)),
+        )
 
     def _check_atomicity(self, transaction: Transaction, visible: dict[str, Read]) -> None:
         sends, finals = transaction.did.sends, self.state.transactions.final_reads
@@ -146,14 +165,21 @@ class TransactionReads(TransactionChecker):
         if not missing:
             return
         partition, record, final = missing[0]
-        proof = (f"was acknowledged as committed at {seconds(transaction.completion.time_us)}"
-                 if seen is None or transaction.completion.type == OK else "must have committed")
+        proof = (
+            f"was acknowledged as committed at {seconds(transaction.completion.time_us)}"
+            if seen is None or transaction.completion.type == OK
+            else "must have committed"
+        )
         torn = "" if seen is None else f" The transaction is torn: {seen} was read from {visible[seen].partition}."
         self.report(
-            ATOMICITY, f"The {transaction} {proof}, but the final reads lack {len(missing)} of its "
-            f"{count(len(sends), 'record')}, first {record} in {partition}.{torn}", final.call.completion,
-            (*transaction.events, *(() if seen is None else (visible[seen].event.index,))), key=partition,
-            cause=self.cause_of(transaction))
+            ATOMICITY,
+            f"The {transaction} {proof}, but the final reads lack {len(missing)} of its "
+            f"{count(len(sends), 'record')}, first {record} in {partition}.{torn}",
+            final.call.completion,
+            (*transaction.events, *(() if seen is None else (visible[seen].event.index,))),
+            key=partition,
+            cause=self.cause_of(transaction),
+        )
 
 
 def _covers(final: FinalReadCommitted, transaction: Transaction, offset: int | None) -> bool:

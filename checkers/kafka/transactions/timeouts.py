@@ -26,8 +26,11 @@ from fencepost.histories.event import FAULT, INVOKE, OK, Event
 from fencepost.histories.vocabulary import MARKS
 
 SPURIOUS = Rule(
-    "NoSpuriousFatalError", "A producer is fenced only by a successor, a timeout or an expiry, and fails only under "
-    "faults.", "KIP-890", assumes=INTACT_RECORDS_AND_CLOCKS)
+    "NoSpuriousFatalError",
+    "A producer is fenced only by a successor, a timeout or an expiry, and fails only under faults.",
+    "KIP-890",
+    assumes=INTACT_RECORDS_AND_CLOCKS,
+)
 
 #: The time for messages and disks, beyond the interval of the check for timeouts.
 _MARGIN_US = 100_000
@@ -42,7 +45,13 @@ class TransactionTimeouts(AfterFaults):
     rules = (HANGING, ENDS, SPURIOUS)
     needs = frozenset({"txn-state-written"})
     consumes = AfterFaults.RECOVERY_EVENTS | {
-        "txn-state-written", "txn", "init-transactions", "leader-start", "isr-changed", "txn-coordinator-loaded"}
+        "txn-state-written",
+        "txn",
+        "init-transactions",
+        "leader-start",
+        "isr-changed",
+        "txn-coordinator-loaded",
+    }
     consumes_faults = True
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
@@ -118,28 +127,49 @@ class TransactionTimeouts(AfterFaults):
         self._disturbed.add(producer)
         kind = "the fatal error" if transaction.did.fatal else "the error"
         self.report(
-            SPURIOUS, f"The {transaction} ended with {kind} {event.error} at "
+            SPURIOUS,
+            f"The {transaction} ended with {kind} {event.error} at "
             f"{seconds(event.time_us)}. Its producer had no rival, did not time out and had not expired"
-            f"{'' if is_state_error else ', and there had been no fault'}", event, transaction.events,
-            cause=self.cause_of(transaction))
+            f"{'' if is_state_error else ', and there had been no fault'}",
+            event,
+            transaction.events,
+            cause=self.cause_of(transaction),
+        )
 
     def _has_reason(self, transaction: Transaction) -> bool:
         """Whether a rival, a timeout or an expiry may have taken the id from the transaction's producer."""
-        own = next((call for call in reversed(self.state.transactions.initialised)
-                    if call.invocation.value["producer"] == transaction.did.producer), None)
+        own = next(
+            (
+                call
+                for call in reversed(self.state.transactions.initialised)
+                if call.invocation.value["producer"] == transaction.did.producer
+            ),
+            None,
+        )
         if own is None:
             return True
         epochs = own.completion.epochs or {}
         states = self.state.transaction_logs.states.get(transaction.id, [])
-        made = max((state.event.index for state in states if state.why == "init"
-                    and state.event.index < own.completion.index and state.producer_id == epochs.get("producer_id")
-                    and state.producer_epoch == epochs.get("producer_epoch")), default=0)
+        made = max(
+            (
+                state.event.index
+                for state in states
+                if state.why == "init"
+                and state.event.index < own.completion.index
+                and state.producer_id == epochs.get("producer_id")
+                and state.producer_epoch == epochs.get("producer_epoch")
+            ),
+            default=0,
+        )
         if any(state.why in _TAKES_ID and state.event.index > made for state in states):
             return True
         # In protocol version 1 a coordinator raises the epoch in memory, even if it cannot write the state.
         longest_us = self._longest_us[transaction.did.producer] + self._clocks.bound_us
-        return self._has_had_faults and transaction.version == 1 and (
-            self._inits[transaction.id] > own.invocation.index or longest_us >= own.invocation.value["timeout_us"])
+        return (
+            self._has_had_faults
+            and transaction.version == 1
+            and (self._inits[transaction.id] > own.invocation.index or longest_us >= own.invocation.value["timeout_us"])
+        )
 
     # --- too late -------------------------------------------------------------------------------------------------
 
@@ -156,20 +186,32 @@ class TransactionTimeouts(AfterFaults):
             return
         timeout_us, interval_us = state.event.value["timeout_us"], self._timing.get(CLEANUP_INTERVAL, 0)
         since_us = max(
-            first.event.time_us + timeout_us + self._clocks.bound_us, state.replicated.time_us,
-            self.state.faults.healthy_since([event.node or 0]), *self._changes_us.get(state.partition.key, ()))
+            first.event.time_us + timeout_us + self._clocks.bound_us,
+            state.replicated.time_us,
+            self.state.faults.healthy_since([event.node or 0]),
+            *self._changes_us.get(state.partition.key, ()),
+        )
         if event.time_us > since_us + interval_us + _MARGIN_US:
             self.report(
-                HANGING, f"The transaction of {event.key} began at {seconds(first.event.time_us)} with a timeout of "
+                HANGING,
+                f"The transaction of {event.key} began at {seconds(first.event.time_us)} with a timeout of "
                 f"{seconds(timeout_us)}, but was still open at {seconds(event.time_us)}. Broker {event.node} was "
-                f"healthy, and checks timeouts every {seconds(interval_us)}", event, (first.event.index,),
-                cause=self.cause_in((), [event.key or ""]))
+                f"healthy, and checks timeouts every {seconds(interval_us)}",
+                event,
+                (first.event.index,),
+                cause=self.cause_in((), [event.key or ""]),
+            )
 
     def _is_in_memory(self, state: State) -> bool:
         """Whether the state's append cannot have failed. A failed one stays in the log, but not in memory."""
         shown, began_us = state.replicated, state.event.time_us
-        return shown is not None and shown.time_us - began_us < state.event.value["timeout_us"] and not any(
-            began_us <= time_us <= shown.time_us for time_us in self._changes_us.get(state.partition.key, ()))
+        return (
+            shown is not None
+            and shown.time_us - began_us < state.event.value["timeout_us"]
+            and not any(
+                began_us <= time_us <= shown.time_us for time_us in self._changes_us.get(state.partition.key, ())
+            )
+        )
 
     def finish(self) -> Result:
         logs = self.state.transaction_logs
@@ -192,8 +234,12 @@ class TransactionTimeouts(AfterFaults):
             return
         recovery_us = self.header.get("recovery_us") or {}
         involved = [state.partition.key, *(state.partitions if state.name in PREPARED else ())]
-        changes_us = [time_us for partition in involved for time_us in self._changes_us.get(partition, ())
-                      if time_us < until.time_us]
+        changes_us = [
+            time_us
+            for partition in involved
+            for time_us in self._changes_us.get(partition, ())
+            if time_us < until.time_us
+        ]
         slack_us = recovery_us.get("connections", 0) + recovery_us.get("replicas", 0)
         since_us = max(state.event.time_us, heal.time_us + recovery_us.get("brokers", 0), *changes_us, 0)
         if state.name == ONGOING:
@@ -205,25 +251,37 @@ class TransactionTimeouts(AfterFaults):
             rule, what = ENDS, "its markers should have been written"
         if until.time_us > since_us + slack_us:
             self.report_stuck(
-                rule, f"The transaction of {key} was in the state {state.name} from {seconds(state.event.time_us)} to "
+                rule,
+                f"The transaction of {key} was in the state {state.name} from {seconds(state.event.time_us)} to "
                 f"{seconds(until.time_us)}, although {what}, and the faults had ended at {seconds(heal.time_us)}",
-                until, [state.event.index], key, self.cause_in(involved, [key], shown_by=until))
+                until,
+                [state.event.index],
+                key,
+                self.cause_in(involved, [key], shown_by=until),
+            )
 
     def _check_known(self, record: Appended) -> None:
         logs, partition = self.state.transaction_logs, record.partition
         key = logs.ids.get(record.producer_id, "")
         state = logs.last_committed_state(key)
         if partition.topic_id in self.state.metadata.removed or (
-                state is not None and state.producer_id == record.producer_id and partition.key in state.partitions
-                and (state.name == ONGOING or state.name in PREPARED)):
+            state is not None
+            and state.producer_id == record.producer_id
+            and partition.key in state.partitions
+            and (state.name == ONGOING or state.name in PREPARED)
+        ):
             return
         first = next(iter(record.open_records()), record)
         known = "has no state for it" if state is None else f"has the state {state.name} for {key}, without it"
         self.report(
-            HANGING, f"A transaction of producer {record.producer_id} hangs in {partition.key} from offset "
-            f"{first.entry.offset}: its coordinator {known}, so no marker will end it", self.end or record.event,
-            [first.event.index, *(() if state is None else (state.event.index,))], key=partition.key,
-            cause=self.cause_in([partition.key], [key]))
+            HANGING,
+            f"A transaction of producer {record.producer_id} hangs in {partition.key} from offset "
+            f"{first.entry.offset}: its coordinator {known}, so no marker will end it",
+            self.end or record.event,
+            [first.event.index, *(() if state is None else (state.event.index,))],
+            key=partition.key,
+            cause=self.cause_in([partition.key], [key]),
+        )
 
 
 def _first_ongoing(state: State) -> State:

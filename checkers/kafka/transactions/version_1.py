@@ -31,7 +31,8 @@ def known_flaw(state: SharedState, ids: Sequence[str], is_real: bool) -> Cause |
         return Cause(explanation=f"A delayed request can explain this: {_FLAW}. {_REMEDY}") if is_reused else None
     logs = state.transaction_logs
     for late, what in chain(
-            _late_ends(logs, old), _late_appends(logs, old, state.transactions.writers), _late_offsets(logs, old)):
+        _late_ends(logs, old), _late_appends(logs, old, state.transactions.writers), _late_offsets(logs, old)
+    ):
         return Cause(explanation=f"This is {_FLAW}: at {seconds(late.time_us)} {what}. {_REMEDY}", events=(late.index,))
     return None
 
@@ -45,19 +46,27 @@ def _late_ends(logs: TransactionLogs, transactions: Sequence[Transaction]) -> It
         epochs = transaction.completion.epochs or {}
         for state in logs.states.get(transaction.id, ()):
             event = state.event
-            if (state.why == "end" and PREPARED.get(state.name) in earlier
-                    and state.producer_id == epochs.get("producer_id")
-                    and transaction.invocation.index < event.index < _next_index(transactions, transaction)
-                    and (event.time_us <= transaction.ending_us or PREPARED[state.name] != verdict)):
+            if (
+                state.why == "end"
+                and PREPARED.get(state.name) in earlier
+                and state.producer_id == epochs.get("producer_id")
+                and transaction.invocation.index < event.index < _next_index(transactions, transaction)
+                and (event.time_us <= transaction.ending_us or PREPARED[state.name] != verdict)
+            ):
                 yield event, f"a delayed EndTxn of an earlier transaction ended the {transaction}"
         earlier.add(verdict)
 
 
 def _next_index(transactions: Sequence[Transaction], transaction: Transaction) -> float:
     """Return the index of the invocation of the next transaction with the same id."""
-    return min((each.invocation.index for each in transactions
-                if each.id == transaction.id and each.invocation.index > transaction.completion.index),
-               default=float("inf"))
+    return min(
+        (
+            each.invocation.index
+            for each in transactions
+            if each.id == transaction.id and each.invocation.index > transaction.completion.index
+        ),
+        default=float("inf"),
+    )
 
 
 def _late_appends(
@@ -73,17 +82,25 @@ def _late_appends(
         key = marker.partition.key
         states = [state for state in logs.states[transactional_id] if state.event.index < marker.event.index]
         decided = max((state.event.index for state in states if PREPARED.get(state.name) == marker.verdict), default=0)
-        if decided and any(state.name in COMPLETED and decided < state.event.index < records[0].event.index
-                           for state in states):
+        if decided and any(
+            state.name in COMPLETED and decided < state.event.index < records[0].event.index for state in states
+        ):
             yield marker.event, f"a delayed marker of an earlier transaction ended the next one in {key}"
         for one, other in pairwise(records):
             if writers.get(one.entry.record) is not writers.get(other.entry.record):
                 yield other.event, f"a delayed batch joined the next transaction in {key}"
     for record in logs.appended.values():
         writer = writers.get(record.entry.record)
-        if writer is not None and writer in transactions and any(
-                each.id == writer.id and writer.completion.index < each.invocation.index < record.event.index
-                and each.did.producer == writer.did.producer for each in transactions):
+        if (
+            writer is not None
+            and writer in transactions
+            and any(
+                each.id == writer.id
+                and writer.completion.index < each.invocation.index < record.event.index
+                and each.did.producer == writer.did.producer
+                for each in transactions
+            )
+        ):
             yield record.event, f"a delayed batch joined the next transaction in {record.partition.key}"
 
 
@@ -93,6 +110,9 @@ def _late_offsets(logs: TransactionLogs, transactions: Sequence[Transaction]) ->
         key, offsets = logs.ids.get(accepted.value["producer"][0]), accepted.value["offsets"]
         begun = [each for each in transactions if each.id == key and each.invocation.index < accepted.index]
         running = max(begun, key=lambda each: each.invocation.index, default=None)
-        if running is not None and running.did.offsets != offsets and any(
-                each.did.offsets == offsets and each.did.producer == running.did.producer for each in begun):
+        if (
+            running is not None
+            and running.did.offsets != offsets
+            and any(each.did.offsets == offsets and each.did.producer == running.did.producer for each in begun)
+        ):
             yield accepted, f"a delayed TxnOffsetCommit of an earlier transaction joined the {running}"

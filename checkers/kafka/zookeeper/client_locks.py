@@ -21,15 +21,17 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, OK, Event
 
 EXCLUSION = Rule(
-    "LockExclusion", "Two sessions never hold the same ephemeral znode at once.",
-    "guide", modes=(ENSEMBLE,))
+    "LockExclusion", "Two sessions never hold the same ephemeral znode at once.", "guide", modes=(ENSEMBLE,)
+)
 LASTS = Rule(
-    "EphemeralLasts", "An ephemeral znode exists until its session ends or its owner deletes it.",
-    "guide", modes=(ENSEMBLE,))
+    "EphemeralLasts",
+    "An ephemeral znode exists until its session ends or its owner deletes it.",
+    "guide",
+    modes=(ENSEMBLE,),
+)
 ENDS = Rule(
-    "EphemeralEnds", "At the end of the run, no znode belongs to an expired session.",
-    "guide", modes=(ENSEMBLE,))
-
+    "EphemeralEnds", "At the end of the run, no znode belongs to an expired session.", "guide", modes=(ENSEMBLE,)
+)
 
 
 class _Hold(NamedTuple):
@@ -79,9 +81,13 @@ class ClientLocks(BaseChecker):
             self._holds[key].append(self._open[event.process, key])
         elif event.f == "renew" and event.type == FAIL and hold is not None and "session" in epochs:
             self.report(
-                LASTS, f"Process {event.process} held {key} and updated it with the expected version. It got "
+                LASTS,
+                f"Process {event.process} held {key} and updated it with the expected version. It got "
                 f"{event.error}, although its session is alive.",
-                event, (hold.taken.index, hold.renewed.index), key=key)
+                event,
+                (hold.taken.index, hold.renewed.index),
+                key=key,
+            )
 
     def finish(self) -> Result:
         """Check the final owner of each lock, and that the periods in which it was held do not overlap."""
@@ -89,18 +95,26 @@ class ClientLocks(BaseChecker):
             ended = self._expired.get((event.epochs or {}).get("owner", 0))
             if ended is not None:
                 self.report(
-                    ENDS, f"At {seconds(event.time_us)} {key} still belongs to an expired session. Process "
-                    f"{ended.process} learned of the expiry at {seconds(ended.time_us)}.", event,
-                    (ended.index,), key=key)
+                    ENDS,
+                    f"At {seconds(event.time_us)} {key} still belongs to an expired session. Process "
+                    f"{ended.process} learned of the expiry at {seconds(ended.time_us)}.",
+                    event,
+                    (ended.index,),
+                    key=key,
+                )
         for key, holds in self._holds.items():
             holds.sort(key=lambda hold: _zxid(hold.taken))
             for before, after in pairwise(holds):
                 if _zxid(after.taken) < _zxid(before.renewed):
                     self.report(
-                        EXCLUSION, f"Process {after.taken.process} took {key} at zxid {_zxid(after.taken):#x}, but "
+                        EXCLUSION,
+                        f"Process {after.taken.process} took {key} at zxid {_zxid(after.taken):#x}, but "
                         f"process {before.taken.process} held it from {_zxid(before.taken):#x} to "
                         f"{_zxid(before.renewed):#x}",
-                        after.taken, (before.taken.index, before.renewed.index), key=key)
+                        after.taken,
+                        (before.taken.index, before.renewed.index),
+                        key=key,
+                    )
         return super().finish()
 
 

@@ -17,9 +17,11 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
 
 LOST = Rule(
-    "NoAckedUpdateLost", "After the faults, each znode has its last acknowledged version or a later one.",
-    "guide", modes=(ENSEMBLE,))
-
+    "NoAckedUpdateLost",
+    "After the faults, each znode has its last acknowledged version or a later one.",
+    "guide",
+    modes=(ENSEMBLE,),
+)
 
 
 class ClientLosses(BaseChecker):
@@ -55,9 +57,14 @@ class ClientLosses(BaseChecker):
             update = self._acknowledged.get(key)
             if update is not None and _version(found) < _version(update):
                 self.report(
-                    LOST, f"Version {_version(update)} of {key} is lost. It was acknowledged to process "
+                    LOST,
+                    f"Version {_version(update)} of {key} is lost. It was acknowledged to process "
                     f"{update.process} at {seconds(update.time_us)}, but the newest version read after the faults is "
-                    f"{_version(found)}.", found, (update.index,), key=key)
+                    f"{_version(found)}.",
+                    found,
+                    (update.index,),
+                    key=key,
+                )
         unread = [key for key in self._acknowledged if key not in self._found]
         if unread:
             more = f" and {len(unread) - 1} more" if len(unread) > 1 else ""

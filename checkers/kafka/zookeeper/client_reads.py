@@ -19,16 +19,17 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 
 SESSION_ORDER = Rule(
-    "SessionOrder", "After a session has seen a zxid, it reads no older state of any znode.",
-    "guide", modes=(ENSEMBLE,))
+    "SessionOrder", "After a session has seen a zxid, it reads no older state of any znode.", "guide", modes=(ENSEMBLE,)
+)
 ONE_VALUE = Rule(
-    "OneValue", "All clients see the same value and zxid for one version of a znode.",
-    "guide", modes=(ENSEMBLE,))
+    "OneValue", "All clients see the same value and zxid for one version of a znode.", "guide", modes=(ENSEMBLE,)
+)
 WRITTEN = Rule(
     "OnlyWrittenValues",
     "Each version of a znode comes from an update that was not refused, and no update creates two versions.",
-    "guide", modes=(ENSEMBLE,))
-
+    "guide",
+    modes=(ENSEMBLE,),
+)
 
 
 class ClientReads(BaseChecker):
@@ -61,9 +62,13 @@ class ClientReads(BaseChecker):
         first = self._versions.setdefault(event.key, {}).setdefault(version, event)
         if (first.value, _zxid(first)) != (event.value, _zxid(event)):
             self.report(
-                ONE_VALUE, f"Process {event.process} saw version {version} of {event.key} as {event.value} (zxid "
+                ONE_VALUE,
+                f"Process {event.process} saw version {version} of {event.key} as {event.value} (zxid "
                 f"{_zxid(event):#x}), but process {first.process} saw it as {first.value} (zxid {_zxid(first):#x}).",
-                event, (first.index,), key=event.key)
+                event,
+                (first.index,),
+                key=event.key,
+            )
 
     def finish(self) -> Result:
         """Check each session's responses in order. This needs all versions, so it happens at the end."""
@@ -90,10 +95,17 @@ class ClientReads(BaseChecker):
         if self._updates.get(update):
             self._updates[update] -= 1
             return
-        why = "each update that wrote it was refused or made another version" if update in self._updates else (
-            "no client wrote it")
-        self.report(WRITTEN, f"Process {event.process} saw the value {event.value} in version {version} of "
-                     f"{event.key}, but {why}", event, key=event.key)
+        why = (
+            "each update that wrote it was refused or made another version"
+            if update in self._updates
+            else ("no client wrote it")
+        )
+        self.report(
+            WRITTEN,
+            f"Process {event.process} saw the value {event.value} in version {version} of {event.key}, but {why}",
+            event,
+            key=event.key,
+        )
 
     def _check_session_order(self, event: Event, seen: Event, versions: list[int]) -> None:
         """Report a response if a newer version already existed at the highest zxid that the session had seen."""
@@ -104,10 +116,15 @@ class ClientReads(BaseChecker):
         later = self._versions[str(event.key)][versions[place]]
         if _zxid(later) <= _zxid(seen):
             self.report(
-                SESSION_ORDER, f"Process {event.process} got the stale version {version} of {event.key}. Its session "
+                SESSION_ORDER,
+                f"Process {event.process} got the stale version {version} of {event.key}. Its session "
                 f"had already seen zxid {_zxid(seen):#x} ({seen.f} of {seen.key} at {seconds(seen.time_us)}). Version "
                 f"{versions[place]} has existed since zxid {_zxid(later):#x}, as process {later.process} saw at "
-                f"{seconds(later.time_us)}.", event, (seen.index, later.index), key=event.key)
+                f"{seconds(later.time_us)}.",
+                event,
+                (seen.index, later.index),
+                key=event.key,
+            )
 
 
 def _zxid(event: Event) -> int:

@@ -13,9 +13,8 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
 
 SERVES = Rule(
-    "ServesAfterHeal", "After the faults, ZooKeeper acknowledges an update of every client.",
-    "guide", modes=(ENSEMBLE,))
-
+    "ServesAfterHeal", "After the faults, ZooKeeper acknowledges an update of every client.", "guide", modes=(ENSEMBLE,)
+)
 
 
 class ClientService(BaseChecker):
@@ -46,10 +45,16 @@ class ClientService(BaseChecker):
             if self._heal is not None and event.type == OK and event.process is not None:
                 self._served[event.process % clients] = None
         elif self._heal is not None and is_recovery_checked(self.header):
-            down = "".join(f". ZooKeeper server {node} exited by itself at {seconds(down_us)}"
-                           for node, down_us in self._down_us.items())
+            down = "".join(
+                f". ZooKeeper server {node} exited by itself at {seconds(down_us)}"
+                for node, down_us in self._down_us.items()
+            )
             for client in range(clients):
                 if client not in self._served:
                     self.report(
-                        SERVES, f"No write of client {client} was acknowledged from the end of the faults at "
-                        f"{seconds(self._heal.time_us)} to the end of the run{down}", event, (self._heal.index,))
+                        SERVES,
+                        f"No write of client {client} was acknowledged from the end of the faults at "
+                        f"{seconds(self._heal.time_us)} to the end of the run{down}",
+                        event,
+                        (self._heal.index,),
+                    )

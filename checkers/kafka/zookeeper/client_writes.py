@@ -23,11 +23,14 @@ from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.pairing import pair
 
 LINEARIZABLE = Rule(
-    "LinearizableWrites", "The updates of a znode are linearizable, and each creates the next version.",
-    "guide", modes=(ENSEMBLE,))
+    "LinearizableWrites",
+    "The updates of a znode are linearizable, and each creates the next version.",
+    "guide",
+    modes=(ENSEMBLE,),
+)
 ZXID_ORDER = Rule(
-    "ZxidOrder", "An update that begins after another has returned gets a higher zxid.",
-    "guide", modes=(ENSEMBLE,))
+    "ZxidOrder", "An update that begins after another has returned gets a higher zxid.", "guide", modes=(ENSEMBLE,)
+)
 
 _MODEL = "versioned-register"
 _REGISTER = ("write", "cas")
@@ -60,23 +63,44 @@ class ClientWrites(BaseChecker):
             before, earlier = self._before[event.process]
             if earlier is not None and zxid <= before:
                 self.report(
-                    ZXID_ORDER, f"Process {event.process} got zxid {zxid:#x} for its {event.f} of {event.key}. It "
+                    ZXID_ORDER,
+                    f"Process {event.process} got zxid {zxid:#x} for its {event.f} of {event.key}. It "
                     f"must be higher, because the call began after process {earlier.process} got zxid {before:#x} "
                     f"for its {earlier.f} of {earlier.key}.",
-                    event, (earlier.index,), key=event.key)
+                    event,
+                    (earlier.index,),
+                    key=event.key,
+                )
             self._highest = max(self._highest, (zxid, event), key=lambda entry: entry[0])
 
     def finish(self) -> Result:
-        calls = pair(HistoryOp(event.index, event.time_us, event.type, event.process, event.f, event.key, event.value,
-                               event.error, event.epochs or {}) for event in self._events)
-        analysis = linearizable(
-            MODELS[_MODEL].read(calls), make_model(_MODEL), budget=WorkBudget(_MAX_CONFIGURATIONS))
+        calls = pair(
+            HistoryOp(
+                event.index,
+                event.time_us,
+                event.type,
+                event.process,
+                event.f,
+                event.key,
+                event.value,
+                event.error,
+                event.epochs or {},
+            )
+            for event in self._events
+        )
+        analysis = linearizable(MODELS[_MODEL].read(calls), make_model(_MODEL), budget=WorkBudget(_MAX_CONFIGURATIONS))
         events = {event.index: event for event in self._events}
-        ends = {(call.process, call.call): call.index if call.completion_index is None else call.completion_index
-                for call in calls}
+        ends = {
+            (call.process, call.call): call.index if call.completion_index is None else call.completion_index
+            for call in calls
+        }
         for part, counterexample in analysis.counterexamples:
-            shown = sorted({ends[operation.process, operation.call]
-                            for operation in (counterexample.operation, *counterexample.related)})
+            shown = sorted(
+                {
+                    ends[operation.process, operation.call]
+                    for operation in (counterexample.operation, *counterexample.related)
+                }
+            )
             last = events[max(shown, key=lambda index: events[index].time_us)]
             self.report(LINEARIZABLE, counterexample.words(part), last, shown, key=str(part))
         for undecided in analysis.undecided:

@@ -16,8 +16,9 @@ from fencepost.histories.event import Event
 REFUSED = Rule(
     "IneligibleReplicaRefused",
     "A controller accepts no ISR with a broker that it knows to be unregistered or shutting down.",
-    "KIP-841", modes=WITH_ZOOKEEPER)
-
+    "KIP-841",
+    modes=WITH_ZOOKEEPER,
+)
 
 
 class EligibleMembers(BaseChecker):
@@ -60,6 +61,11 @@ class EligibleMembers(BaseChecker):
                 continue
             why = "is not registered" if stopping is None else f"began to shut down at {seconds(stopping.time_us)}"
             self.report(
-                REFUSED, f"At {seconds(event.time_us)} controller {node} accepted the ISR {isr} of {event.key}, "
-                f"although it knew that broker {member} {why}.", event,
-                () if stopping is None else (stopping.index,), member, event.key)
+                REFUSED,
+                f"At {seconds(event.time_us)} controller {node} accepted the ISR {isr} of {event.key}, "
+                f"although it knew that broker {member} {why}.",
+                event,
+                () if stopping is None else (stopping.index,),
+                member,
+                event.key,
+            )

@@ -28,24 +28,36 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 ONE_LEADER = Rule(
-    "ZkOneLeaderPerEpoch", "At most one ZooKeeper server leads an epoch.",
-    "Zab", modes=WITH_ZOOKEEPER, assumes=())
+    "ZkOneLeaderPerEpoch", "At most one ZooKeeper server leads an epoch.", "Zab", modes=WITH_ZOOKEEPER, assumes=()
+)
 MONOTONIC_EPOCH = Rule(
-    "ZkMonotonicEpoch", "A server's accepted and current epochs never decrease, even across restarts and power loss.",
-    "Zab", modes=WITH_ZOOKEEPER, assumes=())
+    "ZkMonotonicEpoch",
+    "A server's accepted and current epochs never decrease, even across restarts and power loss.",
+    "Zab",
+    modes=WITH_ZOOKEEPER,
+    assumes=(),
+)
 LOG_MATCHING = Rule(
-    "ZkLogMatching", "In every log, a zxid names the same transaction with the same predecessor.",
-    "Zab", modes=WITH_ZOOKEEPER)
+    "ZkLogMatching",
+    "In every log, a zxid names the same transaction with the same predecessor.",
+    "Zab",
+    modes=WITH_ZOOKEEPER,
+)
 TOTAL_ORDER = Rule(
-    "ZkTotalOrder", "Servers apply transactions in zxid order, and have equal trees at equal zxids.",
-    "Zab", modes=WITH_ZOOKEEPER)
+    "ZkTotalOrder",
+    "Servers apply transactions in zxid order, and have equal trees at equal zxids.",
+    "Zab",
+    modes=WITH_ZOOKEEPER,
+)
 DURABLE = Rule(
     "ZkCommittedTxnDurable",
     "Every later leader has each transaction that a server has applied or that an established leader had.",
-    "Zab", modes=WITH_ZOOKEEPER)
+    "Zab",
+    modes=WITH_ZOOKEEPER,
+)
 NO_ILLEGAL_STATE = Rule(
-    "ZkNoIllegalState", "No ZooKeeper server exits because of an impossible state.",
-    "Zab", modes=WITH_ZOOKEEPER)
+    "ZkNoIllegalState", "No ZooKeeper server exits because of an impossible state.", "Zab", modes=WITH_ZOOKEEPER
+)
 
 
 LOG_FILE = "zookeeper-log"
@@ -53,8 +65,7 @@ _EPOCH_FILES = ("zookeeper-accepted-epoch", "zookeeper-current-epoch")
 
 
 class _Log:
-    """One server's log. entries: (zxid, digest) of the transactions after `base_zxid`. start: the first one's offset.
-    """
+    """One server's log. entries: (zxid, digest) of the transactions after `base_zxid`. start: the first one's offset."""
 
     __slots__ = ("base_zxid", "entries", "start")
 
@@ -65,7 +76,7 @@ class _Log:
 
     def truncate(self, end_offset: int) -> None:
         """Remove the entries at and above an offset."""
-        del self.entries[max(0, end_offset - self.start):]
+        del self.entries[max(0, end_offset - self.start) :]
 
     def delete_before(self, start: int, base_zxid: int) -> None:
         """Remove the entries below an offset."""
@@ -85,8 +96,9 @@ class ZooKeeperLog(BaseChecker):
     rules = (ONE_LEADER, MONOTONIC_EPOCH, LOG_MATCHING, TOTAL_ORDER, DURABLE, NO_ILLEGAL_STATE)
     views = (View.ZOOKEEPER,)
     needs = frozenset({"zk-state", "zk-append", "zk-apply"})
-    consumes = frozenset({
-        "zk-state", "zk-append", "zk-truncate", "zk-snapshot", "zk-apply", "zk-fatal", "node-started", "disk-lost"})
+    consumes = frozenset(
+        {"zk-state", "zk-append", "zk-truncate", "zk-snapshot", "zk-apply", "zk-fatal", "node-started", "disk-lost"}
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -113,9 +125,15 @@ class ZooKeeperLog(BaseChecker):
 
     def handler_for(self, event: Event) -> Handler | None:
         handlers: dict[str, Handler] = {
-            "zk-apply": self._on_apply, "zk-append": self._on_append, "zk-state": self._on_state,
-            "zk-truncate": self._on_truncate, "zk-snapshot": self._on_snapshot, "node-started": self._on_started,
-            "disk-lost": self._on_disk_lost, "zk-fatal": self._on_fatal}
+            "zk-apply": self._on_apply,
+            "zk-append": self._on_append,
+            "zk-state": self._on_state,
+            "zk-truncate": self._on_truncate,
+            "zk-snapshot": self._on_snapshot,
+            "node-started": self._on_started,
+            "disk-lost": self._on_disk_lost,
+            "zk-fatal": self._on_fatal,
+        }
         return None if event.node is None else handlers[event.f]
 
     def _on_started(self, event: NodeEvent) -> None:
@@ -123,8 +141,8 @@ class ZooKeeperLog(BaseChecker):
 
     def _on_fatal(self, event: Event) -> None:
         self.report(
-            NO_ILLEGAL_STATE, f"At {seconds(event.time_us)} server {event.node} exited: {event.value['reason']}.",
-            event)
+            NO_ILLEGAL_STATE, f"At {seconds(event.time_us)} server {event.node} exited: {event.value['reason']}.", event
+        )
 
     def _log(self, node: int) -> _Log:
         return self._logs.get(node) or self._logs.setdefault(node, _Log())
@@ -141,7 +159,10 @@ class ZooKeeperLog(BaseChecker):
                 MONOTONIC_EPOCH,
                 f"At {seconds(event.time_us)} server {node} is in epoch {now[0]} and has accepted {now[1]}, after it "
                 f"was in {before[0][0]} and had accepted {before[0][1]} (event {before[1]}). Both epochs must be "
-                "synced before they are used.", event, (before[1],))
+                "synced before they are used.",
+                event,
+                (before[1],),
+            )
         self._epochs[node] = (now, event.index)
         server = ZkState(event)
         if server.state != "looking":
@@ -153,7 +174,8 @@ class ZooKeeperLog(BaseChecker):
         if first[0] != server.leader:
             message = (
                 f"At {seconds(event.time_us)} server {node} named {server.leader} as the leader of epoch {epoch}, "
-                f"which server {first[0]} leads (event {first[1]}). An epoch must have at most one leader.")
+                f"which server {first[0]} leads (event {first[1]}). An epoch must have at most one leader."
+            )
             self._report_with_cause(ONE_LEADER, message, event, (first[1],))
         elif server.state == "leading":
             self._on_leading(event, node, epoch)
@@ -182,12 +204,14 @@ class ZooKeeperLog(BaseChecker):
         if known[0] != digest:
             message = (
                 f"At {seconds(event.time_us)} server {node} logged a transaction ({kind}) as zxid {zxid:#x}. A "
-                f"different transaction was logged with that zxid before (event {known[2]}).")
+                f"different transaction was logged with that zxid before (event {known[2]})."
+            )
             self._report_with_cause(LOG_MATCHING, message, event, (known[2],))
         elif before is not None and known[1] is not None and before != known[1]:
             message = (
                 f"At {seconds(event.time_us)} server {node} logged zxid {zxid:#x} after {before:#x}, but in another "
-                f"log it follows {known[1]:#x} (event {known[2]}). All logs must have the same order.")
+                f"log it follows {known[1]:#x} (event {known[2]}). All logs must have the same order."
+            )
             self._report_with_cause(LOG_MATCHING, message, event, (known[2],))
         elif known[1] is None:
             self._logged[zxid] = (digest, before, event.index)
@@ -225,7 +249,9 @@ class ZooKeeperLog(BaseChecker):
                 MONOTONIC_EPOCH,
                 f"At {seconds(event.time_us)} server {node} lost its last write to {event.key}, which now has {kept}. "
                 f"It was already in epoch {epoch} (event {index}). An epoch must be synced before it is used.",
-                event, (index,))
+                event,
+                (index,),
+            )
 
     def _note_forgotten(self, event: Event, node: int, others: int) -> None:
         """Record a wiped disk if too few servers still have its content. others: the number that have it."""
@@ -237,7 +263,9 @@ class ZooKeeperLog(BaseChecker):
         last_zxid = self._log(node).last_zxid()
         return sum(
             last_zxid <= log.base_zxid or any(zxid == last_zxid for zxid, _ in reversed(log.entries))
-            for other, log in self._logs.items() if other != node)
+            for other, log in self._logs.items()
+            if other != node
+        )
 
     # --- applying -----------------------------------------------------------------------------------------------------
 
@@ -249,7 +277,10 @@ class ZooKeeperLog(BaseChecker):
             self.report(
                 TOTAL_ORDER,
                 f"At {seconds(event.time_us)} server {node} applied zxid {zxid:#x} after {last[0]:#x} (event "
-                f"{last[1]}). Transactions must be applied in zxid order.", event, (last[1],))
+                f"{last[1]}). Transactions must be applied in zxid order.",
+                event,
+                (last[1],),
+            )
         self._last_applied[node] = (zxid, event.index)
         known = self._applied.get(zxid)
         if known is None:
@@ -259,7 +290,9 @@ class ZooKeeperLog(BaseChecker):
                 TOTAL_ORDER,
                 f"At {seconds(event.time_us)} the tree of server {node} after zxid {zxid:#x} differs from that of "
                 f"server {known[1]} (event {known[2]}). The same transactions must give the same tree.",
-                event, (known[2],))
+                event,
+                (known[2],),
+            )
         if zxid not in self._committed:
             self._commit(event, node, zxid)
 
@@ -269,7 +302,8 @@ class ZooKeeperLog(BaseChecker):
             message = (
                 f"At {seconds(event.time_us)} server {node} applied zxid {zxid:#x}, which server {leader} did not have "
                 f"when it became leader of epoch {self._newest_epoch} (event {index}). Every later leader must have "
-                "all committed transactions.")
+                "all committed transactions."
+            )
             self._report_with_cause(DURABLE, message, event, (index,))
         self._committed[zxid] = (event.index, f"server {node} had applied it")
 
@@ -281,7 +315,8 @@ class ZooKeeperLog(BaseChecker):
                 message = (
                     f"At {seconds(event.time_us)} server {node} became leader of epoch {epoch} with a log that ends "
                     f"at zxid {log.last_zxid():#x} and lacks {zxid:#x}, although {words} (event {index}). Every later "
-                    "leader must have all committed transactions.")
+                    "leader must have all committed transactions."
+                )
                 self._report_with_cause(DURABLE, message, event, (index,))
                 break
         for zxid in held:

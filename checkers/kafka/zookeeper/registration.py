@@ -16,8 +16,10 @@ from fencepost.histories.event import Event
 OWNED_BY_SESSION = Rule(
     "RegisteredImpliesOwnedByLiveSession",
     "A broker considers itself registered only if its current session owns its znode.",
-    "KAFKA-7165", modes=WITH_ZOOKEEPER, assumes=INTACT_CLOCKS)
-
+    "KAFKA-7165",
+    modes=WITH_ZOOKEEPER,
+    assumes=INTACT_CLOCKS,
+)
 
 
 class ZkRegistration(BaseChecker):
@@ -50,4 +52,7 @@ class ZkRegistration(BaseChecker):
                 OWNED_BY_SESSION,
                 f"At {seconds(event.time_us)} broker {broker} considered itself registered with broker epoch "
                 f"{(event.epochs or {}).get('broker_epoch')}. Its session is {own:#x}, but its znode belongs to "
-                f"session {owner:#x}. {subject} {fate}.", event, others)
+                f"session {owner:#x}. {subject} {fate}.",
+                event,
+                others,
+            )

@@ -23,20 +23,35 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 SINGLE_IMAGE = Rule(
-    "ZkSingleSystemImage", "A client never sees an older state than it has seen, whichever server it connects to.",
-    "guide", modes=WITH_ZOOKEEPER)
+    "ZkSingleSystemImage",
+    "A client never sees an older state than it has seen, whichever server it connects to.",
+    "guide",
+    modes=WITH_ZOOKEEPER,
+)
 CLIENT_ORDER = Rule(
-    "ZkClientOrder", "The requests of a session take effect and are answered in the order in which they were sent.",
-    "guide", modes=WITH_ZOOKEEPER)
+    "ZkClientOrder",
+    "The requests of a session take effect and are answered in the order in which they were sent.",
+    "guide",
+    modes=WITH_ZOOKEEPER,
+)
 EPHEMERALS_GONE = Rule(
-    "ZkEphemeralsGone", "After a session has ended, its ephemeral znodes are gone and its writes fail.",
-    "guide", modes=WITH_ZOOKEEPER)
+    "ZkEphemeralsGone",
+    "After a session has ended, its ephemeral znodes are gone and its writes fail.",
+    "guide",
+    modes=WITH_ZOOKEEPER,
+)
 SESSION_KEPT = Rule(
-    "ZkSessionKept", "A session expires only if the leader has not heard from its client for the session timeout.",
-    "guide", modes=WITH_ZOOKEEPER)
+    "ZkSessionKept",
+    "A session expires only if the leader has not heard from its client for the session timeout.",
+    "guide",
+    modes=WITH_ZOOKEEPER,
+)
 WATCH_BEFORE_DATA = Rule(
-    "ZkWatchBeforeData", "A client gets the watch event for a change before it can read that change.",
-    "guide", modes=WITH_ZOOKEEPER)
+    "ZkWatchBeforeData",
+    "A client gets the watch event for a change before it can read that change.",
+    "guide",
+    modes=WITH_ZOOKEEPER,
+)
 
 
 _WRITES = frozenset({"Create", "Delete", "SetData", "SetAcl", "Multi"})
@@ -67,8 +82,9 @@ class ZooKeeperSessions(BaseChecker):
     rules = (SINGLE_IMAGE, CLIENT_ORDER, EPHEMERALS_GONE, SESSION_KEPT, WATCH_BEFORE_DATA)
     views = (View.ZOOKEEPER,)
     needs = frozenset({"zk-session", "zk-answered", "zk-watch"})
-    consumes = frozenset({
-        "zk-append", "zk-session", "zk-session-expired", "zk-session-attached", "zk-answered", "zk-watch"})
+    consumes = frozenset(
+        {"zk-append", "zk-session", "zk-session-expired", "zk-session-attached", "zk-answered", "zk-watch"}
+    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -82,9 +98,13 @@ class ZooKeeperSessions(BaseChecker):
 
     def handler_for(self, event: Event) -> Handler | None:
         handlers: dict[str, Handler] = {
-            "zk-answered": self._on_answered, "zk-append": self._on_append, "zk-watch": self._on_watch,
-            "zk-session-attached": self._on_attached, "zk-session": self._on_session,
-            "zk-session-expired": self._on_expired}
+            "zk-answered": self._on_answered,
+            "zk-append": self._on_append,
+            "zk-watch": self._on_watch,
+            "zk-session-attached": self._on_attached,
+            "zk-session": self._on_session,
+            "zk-session-expired": self._on_expired,
+        }
         return handlers[event.f]
 
     # --- sessions -----------------------------------------------------------------------------------------------------
@@ -96,7 +116,8 @@ class ZooKeeperSessions(BaseChecker):
                 SINGLE_IMAGE,
                 f"At {seconds(event.time_us)} server {event.node}, whose last zxid is {has:#x}, accepted session "
                 f"{event.value['session']}, whose client has seen {seen:#x}. A client must never see an older state.",
-                event)
+                event,
+            )
 
     def _on_session(self, event: Event) -> None:
         change = ZkSession(event)
@@ -107,7 +128,9 @@ class ZooKeeperSessions(BaseChecker):
             self.report(
                 EPHEMERALS_GONE,
                 f"At {seconds(event.time_us)} server {event.node} closed session {change.session}, but kept its "
-                f"ephemeral znodes {', '.join(change.left)}.", event)
+                f"ephemeral znodes {', '.join(change.left)}.",
+                event,
+            )
 
     def _on_expired(self, event: Event) -> None:
         silent_us, timeout_us = event.value["silent_us"], event.value["timeout_us"]
@@ -116,7 +139,8 @@ class ZooKeeperSessions(BaseChecker):
                 SESSION_KEPT,
                 f"At {seconds(event.time_us)} leader {event.node} expired session {event.value['session']} "
                 f"{seconds(silent_us)} after it last heard from its client. The timeout is {seconds(timeout_us)}.",
-                event)
+                event,
+            )
 
     def _on_append(self, event: Event) -> None:
         for zxid, _, kind, session, request in event.value["entries"]:
@@ -129,8 +153,10 @@ class ZooKeeperSessions(BaseChecker):
                 self.report(
                     CLIENT_ORDER,
                     f"At {seconds(event.time_us)} server {event.node} logged request {request} of session {session} as "
-                    f"zxid {zxid:#x}, after its later request {last} (zxid {last_zxid:#x}, event {index}).", event,
-                    (index,))
+                    f"zxid {zxid:#x}, after its later request {last} (zxid {last_zxid:#x}, event {index}).",
+                    event,
+                    (index,),
+                )
             self._sessions[session].logged = (zxid, request, event.index)
 
     # --- responses ----------------------------------------------------------------------------------------------------
@@ -143,13 +169,18 @@ class ZooKeeperSessions(BaseChecker):
             self.report(
                 CLIENT_ORDER,
                 f"At {seconds(event.time_us)} session {session_id} got the response to request {xid} "
-                f"after the response to request {session.xid} (event {session.event}).", event, (session.event,))
+                f"after the response to request {session.xid} (event {session.event}).",
+                event,
+                (session.event,),
+            )
         if zxid < session.zxid:
             self.report(
                 SINGLE_IMAGE,
                 f"At {seconds(event.time_us)} session {session_id} got a response at zxid {zxid:#x}, after one at "
-                f"{session.zxid:#x} (event {session.event}). A client must never see an older state.", event,
-                (session.event,))
+                f"{session.zxid:#x} (event {session.event}). A client must never see an older state.",
+                event,
+                (session.event,),
+            )
         session.xid, session.zxid, session.event = xid, zxid, event.index
         if session_id in self._closed or value.get("owner", 0) in self._closed:
             self._check_closed_sessions(event, ZkAnswered(event))
@@ -165,13 +196,18 @@ class ZooKeeperSessions(BaseChecker):
                 EPHEMERALS_GONE,
                 f"At {seconds(event.time_us)} a response at zxid {answer.zxid:#x} showed {answer.path}, an ephemeral "
                 f"znode of session {answer.owner}, which was closed at {closed[0]:#x} (event {closed[1]}).",
-                event, (closed[1],))
+                event,
+                (closed[1],),
+            )
         own = self._closed.get(answer.session)
         if own is not None and event.error is None and answer.operation in _WRITES and answer.zxid > own[0]:
             self.report(
                 EPHEMERALS_GONE,
                 f"At {seconds(event.time_us)} session {answer.session} wrote {answer.path} at zxid {answer.zxid:#x}, "
-                f"after it was closed at {own[0]:#x} (event {own[1]}).", event, (own[1],))
+                f"after it was closed at {own[0]:#x} (event {own[1]}).",
+                event,
+                (own[1],),
+            )
 
     # --- watches ------------------------------------------------------------------------------------------------------
 
@@ -207,7 +243,10 @@ class ZooKeeperSessions(BaseChecker):
             WATCH_BEFORE_DATA,
             f"At {seconds(event.time_us)} session {answer.session} got a response to {answer.operation} that shows a "
             f"change of the {what} of {answer.path}. It watches that znode (event {watch_index}), but got no watch "
-            "event.", event, (watch_index,))
+            "event.",
+            event,
+            (watch_index,),
+        )
 
 
 def _shows_change(event: Event, answer: ZkAnswered, watched_zxid: int | None, zxid: int | None) -> bool:

@@ -15,8 +15,11 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 CURRENT = Rule(
-    "ZkStatCurrent", "A response's `mzxid` and `pzxid` reflect every change up to its zxid.", "guide",
-    modes=WITH_ZOOKEEPER)
+    "ZkStatCurrent",
+    "A response's `mzxid` and `pzxid` reflect every change up to its zxid.",
+    "guide",
+    modes=WITH_ZOOKEEPER,
+)
 
 _WRITES = frozenset({"Create", "SetData", "Delete"})
 
@@ -60,8 +63,12 @@ class ZooKeeperStats(BaseChecker):
     def _report(self, event: Event, field: str, what: str, known: tuple[int, int]) -> None:
         value = event.value
         self.report(
-            CURRENT, f"At {seconds(event.time_us)} a response at zxid {value['zxid']:#x} showed {value['path']} with "
-            f"the {field} {value[field]:#x}, although its {what} had changed at {known[0]:#x}", event, (known[1],))
+            CURRENT,
+            f"At {seconds(event.time_us)} a response at zxid {value['zxid']:#x} showed {value['path']} with "
+            f"the {field} {value[field]:#x}, although its {what} had changed at {known[0]:#x}",
+            event,
+            (known[1],),
+        )
 
 
 def _note(changes: dict[str, tuple[int, int]], path: str, event: Event) -> None:

@@ -20,9 +20,11 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
 WRITE_FENCING = Rule(
-    "ZkWriteFencing", "A controller's write to ZooKeeper fails once another controller has won a later epoch.",
-    "KAFKA-6082", modes=WITH_ZOOKEEPER)
-
+    "ZkWriteFencing",
+    "A controller's write to ZooKeeper fails once another controller has won a later epoch.",
+    "KAFKA-6082",
+    modes=WITH_ZOOKEEPER,
+)
 
 
 class ZkWriteFencing(BaseChecker):
@@ -67,4 +69,8 @@ class ZkWriteFencing(BaseChecker):
             WRITE_FENCING,
             f"A write of controller {write.node} in controller epoch {epoch}, reported at {seconds(write.time_us)}, "
             f"was committed after controller {election.node} had won epoch {later}. The version check on "
-            "/controller_epoch must make it fail.", shown, (other.index,), write.node)
+            "/controller_epoch must make it fail.",
+            shown,
+            (other.index,),
+            write.node,
+        )

@@ -1,8 +1,8 @@
 """The built-in models: sequential specifications of common objects. See `base` for how to write your own.
 
-    >>> from fencepost.checkers.linearizability import models
-    >>> models.make_model("cas-register", initial=0)
-    Register(name='cas-register', initial=0, cas=True, nil_reads='any')
+>>> from fencepost.checkers.linearizability import models
+>>> models.make_model("cas-register", initial=0)
+Register(name='cas-register', initial=0, cas=True, nil_reads='any')
 """
 
 from difflib import get_close_matches
@@ -51,9 +51,26 @@ from fencepost.histories.errors import InputError
 #: Every model by its name, in the order in which they are listed.
 MODELS: dict[str, ModelKind] = {
     kind.name: kind
-    for module in (register, versioned_register, key_value, versioned_kv, etcd_requests, multi_register, locks,
-                   semaphore, counter, element_set, queues, unordered_queue, log, znode, consumer_offset,
-                   leader_lock, nondeterministic, s2_stream)
+    for module in (
+        register,
+        versioned_register,
+        key_value,
+        versioned_kv,
+        etcd_requests,
+        multi_register,
+        locks,
+        semaphore,
+        counter,
+        element_set,
+        queues,
+        unordered_queue,
+        log,
+        znode,
+        consumer_offset,
+        leader_lock,
+        nondeterministic,
+        s2_stream,
+    )
     for kind in module.KINDS
 }
 

@@ -68,18 +68,27 @@ class ConsumerOffset(SequentialModel):
         else:
             current = own == generation and not replaced
         if operation.result is False:
-            return Inconsistent(f"a commit of generation {own} was refused though {self._current(state)}") \
-                if current else state
+            return (
+                Inconsistent(f"a commit of generation {own} was refused though {self._current(state)}")
+                if current
+                else state
+            )
         if current:
             return generation, replaced, offset
-        return state if operation.crashed else Inconsistent(
-            f"a commit of generation {own} was accepted though {self._current(state)}")
+        return (
+            state
+            if operation.crashed
+            else Inconsistent(f"a commit of generation {own} was accepted though {self._current(state)}")
+        )
 
     @staticmethod
     def _current(state: Any) -> str:
         generation, replaced, _ = state
-        return f"the group is in generation {generation}" if not replaced else \
-            f"the group is in a generation after {generation}"
+        return (
+            f"the group is in generation {generation}"
+            if not replaced
+            else f"the group is in a generation after {generation}"
+        )
 
     def readonly(self, operation: Operation) -> bool:
         return operation.f == "fetch" or (operation.f == "commit" and operation.result is False)
@@ -101,7 +110,16 @@ def _commit(call: Call) -> Operation | None:
 
 
 KINDS = (
-    ModelKind("consumer-offset", "a consumer group's offset, fenced by generation: join, commit, fetch",
-              make, Reader("consumer-offset", {"join": query, "commit": _commit, "fetch": query},
-                           fields=("generation",), repeating=("commit",)), "the offset"),
+    ModelKind(
+        "consumer-offset",
+        "a consumer group's offset, fenced by generation: join, commit, fetch",
+        make,
+        Reader(
+            "consumer-offset",
+            {"join": query, "commit": _commit, "fetch": query},
+            fields=("generation",),
+            repeating=("commit",),
+        ),
+        "the offset",
+    ),
 )

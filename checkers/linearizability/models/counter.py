@@ -1,8 +1,8 @@
 """A counter.
 
-    add(2), add(-1), read() -> 1                    valid, starting from 0
-    add(2), read() -> 1                             invalid: read 1 but the counter is at 2
-    add-and-get(2) -> 2, get-and-add(1) -> 2        valid: the value after, and the value before
+add(2), add(-1), read() -> 1                    valid, starting from 0
+add(2), read() -> 1                             invalid: read 1 but the counter is at 2
+add-and-get(2) -> 2, get-and-add(1) -> 2        valid: the value after, and the value before
 """
 
 from collections.abc import Hashable
@@ -80,7 +80,14 @@ def _added_with_result(call: Call) -> Operation | None:
 
 
 KINDS = (
-    ModelKind("counter", "a counter with add(n), read, add-and-get(n) and get-and-add(n)",
-              make, Reader("counter", {"read": query, "add": _added, "add-and-get": _added_with_result,
-                                       "get-and-add": _added_with_result}), "its value"),
+    ModelKind(
+        "counter",
+        "a counter with add(n), read, add-and-get(n) and get-and-add(n)",
+        make,
+        Reader(
+            "counter",
+            {"read": query, "add": _added, "add-and-get": _added_with_result, "get-and-add": _added_with_result},
+        ),
+        "its value",
+    ),
 )

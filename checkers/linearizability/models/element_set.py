@@ -54,8 +54,10 @@ class ElementSet(SequentialModel):
 
     @staticmethod
     def _found(element: Any, present: bool, operation: Operation) -> str:
-        return (f"{operation.f}({element!r}) gave {operation.result!r} "
-                f"but the set {'holds' if present else 'does not hold'} {element!r}")
+        return (
+            f"{operation.f}({element!r}) gave {operation.result!r} "
+            f"but the set {'holds' if present else 'does not hold'} {element!r}"
+        )
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
         """Skip subclasses, because they may override `step`."""
@@ -92,7 +94,11 @@ def _read(call: Call) -> Operation | None:
 
 
 KINDS = (
-    ModelKind("set", "a set with add, remove, contains, and read of all elements",
-              make, Reader("set", {"add": _changed, "remove": _changed, "contains": exchange, "read": _read}),
-              "a list of its elements"),
+    ModelKind(
+        "set",
+        "a set with add, remove, contains, and read of all elements",
+        make,
+        Reader("set", {"add": _changed, "remove": _changed, "contains": exchange, "read": _read}),
+        "a list of its elements",
+    ),
 )

@@ -65,14 +65,18 @@ class EtcdRequests(SequentialModel):
         if operation.f not in _FUNCTIONS:
             return unknown_function(operation, self.name)
         after, answer = _ANSWERS[operation.f](state, operation.argument)
-        if operation.crashed or answer == operation.result or (
-                answer[1] is _ANYTHING and answer[0] == operation.result[0]):
+        if (
+            operation.crashed
+            or answer == operation.result
+            or (answer[1] is _ANYTHING and answer[0] == operation.result[0])
+        ):
             return after
         return Inconsistent(f"it returned {_describe(operation.result)}, but {_describe(answer)} was expected")
 
     def readonly(self, operation: Operation) -> bool:
-        return operation.f == "range" or (operation.f == "txn" and all(
-            one[0] == "range" for some in operation.argument[1:] for one in some))
+        return operation.f == "range" or (
+            operation.f == "txn" and all(one[0] == "range" for some in operation.argument[1:] for one in some)
+        )
 
     def partition(self, operation: Operation) -> Hashable:
         """All keys form one part."""
@@ -154,8 +158,14 @@ def _compact(state: Store, revision: Any) -> tuple[Store, _Answer]:
     return state._replace(compacted=revision), (_NO_REVISION, None)
 
 
-_ANSWERS = {"range": _range, "txn": _txn, "leasegrant": _lease_grant, "leaserevoke": _lease_revoke,
-            "defragment": _defragment, "compact": _compact}
+_ANSWERS = {
+    "range": _range,
+    "txn": _txn,
+    "leasegrant": _lease_grant,
+    "leaserevoke": _lease_revoke,
+    "defragment": _defragment,
+    "compact": _compact,
+}
 
 
 # --- reading ----------------------------------------------------------------------------------------------------------
@@ -168,18 +178,28 @@ def _request(call: Call) -> Operation | None:
         answer = _parse_response(call.result) if call.type == OK else None
         return operation_of(call, _parse_request(call.f, call.argument or {}), answer)._replace(key=None)
     except (KeyError, TypeError, AttributeError):
-        raise HistoryError(f"line {call.line}: {call.f} is not a request of etcd's robustness tests: "
-                           f"{call.argument!r:.60}") from None
+        raise HistoryError(
+            f"line {call.line}: {call.f} is not a request of etcd's robustness tests: {call.argument!r:.60}"
+        ) from None
 
 
 def _parse_request(f: str, request: dict[str, Any]) -> Any:
     if f == "range":
         return (*_options(request), request["Revision"])
     if f == "txn":
-        conditions = tuple([(one["Key"], one["ExpectedRevision"], one.get("ExpectedVersion", 0))
-                            for one in request["Conditions"] or ()])
-        return (conditions, *[tuple([_operation(one) for one in request[name] or ()])
-                              for name in ("OperationsOnSuccess", "OperationsOnFailure")])
+        conditions = tuple(
+            [
+                (one["Key"], one["ExpectedRevision"], one.get("ExpectedVersion", 0))
+                for one in request["Conditions"] or ()
+            ]
+        )
+        return (
+            conditions,
+            *[
+                tuple([_operation(one) for one in request[name] or ()])
+                for name in ("OperationsOnSuccess", "OperationsOnFailure")
+            ],
+        )
     return request.get("LeaseID", request.get("Revision"))
 
 
@@ -209,8 +229,12 @@ def _parse_response(response: dict[str, Any]) -> _Answer:
 
 
 def _parse_range(found: dict[str, Any]) -> tuple[Any, int]:
-    return tuple([(one["Key"], hashable(one.get("Value", {})), one.get("ModRevision", 0), one.get("Version", 0))
-                  for one in found["KVs"] or ()]), found["Count"]
+    return tuple(
+        [
+            (one["Key"], hashable(one.get("Value", {})), one.get("ModRevision", 0), one.get("Version", 0))
+            for one in found["KVs"] or ()
+        ]
+    ), found["Count"]
 
 
 def make(initial: Any = None) -> EtcdRequests:
@@ -219,6 +243,10 @@ def make(initial: Any = None) -> EtcdRequests:
 
 
 KINDS = (
-    ModelKind("etcd-requests", "etcd's store with revisions, transactions and leases, as its robustness tests record "
-              "it", make, Reader("etcd-requests", dict.fromkeys(_FUNCTIONS, _request))),
+    ModelKind(
+        "etcd-requests",
+        "etcd's store with revisions, transactions and leases, as its robustness tests record it",
+        make,
+        Reader("etcd-requests", dict.fromkeys(_FUNCTIONS, _request)),
+    ),
 )

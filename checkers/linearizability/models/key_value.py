@@ -129,15 +129,25 @@ def _validate(calls: Sequence[Call]) -> None:
             if call.f == "put":
                 value = done(call) if call.key is not None else pair_of(call, "[key, value]")[1]
                 if not isinstance(value, str):
-                    raise HistoryError(f"line {call.line}: put should set a string where there are appends, but sets "
-                                       f"{value!r}")
+                    raise HistoryError(
+                        f"line {call.line}: put should set a string where there are appends, but sets {value!r}"
+                    )
 
 
-_READ = Reader("kv", {"get": _get_or_delete, "put": _put_or_append, "append": _put_or_append, "delete": _get_or_delete},
-               repeating=("append",),
-               validate=_validate)
+_READ = Reader(
+    "kv",
+    {"get": _get_or_delete, "put": _put_or_append, "append": _put_or_append, "delete": _get_or_delete},
+    repeating=("append",),
+    validate=_validate,
+)
 
 KINDS = (
-    ModelKind("kv", "a map of strings with get, put, append and delete (as in Porcupine)",
-              make, _READ, "a map of keys to values", make),
+    ModelKind(
+        "kv",
+        "a map of strings with get, put, append and delete (as in Porcupine)",
+        make,
+        _READ,
+        "a map of keys to values",
+        make,
+    ),
 )

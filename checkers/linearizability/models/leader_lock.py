@@ -112,8 +112,11 @@ def _release(call: Call) -> Operation | None:
 
 
 KINDS = (
-    ModelKind("leader-lock", "a leader's lock with fencing tokens: acquire -> token, check(token) -> true or false, "
-              "release(token)",
-              make, Reader("leader-lock", {"acquire": _acquire, "check": _check, "release": _release}),
-              "a lower bound for tokens"),
+    ModelKind(
+        "leader-lock",
+        "a leader's lock with fencing tokens: acquire -> token, check(token) -> true or false, release(token)",
+        make,
+        Reader("leader-lock", {"acquire": _acquire, "check": _check, "release": _release}),
+        "a lower bound for tokens",
+    ),
 )

@@ -93,8 +93,16 @@ def _owned(call: Call) -> Operation | None:
 
 
 KINDS = (
-    ModelKind("mutex", "a lock without an owner: acquire, release (as in Knossos)",
-              make_mutex, Reader("mutex", {"acquire": _anonymous, "release": _anonymous})),
-    ModelKind("reentrant-lock", "a lock that its holder may acquire again and must release as often",
-              make_reentrant_lock, Reader("reentrant-lock", {"acquire": _owned, "release": _owned})),
+    ModelKind(
+        "mutex",
+        "a lock without an owner: acquire, release (as in Knossos)",
+        make_mutex,
+        Reader("mutex", {"acquire": _anonymous, "release": _anonymous}),
+    ),
+    ModelKind(
+        "reentrant-lock",
+        "a lock that its holder may acquire again and must release as often",
+        make_reentrant_lock,
+        Reader("reentrant-lock", {"acquire": _owned, "release": _owned}),
+    ),
 )

@@ -36,8 +36,9 @@ class Log(SequentialModel):
         if operation.f == "append":
             if operation.result in (None, len(state)):
                 return (*state, operation.argument)
-            return Inconsistent(f"appended {operation.argument!r} at offset {operation.result} "
-                                f"but the log's end is {len(state)}")
+            return Inconsistent(
+                f"appended {operation.argument!r} at offset {operation.result} but the log's end is {len(state)}"
+            )
         if operation.f == "read":
             offset = operation.argument
             there = state[offset] if offset < len(state) else None
@@ -88,7 +89,11 @@ def _read(call: Call) -> Operation | None:
 
 
 KINDS = (
-    ModelKind("log", "a log without gaps: append(value) -> offset, read(offset) -> value "
-              "or nil", make, Reader("log", {"append": _append, "read": _read}, fields=("offset",)),
-              "a list of its values"),
+    ModelKind(
+        "log",
+        "a log without gaps: append(value) -> offset, read(offset) -> value or nil",
+        make,
+        Reader("log", {"append": _append, "read": _read}, fields=("offset",)),
+        "a list of its values",
+    ),
 )

@@ -44,7 +44,8 @@ class MultiRegister(SequentialModel):
 
     def tells(self, operation: Operation) -> bool:
         return not operation.crashed and any(
-            kind in _READS and value is not None for kind, _, value in operation.argument)
+            kind in _READS and value is not None for kind, _, value in operation.argument
+        )
 
     def readonly(self, operation: Operation) -> bool:
         return operation.f == "txn" and all(kind in _READS for kind, _, _ in operation.argument)
@@ -64,14 +65,21 @@ def _txn(call: Call) -> Operation | None:
         raise HistoryError(f"line {call.line}: the value of txn should be a list of steps, but is {steps!r}")
     for step in steps:
         if not isinstance(step, list | tuple) or len(step) != 3 or step[0] not in _READS + _WRITES:
-            raise HistoryError(f"line {call.line}: a step of txn should be [read or write, register, value], "
-                               f"but is {step!r}")
+            raise HistoryError(
+                f"line {call.line}: a step of txn should be [read or write, register, value], but is {step!r}"
+            )
     return operation_of(call, steps)
 
 
 _READ = Reader("multi-register", {"txn": _txn})
 
 KINDS = (
-    ModelKind("multi-register", "several registers read and written in atomic transactions (as in Knossos)",
-              make, _READ, "a map of registers to values", make),
+    ModelKind(
+        "multi-register",
+        "several registers read and written in atomic transactions (as in Knossos)",
+        make,
+        _READ,
+        "a map of registers to values",
+        make,
+    ),
 )

@@ -96,6 +96,11 @@ def make(initial: Any = None) -> Nondeterministic:
 
 
 KINDS = (
-    ModelKind("at-least-once-log", "a log whose producers retry without idempotence, so an append may occur twice",
-              make, LOG_KINDS[0].read, "a list of its values"),
+    ModelKind(
+        "at-least-once-log",
+        "a log whose producers retry without idempotence, so an append may occur twice",
+        make,
+        LOG_KINDS[0].read,
+        "a list of its values",
+    ),
 )

@@ -43,8 +43,9 @@ class _OrderedContainer(SequentialModel):
             return state if took is None else Inconsistent(f"{operation.f} gave {took!r} but nothing is left")
         if operation.crashed or took == state[0]:
             return state[1:]
-        return Inconsistent(f"{operation.f} gave {'nothing' if took is None else repr(took)} "
-                            f"but the {next_one} is {state[0]!r}")
+        return Inconsistent(
+            f"{operation.f} gave {'nothing' if took is None else repr(took)} but the {next_one} is {state[0]!r}"
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,10 +111,25 @@ def make_stack(initial: Any = None) -> Stack:
 _QUEUE = {"enqueue": command, "dequeue": query}
 
 KINDS = (
-    ModelKind("fifo-queue", "a queue with enqueue and dequeue, the oldest first; a dequeue of nil found it empty",
-              make_fifo_queue, Reader("fifo-queue", _QUEUE), "a list, the oldest first"),
-    ModelKind("priority-queue", "a queue whose dequeue gives the smallest element",
-              make_priority_queue, Reader("priority-queue", _QUEUE), "a list of its elements"),
-    ModelKind("stack", "a stack with push and pop, the newest first; a pop of nil found it empty",
-              make_stack, Reader("stack", {"push": command, "pop": query}), "a list, the newest first"),
+    ModelKind(
+        "fifo-queue",
+        "a queue with enqueue and dequeue, the oldest first; a dequeue of nil found it empty",
+        make_fifo_queue,
+        Reader("fifo-queue", _QUEUE),
+        "a list, the oldest first",
+    ),
+    ModelKind(
+        "priority-queue",
+        "a queue whose dequeue gives the smallest element",
+        make_priority_queue,
+        Reader("priority-queue", _QUEUE),
+        "a list of its elements",
+    ),
+    ModelKind(
+        "stack",
+        "a stack with push and pop, the newest first; a pop of nil found it empty",
+        make_stack,
+        Reader("stack", {"push": command, "pop": query}),
+        "a list, the newest first",
+    ),
 )

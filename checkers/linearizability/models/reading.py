@@ -84,11 +84,14 @@ class Reader:
     def _unknown(self, call: Call) -> HistoryError:
         texts = [name for name, value in call.extra_invoke.items() if isinstance(value, str)]
         if call.f == "txn" and texts and not isinstance(call.argument, list):
-            return HistoryError(f"line {call.line}: the operation has no field f; if its function has another name, "
-                                f"add an option such as --field {texts[0]}=f")
+            return HistoryError(
+                f"line {call.line}: the operation has no field f; if its function has another name, "
+                f"add an option such as --field {texts[0]}=f"
+            )
         return HistoryError(
             f"line {call.line}: {self.model} has no operation {call.f!r} (it has {', '.join(self.functions)}): "
-            f"{function_advice(call.f, self.functions)}")
+            f"{function_advice(call.f, self.functions)}"
+        )
 
 
 def operation_of(call: Call, argument: Any = None, result: Any = None) -> Operation:
@@ -96,7 +99,8 @@ def operation_of(call: Call, argument: Any = None, result: Any = None) -> Operat
     if call.type == INFO:
         return Operation(call.call, None, call.f, hashable(argument), None, call.process, hashable(call.key))
     return Operation(
-        call.call, call.ret, call.f, hashable(argument), hashable(result), call.process, hashable(call.key))
+        call.call, call.ret, call.f, hashable(argument), hashable(result), call.process, hashable(call.key)
+    )
 
 
 def done(call: Call) -> Any:
@@ -113,8 +117,11 @@ def done(call: Call) -> Any:
 
 def _is_alike(one: Any, other: Any) -> bool:
     return any(isinstance(one, kind) and isinstance(other, kind) for kind in (bool, str, list | tuple, dict)) or (
-        isinstance(one, int | float) and isinstance(other, int | float) and not isinstance(one, bool)
-        and not isinstance(other, bool))
+        isinstance(one, int | float)
+        and isinstance(other, int | float)
+        and not isinstance(one, bool)
+        and not isinstance(other, bool)
+    )
 
 
 def command(call: Call) -> Operation | None:
@@ -130,8 +137,9 @@ def query(call: Call) -> Operation | None:
     if invoked and call.type == OK and call.key is None and invoked != call.result and call.f == "read":
         raise HistoryError(
             f"line {call.line}: read takes no argument but has {invoked!r:.40}; if that names a key, give "
-            "every operation a field key, or use --per-key or --model kv; otherwise " +
-            ignoring("--field read.argument", "the argument means nothing"))
+            "every operation a field key, or use --per-key or --model kv; otherwise "
+            + ignoring("--field read.argument", "the argument means nothing")
+        )
     return operation_of(call, None, call.result)
 
 

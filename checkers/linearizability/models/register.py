@@ -83,8 +83,11 @@ class Register(EffectModel):
         return zones.decide(operations, self.initial, self.nil_reads == "any", spend)
 
     def tells(self, operation: Operation) -> bool:
-        return operation.f != "write" and not operation.crashed and (
-            operation.f == "cas" or operation.result is not None or self.nil_reads != "any")
+        return (
+            operation.f != "write"
+            and not operation.crashed
+            and (operation.f == "cas" or operation.result is not None or self.nil_reads != "any")
+        )
 
 
 REGISTER = Register()
@@ -122,12 +125,26 @@ def _refusable_cas(call: Call) -> Operation | None:
 
 
 KINDS = (
-    ModelKind("register", "a register with read and write; a read of nil matches anything (as in Knossos)",
-              make_register, Reader("register", {"read": query, "write": command}), "its value"),
-    ModelKind("cas-register", "a register with compare-and-set; a read of nil matches anything, failed operations are "
-              "dropped (as in Knossos)",
-              make_cas_register, Reader("cas-register", {"read": query, "write": command, "cas": _cas}), "its value"),
-    ModelKind("etcd", "a register with compare-and-set; nil is a value, a failed compare-and-set saw another value "
-              "(as in Porcupine)",
-              make_etcd, Reader("etcd", {"read": query, "write": command, "cas": _refusable_cas}), "its value"),
+    ModelKind(
+        "register",
+        "a register with read and write; a read of nil matches anything (as in Knossos)",
+        make_register,
+        Reader("register", {"read": query, "write": command}),
+        "its value",
+    ),
+    ModelKind(
+        "cas-register",
+        "a register with compare-and-set; a read of nil matches anything, failed operations are "
+        "dropped (as in Knossos)",
+        make_cas_register,
+        Reader("cas-register", {"read": query, "write": command, "cas": _cas}),
+        "its value",
+    ),
+    ModelKind(
+        "etcd",
+        "a register with compare-and-set; nil is a value, a failed compare-and-set saw another value (as in Porcupine)",
+        make_etcd,
+        Reader("etcd", {"read": query, "write": command, "cas": _refusable_cas}),
+        "its value",
+    ),
 )

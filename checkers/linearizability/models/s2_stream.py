@@ -73,8 +73,11 @@ def _appended(tail: int, stream_hash: int, token: str | None, operation: Operati
     batch = operation.argument
     end = tail + len(batch.records)
     if batch.match_seq_num not in (None, tail) or batch.fencing_token not in (None, token):
-        return (tail, stream_hash, token) if operation.crashed else Inconsistent(
-            f"its condition does not hold: the tail is {tail} and the fencing token is {token!r}")
+        return (
+            (tail, stream_hash, token)
+            if operation.crashed
+            else Inconsistent(f"its condition does not hold: the tail is {tail} and the fencing token is {token!r}")
+        )
     if not operation.crashed and operation.result != end:
         return Inconsistent(f"returned the tail {operation.result} but it would be {end}")
     new_token = token if batch.set_fencing_token is None else batch.set_fencing_token
@@ -107,23 +110,31 @@ def _number(call: Call, name: str) -> int | None:
         return None
     value = call.result.get(name) if isinstance(call.result, dict) else None
     if type(value) is not int:
-        raise HistoryError(f"line {call.line}: the result of {call.f} should have a whole number as {name}, but is "
-                           f"{call.result!r:.60}")
+        raise HistoryError(
+            f"line {call.line}: the result of {call.f} should have a whole number as {name}, but is {call.result!r:.60}"
+        )
     return value
 
 
 def _append(call: Call) -> Operation | None:
     fields = call.argument if isinstance(call.argument, dict) else {}
     records = fields.get("record_hashes")
-    if not isinstance(records, list) or len(records) != fields.get("num_records", len(records)) or not all(
-            type(record) is int and 0 <= record <= _MASK for record in records):
-        raise HistoryError(f"line {call.line}: an append needs record_hashes, with one hash of 64 bits for each "
-                           "record; older collectors of S2 do not write them")
+    if (
+        not isinstance(records, list)
+        or len(records) != fields.get("num_records", len(records))
+        or not all(type(record) is int and 0 <= record <= _MASK for record in records)
+    ):
+        raise HistoryError(
+            f"line {call.line}: an append needs record_hashes, with one hash of 64 bits for each "
+            "record; older collectors of S2 do not write them"
+        )
     for name, value in fields.items():
         is_known = name in ("record_hashes", "num_records") or type(value) is _OPTIONAL.get(name)
         if not is_known and value is not None:
-            raise HistoryError(f"line {call.line}: an append cannot have {value!r:.40} as {name:.40}; it may have a "
-                               "number as match_seq_num, and strings as fencing_token and set_fencing_token")
+            raise HistoryError(
+                f"line {call.line}: an append cannot have {value!r:.40} as {name:.40}; it may have a "
+                "number as match_seq_num, and strings as fencing_token and set_fencing_token"
+            )
     if call.type == FAIL:
         return None
     batch = Batch(tuple(records), *map(fields.get, _OPTIONAL))
@@ -140,6 +151,10 @@ def _check_tail(call: Call) -> Operation | None:
 
 
 KINDS = (
-    ModelKind(NAME, "a stream of S2: append(batch) -> tail, check-tail() -> tail, read() -> tail and hash", make,
-              Reader(NAME, {"append": _append, "read": _read, "check-tail": _check_tail})),
+    ModelKind(
+        NAME,
+        "a stream of S2: append(batch) -> tail, check-tail() -> tail, read() -> tail and hash",
+        make,
+        Reader(NAME, {"append": _append, "read": _read, "check-tail": _check_tail}),
+    ),
 )

@@ -57,7 +57,11 @@ def _permits(call: Call) -> Operation | None:
 
 
 KINDS = (
-    ModelKind("semaphore", "a semaphore with acquire(n) and release(n); n is 1 by default",
-              make, Reader("semaphore", {"acquire": _permits, "release": _permits}, repeating=("acquire", "release")),
-              "the number of permits"),
+    ModelKind(
+        "semaphore",
+        "a semaphore with acquire(n) and release(n); n is 1 by default",
+        make,
+        Reader("semaphore", {"acquire": _permits, "release": _permits}, repeating=("acquire", "release")),
+        "the number of permits",
+    ),
 )

@@ -49,7 +49,7 @@ class AnyOrder:
 
 def _without(state: tuple[Any, ...], element: Any) -> tuple[Any, ...]:
     place = state.index(element)
-    return state[:place] + state[place + 1:]
+    return state[:place] + state[place + 1 :]
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,8 +82,12 @@ class UnorderedQueue(Nondeterministic):
                 number = place - there[element]
                 if number > 0 and (number > len(calls) or calls[number - 1] > _returned(operation)):
                     others = [one for one in (*enqueues.get(element, ()), *taken) if one is not operation]
-                    return PartOutcome("any order", False, (*others, operation),
-                                       f"{operation.words()} returned an element that was not in the queue")
+                    return PartOutcome(
+                        "any order",
+                        False,
+                        (*others, operation),
+                        f"{operation.words()} returned an element that was not in the queue",
+                    )
         return None if is_empty_seen else PartOutcome("any order", True)
 
 
@@ -96,7 +100,11 @@ def make(initial: Any = None) -> UnorderedQueue:
 
 
 KINDS = (
-    ModelKind("unordered-queue", "a queue whose elements come out in any order; a dequeue of nil found it empty "
-              "(as in Knossos)",
-              make, Reader("unordered-queue", {"enqueue": command, "dequeue": query}), "a list of its elements"),
+    ModelKind(
+        "unordered-queue",
+        "a queue whose elements come out in any order; a dequeue of nil found it empty (as in Knossos)",
+        make,
+        Reader("unordered-queue", {"enqueue": command, "dequeue": query}),
+        "a list of its elements",
+    ),
 )

@@ -45,6 +45,10 @@ def _put(call: Call) -> Operation | None:
 
 
 KINDS = (
-    ModelKind(_NAME, "a map with get and a put that must name the key's version (as in MIT 6.5840)",
-              make, Reader(_NAME, {"get": _get, "put": _put}, fields=("version", "expected_version"))),
+    ModelKind(
+        _NAME,
+        "a map with get and a put that must name the key's version (as in MIT 6.5840)",
+        make,
+        Reader(_NAME, {"get": _get, "put": _put}, fields=("version", "expected_version")),
+    ),
 )

@@ -86,7 +86,8 @@ class VersionedRegister(SequentialModel):
         if operation.crashed or operation.result in (None, version + 1):
             return version + 1, (value,)
         return Inconsistent(
-            f"its {operation.f} made version {operation.result} but the register is at version {version}")
+            f"its {operation.f} made version {operation.result} but the register is at version {version}"
+        )
 
     def near_linear(self, operations: Sequence[Operation], spend: Spend) -> PartOutcome | None:
         """Skip subclasses, because they may override `step`."""
@@ -139,13 +140,20 @@ def _cas(call: Call) -> Operation | None:
     if call.type == INFO:
         return operation_of(call, (expected, value))
     return operation_of(
-        call, (expected, value), False if call.type == FAIL else version_in(call, call.extra_ok, "version"))
+        call, (expected, value), False if call.type == FAIL else version_in(call, call.extra_ok, "version")
+    )
 
 
 KINDS = (
-    ModelKind("versioned-register", "a register that counts its versions, with compare-and-set on the version "
-              "(ZooKeeper's Stat.version)",
-              make, Reader("versioned-register", {"read": _read, "sync-read": _read, "write": _write, "cas": _cas},
-                           fields=("version", "expected_version")),
-              "the value of version 0"),
+    ModelKind(
+        "versioned-register",
+        "a register that counts its versions, with compare-and-set on the version (ZooKeeper's Stat.version)",
+        make,
+        Reader(
+            "versioned-register",
+            {"read": _read, "sync-read": _read, "write": _write, "cas": _cas},
+            fields=("version", "expected_version"),
+        ),
+        "the value of version 0",
+    ),
 )

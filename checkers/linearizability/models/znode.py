@@ -120,12 +120,25 @@ def _get(call: Call) -> Operation | None:
 
 
 def _close(call: Call) -> Operation | None:
-    return None if call.type == FAIL else operation_of(
-        call, call.extra_invoke.get("session", call.process if call.argument is None else call.argument))
+    return (
+        None
+        if call.type == FAIL
+        else operation_of(
+            call, call.extra_invoke.get("session", call.process if call.argument is None else call.argument)
+        )
+    )
 
 
 KINDS = (
-    ModelKind("znode", "a ZooKeeper znode: create, versioned set and delete, get, and close of its session",
-              make, Reader("znode", {"create": _create, "set": _set, "delete": _delete, "get": _get, "close": _close},
-                           fields=("version", "expected_version", "session", "ephemeral"), repeating=("set",))),
+    ModelKind(
+        "znode",
+        "a ZooKeeper znode: create, versioned set and delete, get, and close of its session",
+        make,
+        Reader(
+            "znode",
+            {"create": _create, "set": _set, "delete": _delete, "get": _get, "close": _close},
+            fields=("version", "expected_version", "session", "ephemeral"),
+            repeating=("set",),
+        ),
+    ),
 )

@@ -98,7 +98,7 @@ class _Strings:
                 raise _RefutedError(f"{read.words()}, but {here!r} was never written", read)
             appends = self.pieces[ends[0]]
             self.values[here] = Value(here, appends[0] if len(appends) == 1 else None)
-            before = here[:-len(ends[0])]
+            before = here[: -len(ends[0])]
             self._tie(before, ends[0], here)
             here = before
         self.values[text].reads.append(read)
@@ -106,19 +106,20 @@ class _Strings:
     def _tie(self, before: str, piece: str, after: str) -> None:
         other = self.following.setdefault(before, after)
         if other is not after:
-            operations = self.pieces[piece][0], self.pieces[other[len(before):]][0]
-            raise _RefutedError(f"{operations[0].words()} and {operations[1].words()} both came directly after "
-                                f"{before!r}", *operations)
+            operations = self.pieces[piece][0], self.pieces[other[len(before) :]][0]
+            raise _RefutedError(
+                f"{operations[0].words()} and {operations[1].words()} both came directly after {before!r}", *operations
+            )
         ends = self.ends.setdefault(piece, [])
         ends.append(after)
         if len(ends) > len(self.pieces[piece]):
             operation = self.pieces[piece][0]
-            raise _RefutedError(f"{operation.words()} came directly after {ends[0][:-len(piece)]!r} and after "
-                                f"{before!r}", operation)
+            raise _RefutedError(
+                f"{operation.words()} came directly after {ends[0][: -len(piece)]!r} and after {before!r}", operation
+            )
 
     def chains(self) -> Iterator[list[Value]]:
-        """Yield the chains of strings that directly follow each other: one from the initial value, one from each put.
-        """
+        """Yield the chains of strings that directly follow each other: one from the initial value, one from each put."""
         for text, put in chain([(self.initial, None)], self.puts.items()):
             value = None if put is not None and text == self.appended_first else self.values.get(text)
             if value is None:
@@ -145,7 +146,10 @@ def decide(operations: Sequence[Operation], initial: Any, spend: Spend) -> PartO
 
 
 def _decide(
-    operations: Iterable[Operation], initial: str, appended_first: str | None, spend: Spend,
+    operations: Iterable[Operation],
+    initial: str,
+    appended_first: str | None,
+    spend: Spend,
 ) -> tuple[PartOutcome | None, list[str]]:
     strings = _Strings(initial, appended_first=appended_first)
     strings.values[initial] = Value(initial, None)
@@ -176,7 +180,7 @@ def _certain_contradiction(strings: _Strings, spend: Spend) -> PartOutcome | Non
         runs.append([])
         before, may_return = "", links[0].value in strings.either
         for link in links:
-            may_return = may_return and (link is links[0] or len(strings.pieces[link.value[len(before):]]) > 1)
+            may_return = may_return and (link is links[0] or len(strings.pieces[link.value[len(before) :]]) > 1)
             before = link.value
             if may_return:
                 runs.append([])
@@ -192,8 +196,14 @@ def _any_assignment(strings: _Strings, spend: Spend) -> PartOutcome | None:
     count = 1
     for piece, ends in strings.ends.items():
         appends = sorted(strings.pieces[piece], key=_called)
-        choices.append([list(zip(ends, chosen, strict=False)) for chosen in islice(permutations(
-            appends, len(ends)), _ASSIGNMENTS + 1)] if len(appends) > 1 else [list(zip(ends, appends, strict=True))])
+        choices.append(
+            [
+                list(zip(ends, chosen, strict=False))
+                for chosen in islice(permutations(appends, len(ends)), _ASSIGNMENTS + 1)
+            ]
+            if len(appends) > 1
+            else [list(zip(ends, appends, strict=True))]
+        )
         count *= len(choices[-1])
     refuted: PartOutcome | None = None
     undecided = count > _ASSIGNMENTS
@@ -234,9 +244,15 @@ def _in_blocks(strings: _Strings, spend: Spend) -> PartOutcome | None:
         return None
     later = blocks[0].latest
     assert later is not None
-    return PartOutcome(NAME, False, (left_over, later), (
-        f"{left_over.words()} returned at {left_over.ret}, before {later.words()} was called at {later.call}; but "
-        "no read shows the appended piece, so the append must have come later"))
+    return PartOutcome(
+        NAME,
+        False,
+        (left_over, later),
+        (
+            f"{left_over.words()} returned at {left_over.ret}, before {later.words()} was called at {later.call}; but "
+            "no read shows the appended piece, so the append must have come later"
+        ),
+    )
 
 
 def _unread(strings: _Strings, used: dict[Operation, int]) -> Iterator[Operation]:

@@ -64,7 +64,8 @@ def block_of(chain: Sequence[Value], initial: bool) -> Block:
             if block.latest is None or operation.call > block.latest.call:
                 block.latest = operation
             if operation.ret is not None and (
-                    block.earliest is None or block.earliest.ret is None or operation.ret < block.earliest.ret):
+                block.earliest is None or block.earliest.ret is None or operation.ret < block.earliest.ret
+            ):
                 block.earliest = operation
     return block
 
@@ -79,8 +80,12 @@ def conflict_inside(name: str, blocks: Iterable[Block]) -> PartOutcome | None:
         if found is not None:
             earlier, later = found
             return _invalid(
-                name, f"{earlier.words()} returned at {earlier.ret}, before {later.words()} was called at {later.call};"
-                " but the values show that the first took effect after the second", earlier, later)
+                name,
+                f"{earlier.words()} returned at {earlier.ret}, before {later.words()} was called at {later.call};"
+                " but the values show that the first took effect after the second",
+                earlier,
+                later,
+            )
     return None
 
 
@@ -103,15 +108,19 @@ def _excluding(name: str, one: Block, other: Block) -> PartOutcome:
     assert one.latest is not None
     assert other.latest is not None
     assert other.earliest is not None
-    second = f"{other.earliest.words()} returned at {other.earliest.ret}, before {one.latest.words()} was called at " \
-             f"{one.latest.call}, so the value of the first is older"
+    second = (
+        f"{other.earliest.words()} returned at {other.earliest.ret}, before {one.latest.words()} was called at "
+        f"{one.latest.call}, so the value of the first is older"
+    )
     if one.initial:
         first = f"{one.values[0].value!r} is the initial value"
         related = [other.earliest, one.latest]
     else:
         assert one.earliest is not None
-        first = f"{one.earliest.words()} returned at {one.earliest.ret}, before {other.latest.words()} was called at " \
-                f"{other.latest.call}, so the value of the first is older"
+        first = (
+            f"{one.earliest.words()} returned at {one.earliest.ret}, before {other.latest.words()} was called at "
+            f"{other.latest.call}, so the value of the first is older"
+        )
         related = [one.earliest, other.earliest, other.latest, one.latest]
     related = list(dict.fromkeys(sorted(related, key=lambda operation: operation.call)))
     return _invalid(name, f"{first}; but {second}: each value was written once, so it cannot come back", *related)
@@ -119,8 +128,10 @@ def _excluding(name: str, one: Block, other: Block) -> PartOutcome:
 
 def in_order(blocks: Sequence[Block], spend: Spend) -> list[Block]:
     """Return the blocks in an order that real time allows, if `conflict_between` finds no violation."""
-    keys = [(not block.initial, min(block.first_return, block.last_call), max(block.first_return, block.last_call))
-            for block in paced(blocks, spend)]
+    keys = [
+        (not block.initial, min(block.first_return, block.last_call), max(block.first_return, block.last_call))
+        for block in paced(blocks, spend)
+    ]
     return [blocks[place] for place in sorted(range(len(keys)), key=keys.__getitem__)]
 
 

@@ -52,7 +52,9 @@ def decide(operations: Iterable[Operation], initial: tuple[Any, ...], spend: Spe
 
 
 def _all_together(
-    adds: dict[Any, Operation | None], reads: list[Operation], spend: Spend,
+    adds: dict[Any, Operation | None],
+    reads: list[Operation],
+    spend: Spend,
 ) -> PartOutcome | None:
     reads.sort(key=lambda read: (len(read.result), read.call))
     groups: list[list[Operation]] = []
@@ -75,8 +77,9 @@ def _all_together(
             seen = held
         groups[-1].append(read)
         before = read
-    groups.append([add for element, add in adds.items() if element not in seen and add is not None
-                   and add.ret is not None])
+    groups.append(
+        [add for element, add in adds.items() if element not in seen and add is not None and add.ret is not None]
+    )
     found = out_of_order(paced(groups, spend))
     return PartOutcome(NAME, True) if found is None else _out_of_time(*found)
 
@@ -84,25 +87,37 @@ def _all_together(
 def _missing(element: Any, before: Operation | None, read: Operation) -> PartOutcome:
     if before is None:
         return _invalid(f"{read.words()} lacks {element!r}, which is an initial element", read)
-    return _invalid(f"{before.words()} holds {element!r}, which {read.words()} lacks though it is not smaller: "
-                    "neither can be the earlier one", before, read)
+    return _invalid(
+        f"{before.words()} holds {element!r}, which {read.words()} lacks though it is not smaller: "
+        "neither can be the earlier one",
+        before,
+        read,
+    )
 
 
 def _out_of_time(earlier: Operation, later: Operation) -> PartOutcome:
     if earlier.f == "add":
-        why = f"the read lacks {earlier.argument!r}" if later.f == "read" else \
-            "a read holds the second element without the first"
+        why = (
+            f"the read lacks {earlier.argument!r}"
+            if later.f == "read"
+            else "a read holds the second element without the first"
+        )
     else:
         why = f"the read holds {later.argument!r}" if later.f == "add" else "the later read lacks an earlier element"
-    return _invalid(f"{earlier.words()} returned at {earlier.ret}, before {later.words()} was called at {later.call}; "
-                    f"but {why}", earlier, later)
+    return _invalid(
+        f"{earlier.words()} returned at {earlier.ret}, before {later.words()} was called at {later.call}; but {why}",
+        earlier,
+        later,
+    )
 
 
 # --- one by one ------------------------------------------------------------------------------------------------------
 
 
 def _one_by_one(
-    adds: dict[Any, Operation | None], removes: dict[Any, Operation], lookups: dict[Any, list[Operation]],
+    adds: dict[Any, Operation | None],
+    removes: dict[Any, Operation],
+    lookups: dict[Any, list[Operation]],
     spend: Spend,
 ) -> PartOutcome | None:
     for element in paced(dict.fromkeys([*adds, *removes, *lookups]), spend):
@@ -113,9 +128,13 @@ def _one_by_one(
         if not any(_possible(there, kept, gone, present, absent) for kept, gone in _choices(add, remove)):
             related = [*present, *absent, *(operation for operation in (add, remove) if operation is not None)]
             related.sort(key=lambda operation: operation.call)
-            return _invalid(f"no order of the operations on {element!r} explains their results: "
-                            + ", ".join(f"{operation.words()} from {operation.call} to {operation.ret}"
-                                        for operation in related[:8]), *related)
+            return _invalid(
+                f"no order of the operations on {element!r} explains their results: "
+                + ", ".join(
+                    f"{operation.words()} from {operation.call} to {operation.ret}" for operation in related[:8]
+                ),
+                *related,
+            )
     return PartOutcome(NAME, True)
 
 
@@ -127,12 +146,20 @@ def _choices(add: Operation | None, remove: Operation | None) -> list[tuple[Oper
 
 
 def _possible(
-    there: bool, add: Operation | None, remove: Operation | None, present: Sequence[Operation],
+    there: bool,
+    add: Operation | None,
+    remove: Operation | None,
+    present: Sequence[Operation],
     absent: Sequence[Operation],
 ) -> bool:
     """Return whether the add and the remove have linearization points that explain the lookups."""
-    if (remove is not None and remove.ret is not None and remove.result is None and not there
-            and _possible(there, add, None, present, [*absent, remove])):
+    if (
+        remove is not None
+        and remove.ret is not None
+        and remove.result is None
+        and not there
+        and _possible(there, add, None, present, [*absent, remove])
+    ):
         # The remove came first and removed nothing.
         return True
     if not there and add is None:

@@ -57,8 +57,7 @@ class Ladder:
         """Return the first contradiction, or None if all steps have valid times."""
         latest: Operation | None = None
         low = 0
-        for place, (below, reached) in enumerate(
-                paced(zip(self._below, self._reached, strict=True), self._spend)):
+        for place, (below, reached) in enumerate(paced(zip(self._below, self._reached, strict=True), self._spend)):
             if below is not None and (latest is None or below.call > latest.call):
                 latest, low = below, place
             if latest is not None and reached is not None and reached.ret is not None and reached.ret < latest.call:
@@ -164,7 +163,8 @@ def fill(holes: Sequence[int], known: Mapping[int, Any], candidates: Sequence[Un
             writers[level] = able[0].operation
             by_value[known[level]].remove(able[0])
     left = sorted(
-        (candidate for able in by_value.values() for candidate in able), key=lambda candidate: candidate.operation.call)
+        (candidate for able in by_value.values() for candidate in able), key=lambda candidate: candidate.operation.call
+    )
     anywhere = [candidate for candidate in left if candidate.level is None]
     at_level: dict[int, list[UnplacedWrite]] = {}
     for candidate in left:

@@ -47,10 +47,14 @@ def decide(operations: Iterable[Operation], initial: tuple[Any, ...], spend: Spe
     length = max(len(initial), highest + 1)
     called = len(appends) + len(candidates)
     if witness is not None and length - len(initial) > called:
-        return _invalid(f"{witness.words()} is at offset {highest}, but only {called} appends were called on a log of "
-                        f"{len(initial)}", witness)
+        return _invalid(
+            f"{witness.words()} is at offset {highest}, but only {called} appends were called on a log of "
+            f"{len(initial)}",
+            witness,
+        )
     return _values(appends, paced(found, spend), initial) or _check_real_time(
-        appends, found, nothing, candidates, len(initial), length, spend)
+        appends, found, nothing, candidates, len(initial), length, spend
+    )
 
 
 def _offset(end: tuple[int, Operation | None]) -> int:
@@ -76,9 +80,13 @@ def _values(appends: dict[int, Operation], found: Iterable[Operation], initial: 
 
 
 def _check_real_time(
-    appends: dict[int, Operation], found: list[Operation], nothing: list[Operation], candidates: list[UnplacedWrite],
+    appends: dict[int, Operation],
+    found: list[Operation],
+    nothing: list[Operation],
+    candidates: list[UnplacedWrite],
     first: int,
-    length: int, spend: Spend,
+    length: int,
+    spend: Spend,
 ) -> PartOutcome | None:
     """Check whether real time allows the offsets from `first` to `length` to be written in order."""
     holes = [offset for offset in range(first, length) if offset not in appends]
@@ -110,15 +118,19 @@ def _too_late(contradiction: Contradiction) -> PartOutcome:
     return _invalid(
         f"{below.words()} was called at {below.call}, after {reached.words()} had returned at {reached.ret}; but the "
         f"earlier operation shows that offset {contradiction.high - 1} was written, and the later one that offset "
-        f"{contradiction.low - 1} was not", reached, below)
+        f"{contradiction.low - 1} was not",
+        reached,
+        below,
+    )
 
 
 def _unwritten(offset: int, appends: dict[int, Operation], found: list[Operation]) -> PartOutcome:
     read = next((read for read in found if read.argument == offset), None)
     if read is not None:
         return _invalid(f"{read.words()}, but no append can have written that value at that offset", read)
-    beyond = min([*appends.items(), *((read.argument, read) for read in found)],
-                 key=lambda end: (end[0] < offset, end[0]))[1]
+    beyond = min(
+        [*appends.items(), *((read.argument, read) for read in found)], key=lambda end: (end[0] < offset, end[0])
+    )[1]
     return _invalid(f"{beyond.words()} is beyond offset {offset}, which no append can have written", beyond)
 
 

@@ -60,30 +60,43 @@ def decide(operations: Iterable[Operation], initial: tuple[Any, ...], spend: Spe
         else:
             other = dequeued.setdefault(operation.result, operation)
             if other is not operation and twice is None:
-                twice = _invalid(f"{other.words()} and {operation.words()} took the same element, which was enqueued "
-                                 "once", other, operation)
+                twice = _invalid(
+                    f"{other.words()} and {operation.words()} took the same element, which was enqueued once",
+                    other,
+                    operation,
+                )
     if twice is not None:
         return twice
     return _element_by_element(enqueued, dequeued, spend) or _in_order(
-        enqueued, dequeued, empty, crashed, len(initial), spend)
+        enqueued, dequeued, empty, crashed, len(initial), spend
+    )
 
 
 def _element_by_element(
-    enqueued: dict[Any, Operation | None], dequeued: dict[Any, Operation], spend: Spend,
+    enqueued: dict[Any, Operation | None],
+    dequeued: dict[Any, Operation],
+    spend: Spend,
 ) -> PartOutcome | None:
     for element, dequeue in paced(dequeued.items(), spend):
         if element not in enqueued:
             return _invalid(f"{dequeue.words()}, but {element!r} was never enqueued", dequeue)
         enqueue = enqueued[element]
         if enqueue is not None and dequeue.ret is not None and dequeue.ret < enqueue.call:
-            return _invalid(f"{dequeue.words()} returned at {dequeue.ret}, before {enqueue.words()} was called at "
-                            f"{enqueue.call}", dequeue, enqueue)
+            return _invalid(
+                f"{dequeue.words()} returned at {dequeue.ret}, before {enqueue.words()} was called at {enqueue.call}",
+                dequeue,
+                enqueue,
+            )
     return None
 
 
 def _in_order(
-    enqueued: dict[Any, Operation | None], dequeued: dict[Any, Operation], empty: list[Operation], crashed: bool,
-    first: int, spend: Spend,
+    enqueued: dict[Any, Operation | None],
+    dequeued: dict[Any, Operation],
+    empty: list[Operation],
+    crashed: bool,
+    first: int,
+    spend: Spend,
 ) -> PartOutcome | None:
     elements = []
     for place, (element, enqueue) in enumerate(paced(enqueued.items(), spend)):
@@ -102,9 +115,15 @@ def _in_order(
     never_empty = _never_empty([element for element, _ in elements], empty)
     if never_empty is None:
         return PartOutcome(NAME, True)
-    return None if crashed else _invalid(
-        f"{never_empty.words()} found the queue empty, but from its call at {never_empty.call} to its return at "
-        f"{never_empty.ret} some element was always in it", never_empty)
+    return (
+        None
+        if crashed
+        else _invalid(
+            f"{never_empty.words()} found the queue empty, but from its call at {never_empty.call} to its return at "
+            f"{never_empty.ret} some element was always in it",
+            never_empty,
+        )
+    )
 
 
 def _overtaken(elements: list[tuple[_Element, int]], spend: Spend) -> tuple[_Element, _Element] | None:
@@ -132,16 +151,23 @@ def _overtaken(elements: list[tuple[_Element, int]], spend: Spend) -> tuple[_Ele
 
 def _overtaking(older: _Element, newer: _Element) -> PartOutcome:
     assert newer.dequeued is not None
-    first = "an older element was in the initial queue" if older.enqueued is None else \
-        f"{older.enqueued.words()} returned at {older.ret}, before " + (
-            "" if newer.enqueued is None else f"{newer.enqueued.words()} was called at {newer.call}")
+    first = (
+        "an older element was in the initial queue"
+        if older.enqueued is None
+        else f"{older.enqueued.words()} returned at {older.ret}, before "
+        + ("" if newer.enqueued is None else f"{newer.enqueued.words()} was called at {newer.call}")
+    )
     then = "was never dequeued" if older.dequeued is None else f"was dequeued no earlier than {older.dequeued.call}"
-    operations = [operation for operation in (older.enqueued, newer.enqueued, older.dequeued, newer.dequeued)
-                  if operation is not None]
+    operations = [
+        operation
+        for operation in (older.enqueued, newer.enqueued, older.dequeued, newer.dequeued)
+        if operation is not None
+    ]
     operations.sort(key=lambda operation: operation.call)
     return _invalid(
         f"{first}; but the older element {then}, and {newer.dequeued.words()} returned at {newer.dequeued.ret}",
-                    *operations)
+        *operations,
+    )
 
 
 def _never_empty(elements: list[_Element], empty: list[Operation]) -> Operation | None:

@@ -56,14 +56,18 @@ class _Versions:
             return True
         if operation.result is False:
             self.refused.append((operation, expected))
-            return True if expected != _ANY else _invalid(
-                f"{operation.words()} was refused, but it expected no version", operation)
+            return (
+                True
+                if expected != _ANY
+                else _invalid(f"{operation.words()} was refused, but it expected no version", operation)
+            )
         version = operation.result if expected == _ANY or operation.result is not None else expected + 1
         if version is None:
             return None
         if expected not in (_ANY, version - 1):
-            return _invalid(f"{operation.words()} expected version {expected}, so it cannot have made version "
-                            f"{version}", operation)
+            return _invalid(
+                f"{operation.words()} expected version {expected}, so it cannot have made version {version}", operation
+            )
         return self._made(version, value, operation)
 
     def _read(self, operation: Operation) -> PartOutcome | Literal[True] | None:
@@ -105,8 +109,10 @@ def decide(operations: Iterable[Operation], first: int, value: tuple[Any, ...], 
     top, highest = max([(first, None), *known.writers.items(), *known.reads], key=_version)
     changes = len(known.writers) + len(known.candidates)
     if highest is not None and top - first > changes:
-        return _invalid(f"{highest.words()} shows version {top}, but only {changes} changes were called since "
-                        f"version {first}", highest)
+        return _invalid(
+            f"{highest.words()} shows version {top}, but only {changes} changes were called since version {first}",
+            highest,
+        )
     holes = [version for version in range(first + 1, top + 1) if version not in known.writers]
     filled = fill(holes, {version: held for version, (held, _) in known.values.items()}, known.candidates)
     if filled.unfilled is not None:
@@ -136,8 +142,11 @@ def _in_real_time(known: _Versions, top: int, filled: HoleAssignment, spend: Spe
         return PartOutcome(NAME, True)
     if not filled.exact or filled.left:
         return None
-    return _invalid(f"{refused.words()} was refused, but the register was at version {refused.argument[0]} from its "
-                    f"call at {refused.call} to its return at {refused.ret}", refused)
+    return _invalid(
+        f"{refused.words()} was refused, but the register was at version {refused.argument[0]} from its "
+        f"call at {refused.call} to its return at {refused.ret}",
+        refused,
+    )
 
 
 def _too_late(found: Contradiction) -> PartOutcome:
@@ -146,7 +155,9 @@ def _too_late(found: Contradiction) -> PartOutcome:
         f"{below.words()} was called at {below.call}, after {reached.words()} had returned at {reached.ret}; but the "
         f"earlier operation shows that version {found.high} was reached, and the later one that version {found.low} "
         "was not",
-        reached, below)
+        reached,
+        below,
+    )
 
 
 def _unmade(known: _Versions, version: int) -> PartOutcome:

@@ -30,7 +30,10 @@ NAME = "zones"
 
 
 def decide(
-    operations: Iterable[Operation], initial: Any, nil_proves_nothing: bool, spend: Spend,
+    operations: Iterable[Operation],
+    initial: Any,
+    nil_proves_nothing: bool,
+    spend: Spend,
 ) -> PartOutcome | None:
     """Check the reads, writes and compare-and-sets of a register that starts with `initial`."""
     values: dict[Any, Value] = {initial: Value(initial, None)}
@@ -59,13 +62,18 @@ def decide(
     if found is not None:
         return found
     blocks = _blocks(values, initial, spend)
-    return _cas_cycle(values, blocks) or conflict_inside(NAME, paced(blocks, spend)) or conflict_between(
-        NAME, blocks, spend) or (
-        _with_refusals(blocks, refused, spend))
+    return (
+        _cas_cycle(values, blocks)
+        or conflict_inside(NAME, paced(blocks, spend))
+        or conflict_between(NAME, blocks, spend)
+        or (_with_refusals(blocks, refused, spend))
+    )
 
 
 def _attribute(
-    values: dict[Any, Value], reads: Iterable[Operation], swaps: Iterable[Operation],
+    values: dict[Any, Value],
+    reads: Iterable[Operation],
+    swaps: Iterable[Operation],
 ) -> PartOutcome | None:
     """Link each read and compare-and-set to the value that it saw. Return a violation if that is impossible."""
     for read in reads:
@@ -102,8 +110,11 @@ def _replace(values: dict[Any, Value], swap: Operation) -> PartOutcome | None:
     if seen is None:
         return _invalid(f"{swap.words()} took effect, but {expected!r} was never written", swap)
     if seen.replaced_by is not None:
-        return _invalid(f"{seen.replaced_by.words()} and {swap.words()} both replaced {expected!r}, which was written "
-                        "once", seen.replaced_by, swap)
+        return _invalid(
+            f"{seen.replaced_by.words()} and {swap.words()} both replaced {expected!r}, which was written once",
+            seen.replaced_by,
+            swap,
+        )
     seen.replaced_by = swap
     return None
 
@@ -132,8 +143,11 @@ def _cas_cycle(values: dict[Any, Value], blocks: list[Block]) -> PartOutcome | N
     loose = [value.replaced_by for value in values.values() if value.replaced_by and value.value not in tied]
     if not loose:
         return None
-    return _invalid("each of these expected a value that only another of them can have set: "
-                    + ", ".join(swap.words() for swap in loose[:8]), *loose)
+    return _invalid(
+        "each of these expected a value that only another of them can have set: "
+        + ", ".join(swap.words() for swap in loose[:8]),
+        *loose,
+    )
 
 
 def _with_refusals(blocks: list[Block], refused: list[Operation], spend: Spend) -> PartOutcome | None:
@@ -149,8 +163,9 @@ def _with_refusals(blocks: list[Block], refused: list[Operation], spend: Spend) 
             ladder.reached(level, read)
             if level + 1 < len(links):
                 ladder.below(level + 1, read)
-    constrained = [(operation, avoiding(levels[operation.argument[0]]))
-              for operation in refused if operation.argument[0] in levels]
+    constrained = [
+        (operation, avoiding(levels[operation.argument[0]])) for operation in refused if operation.argument[0] in levels
+    ]
     return PartOutcome(NAME, True) if ladder.unplaceable(constrained) is None else None
 
 

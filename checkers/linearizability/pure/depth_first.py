@@ -65,7 +65,8 @@ class DepthFirst(SteppedSearch):
             state, done, crashed, path = configuration
             window.advance()
             configuration = self._expansion.enter(
-                new_configuration((state, done ^ returning.bit, crashed & ~IDLE, path)), window.pure[window.fresh:])
+                new_configuration((state, done ^ returning.bit, crashed & ~IDLE, path)), window.pure[window.fresh :]
+            )
             self._spent += 1
         return configuration
 

@@ -91,7 +91,8 @@ class Expansion:
             after = REFUSED if idle and is_blind else self._after(state, class_id)
             if after != REFUSED:
                 (overwriting if is_blind and pending is not window.returning else found).append(
-                    self._moved(state, (after, done | bit, crashed, (index, path))))
+                    self._moved(state, (after, done | bit, crashed, (index, path)))
+                )
         for (shift, members, class_id), called in zip(self._part.crashed, window.called, strict=True):
             if not called or class_id in tried:
                 continue
@@ -101,7 +102,8 @@ class Expansion:
             if after not in (REFUSED, state):
                 used_now = crashed | 1 << shift + used | (IDLE if is_blind else 0)
                 (overwriting if is_blind else found).append(
-                    self._moved(state, (after, done, used_now, (members[used], path))))
+                    self._moved(state, (after, done, used_now, (members[used], path)))
+                )
         return found + overwriting
 
     def _moved(self, before: int, after: tuple[int, int, int, Any]) -> Configuration:

@@ -21,20 +21,32 @@ def failure_point_at(part: Part, window: Window, frontier: Sequence[Configuratio
     first: list[int] = []
     for configuration in ordered[:MAX_FRONTIER_ENTRIES]:
         order = _order(configuration.path)
-        shared = next((place for place, (left, right) in enumerate(zip(first, order, strict=False)) if left != right),
-                      min(len(first), len(order)))
-        frontier_entries.append(FrontierEntry(
-            part.transitions.values[configuration.state],
-            [one.operation for one in pending if configuration.done & one.bit],
-            [member for shift, members, _ in part.crashed for place, member in enumerate(members)
-             if configuration.crashed >> shift + place & 1],
-            shared, order[shared:]))
+        shared = next(
+            (place for place, (left, right) in enumerate(zip(first, order, strict=False)) if left != right),
+            min(len(first), len(order)),
+        )
+        frontier_entries.append(
+            FrontierEntry(
+                part.transitions.values[configuration.state],
+                [one.operation for one in pending if configuration.done & one.bit],
+                [
+                    member
+                    for shift, members, _ in part.crashed
+                    for place, member in enumerate(members)
+                    if configuration.crashed >> shift + place & 1
+                ],
+                shared,
+                order[shared:],
+            )
+        )
         first = first or order
     waiting = [one.operation for one in pending if one is not window.returning]
-    waiting += [index for crashed, called in zip(part.crashed, window.called, strict=True)
-                for index in crashed.members[:called]]
+    waiting += [
+        index for crashed, called in zip(part.crashed, window.called, strict=True) for index in crashed.members[:called]
+    ]
     return FailurePoint(
-        window.returning.operation, window.place, waiting, frontier_entries, len(ordered) - len(frontier_entries))
+        window.returning.operation, window.place, waiting, frontier_entries, len(ordered) - len(frontier_entries)
+    )
 
 
 def _order(path: Any) -> list[int]:

@@ -127,8 +127,10 @@ class Lookahead:
         if timeline.soonest[bisect_right(timeline.calls, self._window.position)] < again:
             return True
         done = configuration.done
-        return any(one.deadline < again and not done & one.bit and self._needs[one.class_id] == state
-                   for one in self._pending())
+        return any(
+            one.deadline < again and not done & one.bit and self._needs[one.class_id] == state
+            for one in self._pending()
+        )
 
     def _is_stuck(self, configuration: Configuration) -> bool:
         """Return whether the configuration's state must last longer than a pending operation can wait."""
@@ -144,8 +146,11 @@ class Lookahead:
                 until = timeline.calls[number]
         done = configuration.done
         return until != _NONE and any(
-            one.deadline < until and not done & one.bit
-            and self._needs[one.class_id] not in (_NONE, configuration.state) for one in self._pending())
+            one.deadline < until
+            and not done & one.bit
+            and self._needs[one.class_id] not in (_NONE, configuration.state)
+            for one in self._pending()
+        )
 
     def _is_supplied(self, configuration: Configuration, state: int) -> bool:
         """Return whether a pending operation that produces the state is not linearized yet."""

@@ -69,7 +69,8 @@ class PossibleStates(SteppedSearch):
         window, memo, ask = self._window, self._part.transitions.memo, self._part.transitions.ask
         moves = [(one.bit, one.class_id) for one in (*window.pure, *window.active)]
         moves += [
-            (0, crashed.class_id) for crashed, called in zip(self._part.crashed, window.called, strict=True) if called]
+            (0, crashed.class_id) for crashed, called in zip(self._part.crashed, window.called, strict=True) if called
+        ]
         changed = list(self._done)
         while changed and len(self._done) <= _MAX_STATES:
             state = changed.pop()

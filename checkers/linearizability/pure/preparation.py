@@ -67,7 +67,10 @@ class Part:
 
 
 def prepare(
-    operations: Iterable[Operation], model: Model, per_key: bool, spend: Spend,
+    operations: Iterable[Operation],
+    model: Model,
+    per_key: bool,
+    spend: Spend,
 ) -> list[Part]:
     """Split the operations into parts, in the order of their first appearance.
 
@@ -91,9 +94,15 @@ def prepare(
         else:
             members.setdefault(None, []).append(operation)
     init_part = getattr(model, "init_part", None) if per_key else None
-    return [_prepare_part(Part(
-        key, own, transitions, transitions.initial if init_part is None else transitions.number(init_part(key))), spend)
-        for key, own in members.items()]
+    return [
+        _prepare_part(
+            Part(
+                key, own, transitions, transitions.initial if init_part is None else transitions.number(init_part(key))
+            ),
+            spend,
+        )
+        for key, own in members.items()
+    ]
 
 
 def _prepare_part(part: Part, spend: Spend) -> Part:

@@ -74,7 +74,8 @@ class Transitions:
 
     def _wrong(self, hint: str, operation: Operation, state: int, words: str) -> ValueError:
         return ValueError(
-            f"model {self.model.name} calls {operation.words()} {hint}, but in state {self.values[state]!r} {words}")
+            f"model {self.model.name} calls {operation.words()} {hint}, but in state {self.values[state]!r} {words}"
+        )
 
 
 def refuse_hint(model: Model, operation: Operation, state: Any) -> None:

@@ -23,10 +23,18 @@ def build_counterexample(failure: FailurePoint, operations: Sequence[Operation],
         assert isinstance(refusal, Inconsistent), f"{model.name}.step is not deterministic"
         done = {*entry.taken, *entry.crashed_used, failure.operation}
         pending = tuple(operations[index] for index in failure.pending if index not in done)
-        frontiers.append(Frontier(
-            state, tuple(operations[index] for index in entry.taken), pending,
-            tuple(operations[index] for index in entry.crashed_used), refusal.reason,
-            _attempts(model, state, pending, operation), entry.shared, then))
+        frontiers.append(
+            Frontier(
+                state,
+                tuple(operations[index] for index in entry.taken),
+                pending,
+                tuple(operations[index] for index in entry.crashed_used),
+                refusal.reason,
+                _attempts(model, state, pending, operation),
+                entry.shared,
+                then,
+            )
+        )
     reasons = tuple(dict.fromkeys(frontier.reason for frontier in frontiers))[:_MAX_REASONS]
     if not frontiers:
         reasons = ("it is illegal in every state that the object may be in",)
@@ -34,7 +42,10 @@ def build_counterexample(failure: FailurePoint, operations: Sequence[Operation],
 
 
 def _attempts(
-    model: Model, state: Any, pending: Sequence[Operation], operation: Operation,
+    model: Model,
+    state: Any,
+    pending: Sequence[Operation],
+    operation: Operation,
 ) -> tuple[tuple[Operation, str], ...]:
     """For each pending operation that is illegal or changes the state, say why linearizing it first does not help."""
     attempts: list[tuple[Operation, str]] = []

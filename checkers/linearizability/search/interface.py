@@ -22,6 +22,7 @@ class Progress(Enum):
 #: The members by value, for the compiled engine.
 PROGRESS = tuple(Progress)
 
+
 class FrontierEntry(NamedTuple):
     """One configuration just before the failing return. Operations are indexes into the part's operations.
 

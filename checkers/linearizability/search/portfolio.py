@@ -93,8 +93,11 @@ class SearchEngine(NamedTuple):
 
 def strategies(depth_first: Begin, possible_states: Begin, lookahead_search: Begin) -> tuple[SearchStrategy, ...]:
     """Return an engine's three searches, with their shares of the work."""
-    return (SearchStrategy(lookahead_search, 1, min_concurrency=HIGH_CONCURRENCY), SearchStrategy(depth_first, 1),
-            SearchStrategy(possible_states, 4, only_refutes=True))
+    return (
+        SearchStrategy(lookahead_search, 1, min_concurrency=HIGH_CONCURRENCY),
+        SearchStrategy(depth_first, 1),
+        SearchStrategy(possible_states, 4, only_refutes=True),
+    )
 
 
 @dataclass(slots=True, eq=False)
@@ -125,10 +128,16 @@ class Portfolio:
 
     def __init__(self, parts: Sequence[SearchablePart], engine: SearchEngine, budget: Budget) -> None:
         self.tasks = [
-            PartSearch(part, turn=_FIRST_TURN + _FIRST_TURN_PER_OPERATION * part.size,
-                  waiting=sorted((strategy for strategy in engine.strategies if part.width >= strategy.min_concurrency),
-                                 key=lambda strategy: strategy.min_concurrency if part.size < _SMALL else 0))
-            for part in parts]
+            PartSearch(
+                part,
+                turn=_FIRST_TURN + _FIRST_TURN_PER_OPERATION * part.size,
+                waiting=sorted(
+                    (strategy for strategy in engine.strategies if part.width >= strategy.min_concurrency),
+                    key=lambda strategy: strategy.min_concurrency if part.size < _SMALL else 0,
+                ),
+            )
+            for part in parts
+        ]
         self.open = list(self.tasks)
         self._slice_work = engine.slice_work
         self._budget = budget
@@ -212,8 +221,10 @@ class Portfolio:
         """Return a search that has reached the refuted return, and can therefore give a counterexample."""
         if task.refuter is None:
             return None
-        return next((search for search, _ in task.begun
-                     if search is not task.refuter and search.placed == task.refuter.placed), None)
+        return next(
+            (search for search, _ in task.begun if search is not task.refuter and search.placed == task.refuter.placed),
+            None,
+        )
 
     def _update_memory(self, task: PartSearch) -> None:
         held = sum(search.memory_bytes for search, _ in task.begun)

@@ -81,23 +81,36 @@ class Causes:
         """
         subject = self.subject(violation)
         own = notable(subject, self._events)
-        sides = [(run, unmatched(own, other), unmatched(other, own))
-                 for run in passing for other in (notable(subject, run.events),)]
+        sides = [
+            (run, unmatched(own, other), unmatched(other, own))
+            for run in passing
+            for other in (notable(subject, run.events),)
+        ]
         sides = [side for side in sides if any(event.index < subject.end for event in side[1]) or side[2]]
         if not sides:
             return None
         # Runs that part only after the violation do not explain it.
-        run, here, there = min(sides, key=lambda side: (
-            all(event.time_us > subject.last_us for event in (*side[1], *side[2])), not side[2],
-            len(side[1]) + len(side[2])))
+        run, here, there = min(
+            sides,
+            key=lambda side: (
+                all(event.time_us > subject.last_us for event in (*side[1], *side[2])),
+                not side[2],
+                len(side[1]) + len(side[2]),
+            ),
+        )
         here = [event for event in here if event.index < subject.end]
 
         def lines(past: Past, events: Sequence[Event]) -> list[str]:
             closest = [*events[:1], *sorted(events[1:], key=lambda one: subject.closeness(one) < 1)][:_PARTING_EVENTS]
             wording = Wording(past, subject, None)
             return [f"{wording.sentence(event)} at {seconds(event.time_us)}" for event in sorted(closest)]
-        return {"run": run.words, "time_us": min(event.time_us for event in (*here, *there)),
-                "failing": lines(self.past, here), "passing": lines(Past(self._header, run.events), there)}
+
+        return {
+            "run": run.words,
+            "time_us": min(event.time_us for event in (*here, *there)),
+            "failing": lines(self.past, here),
+            "passing": lines(Past(self._header, run.events), there),
+        }
 
     def chain(self, effect: Event | Message) -> Iterator[Cause]:
         """Yield the simulation steps that led to an event or to the arrival of a message, the latest first."""

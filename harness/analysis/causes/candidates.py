@@ -37,26 +37,74 @@ from fencepost.histories.plurals import count
 #: How much an observation says by its kind alone. Those that are not listed are state changes, and get `_CHANGE`.
 _CHANGE = 2.0
 _WEIGHTS = {
-    **dict.fromkeys((
-        "raft-append", "raft-fetch", "raft-high-watermark", "metadata-applied", "high-watermark", "authorised",
-        "log-append", "produce-answered", "zk-append", "zk-apply", "zk-answered", "zk-session", "zk-session-attached",
-        "zk-watch", "zk-snapshot", "derived-state", "promise", "group-heartbeats", "node-stopped", "node-paused",
-        "node-resumed", "request-accepted", "control-request", "controller-ready", "broker-state", "stable-read",
-        "member-epoch-sent"), 0.0),
-    **dict.fromkeys((
-        "node-started", "log-opened", "follower-start", "isr-changed", "raft-vote-granted", "migration-state",
-        "migration-written", "broker-list", "coordinator-loading", "offset-commit-accepted", "raft-voters",
-        "broker-changed", "group-member-expired", "broker-registered", "raft-snapshot-created", "raft-log-start",
-        "consumer-state"), 1.0),
-    **dict.fromkeys((
-        "controller-claimed", "migration-claimed", "disk-lost", "log-truncate", "leader-start", "leader-seen"), 3.0),
+    **dict.fromkeys(
+        (
+            "raft-append",
+            "raft-fetch",
+            "raft-high-watermark",
+            "metadata-applied",
+            "high-watermark",
+            "authorised",
+            "log-append",
+            "produce-answered",
+            "zk-append",
+            "zk-apply",
+            "zk-answered",
+            "zk-session",
+            "zk-session-attached",
+            "zk-watch",
+            "zk-snapshot",
+            "derived-state",
+            "promise",
+            "group-heartbeats",
+            "node-stopped",
+            "node-paused",
+            "node-resumed",
+            "request-accepted",
+            "control-request",
+            "controller-ready",
+            "broker-state",
+            "stable-read",
+            "member-epoch-sent",
+        ),
+        0.0,
+    ),
+    **dict.fromkeys(
+        (
+            "node-started",
+            "log-opened",
+            "follower-start",
+            "isr-changed",
+            "raft-vote-granted",
+            "migration-state",
+            "migration-written",
+            "broker-list",
+            "coordinator-loading",
+            "offset-commit-accepted",
+            "raft-voters",
+            "broker-changed",
+            "group-member-expired",
+            "broker-registered",
+            "raft-snapshot-created",
+            "raft-log-start",
+            "consumer-state",
+        ),
+        1.0,
+    ),
+    **dict.fromkeys(
+        ("controller-claimed", "migration-claimed", "disk-lost", "log-truncate", "leader-start", "leader-seen"), 3.0
+    ),
 }
 #: Routine events that only repeat what others say.
 _UNREMARKABLE = frozenset(("raft-append", "raft-fetch", "metadata-applied", "authorised", "zk-append", "zk-apply"))
 #: Clients get these errors all the time, and retry.
 _PASSING_ERRORS = (
-    "NOT_COORDINATOR", "COORDINATOR_NOT_AVAILABLE", "COORDINATOR_LOAD_IN_PROGRESS", "MEMBER_ID_REQUIRED",
-    "CONCURRENT_TRANSACTIONS")
+    "NOT_COORDINATOR",
+    "COORDINATOR_NOT_AVAILABLE",
+    "COORDINATOR_LOAD_IN_PROGRESS",
+    "MEMBER_ID_REQUIRED",
+    "CONCURRENT_TRANSACTIONS",
+)
 #: The operations of administrators begin with these words.
 _ADMINISTRATION = ("delete-", "alter-", "reassign", "elect-", "add-", "remove-", "unregister-", "create-acl")
 #: The operations that change a group or a transaction.
@@ -111,7 +159,8 @@ def _is_setup(event: Event) -> bool:
     if event.f == "metadata-write":
         return not any(kind in ("PartitionChangeRecord", "RemoveTopicRecord") for kind, _ in records_of(event))
     return event.f in ("controller-claimed", "broker-registration", "broker-changed") or (
-        event.f.endswith(("-start", "-opened", "-loaded", "-loading")) and not any((event.epochs or {}).values()))
+        event.f.endswith(("-start", "-opened", "-loaded", "-loading")) and not any((event.epochs or {}).values())
+    )
 
 
 def notable(subject: Subject, events: Sequence[Event]) -> list[Event]:
@@ -126,7 +175,11 @@ class Candidates:
     """
 
     def __init__(
-        self, past: Past, subject: Subject, traced: tuple[Trace, Exchanges] | None, passing: Sequence[PassingRun],
+        self,
+        past: Past,
+        subject: Subject,
+        traced: tuple[Trace, Exchanges] | None,
+        passing: Sequence[PassingRun],
         needed: Mapping[int, bool],
     ) -> None:
         self._past, self._subject, self._traced, self._needed = past, subject, traced, needed
@@ -180,9 +233,15 @@ class Candidates:
                 remarks += self._traced[1].remarks(message) if message is not None else ()
             closeness = self._subject.closeness(event)
             self._found[event.index] = Candidate(
-                event.time_us, self._past.node_of(event), event.index,
-                (weight_of(event) + _strength(remarks)) * closeness, event, message,
-                remarks=remarks, closeness=closeness)
+                event.time_us,
+                self._past.node_of(event),
+                event.index,
+                (weight_of(event) + _strength(remarks)) * closeness,
+                event,
+                message,
+                remarks=remarks,
+                closeness=closeness,
+            )
         return self._found[event.index]
 
     def _add_events(self) -> None:
@@ -202,12 +261,21 @@ class Candidates:
                 candidate.score *= 0.5
             elif any(abs(event.time_us - one) <= 500 for one in subject.times_us):
                 candidate.score += 1.5
-            if event.f == "metadata-write" and not subject.keys and any(
-                    event.value["base_offset"] <= one < event.value["end_offset"] for one in subject.offsets):
+            if (
+                event.f == "metadata-write"
+                and not subject.keys
+                and any(event.value["base_offset"] <= one < event.value["end_offset"] for one in subject.offsets)
+            ):
                 candidate.score += 3
         # A routine event is a candidate only because of a remark.
-        routine = (event for event in reversed(observed) if event.type == OBSERVE and not weight_of(event)
-                   and event.f not in _UNREMARKABLE and subject.closeness(event) >= 0.5)
+        routine = (
+            event
+            for event in reversed(observed)
+            if event.type == OBSERVE
+            and not weight_of(event)
+            and event.f not in _UNREMARKABLE
+            and subject.closeness(event) >= 0.5
+        )
         for event in islice(routine, _EXAMINED):
             self._of_event(event)
 
@@ -234,8 +302,7 @@ class Candidates:
             is_needed = self._needed.get(fields_of(fault).get("fault", -1))
             closeness = self._subject.closeness(fault)
             score = 0 if is_needed is False else 4 + 2 * closeness if is_needed else 5.5 * closeness
-            self._found[fault.index] = Candidate(
-                fault.time_us, fault.node, fault.index, score * 0.97 ** age, fault)
+            self._found[fault.index] = Candidate(fault.time_us, fault.node, fault.index, score * 0.97**age, fault)
 
     def _of_message(self, message: Message, is_sent: bool = False) -> Candidate:
         """Return the candidate for the reading of a request, or for its sending. A refused one counts when it fails."""
@@ -244,13 +311,28 @@ class Candidates:
         if (message, is_sent) not in self._found:
             response = exchanges.response(message)
             if not is_sent:
-                made = Candidate(message.read_us or 0, message.destination, message.read_event, 0, None, message,
-                                 remarks=list(exchanges.remarks(message)))
+                made = Candidate(
+                    message.read_us or 0,
+                    message.destination,
+                    message.read_event,
+                    0,
+                    None,
+                    message,
+                    remarks=list(exchanges.remarks(message)),
+                )
             elif response is not None and response.read_us is not None and error_of(response):
                 made = Candidate(response.read_us, message.source, response.read_event, 0, None, message, True)
             else:
-                made = Candidate(message.sent_us, message.source, trace.events_of(message.sent_step).stop, 0, None,
-                                 message, True, list(exchanges.sender_remarks(message)))
+                made = Candidate(
+                    message.sent_us,
+                    message.source,
+                    trace.events_of(message.sent_step).stop,
+                    0,
+                    None,
+                    message,
+                    True,
+                    list(exchanges.sender_remarks(message)),
+                )
             if response is not None and not is_late(response):
                 made.remarks += exchanges.remarks(response)
             made.error = error_of(response)
@@ -269,7 +351,8 @@ class Candidates:
     def _closeness(self, request: Message, topics: Collection[str]) -> float:
         subject = self._subject
         if getattr(request.content, "group", None) not in (None, *subject.keys) and not hasattr(
-                request.content, "transactional_id"):
+            request.content, "transactional_id"
+        ):
             return 0.2
         if name_of(request) == "the create-topic request" and mentions(request, (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)):
             return 0.2  # every broker asks for these when it first needs them
@@ -349,21 +432,32 @@ class Candidates:
             retried = self._of_message(request, is_sent=True)
             retried.remarks.append(remark)
             retried.score += remark.weight * max(closeness, 0.6) + 1
-        is_final = (exchanges.is_last(request) and self._traced[0].event_count >= subject.end
-                    and subject.time_us - request.sent_us > _LONG_US / 3)
-        if error and closeness >= (0.5 if error in _PASSING_ERRORS else 1) and is_final and not (
-                len(series) >= _RETRIES or is_control(request) or hasattr(request.content, "request")):
+        is_final = (
+            exchanges.is_last(request)
+            and self._traced[0].event_count >= subject.end
+            and subject.time_us - request.sent_us > _LONG_US / 3
+        )
+        if (
+            error
+            and closeness >= (0.5 if error in _PASSING_ERRORS else 1)
+            and is_final
+            and not (len(series) >= _RETRIES or is_control(request) or hasattr(request.content, "request"))
+        ):
             abandoned = self._of_message(request, is_sent=True)
             abandoned.remarks.append(Remark(UNUSUAL, "it never sent that request again"))
             abandoned.score += 3 + _strength(abandoned.remarks)
         is_waiting = not subject.keys and request.source in subject.nodes and "Heartbeat" in name_of(request)
         if is_waiting and not error and _lasts(times_us, until_us):
             # A broker has caught up when it has applied its own registration, whose offset is its epoch.
-            ready = [one for one in series if getattr(one.content, "current_metadata_offset", -1) >= getattr(
-                one.content, "broker_epoch", 0)]
+            ready = [
+                one
+                for one in series
+                if getattr(one.content, "current_metadata_offset", -1) >= getattr(one.content, "broker_epoch", 0)
+            ]
             waiting = self._of_message(ready[0] if ready else request)
-            waiting.remarks.append(Remark(UNUSUAL, f"it gave that answer {count(len(times_us), 'time')}, until "
-                                                   f"{seconds(times_us[-1])}"))
+            waiting.remarks.append(
+                Remark(UNUSUAL, f"it gave that answer {count(len(times_us), 'time')}, until {seconds(times_us[-1])}")
+            )
             waiting.score += CONTRARY
 
     def _topics(self) -> Collection[str]:
@@ -411,12 +505,20 @@ class Candidates:
                 if not hasattr(message.content, "request"):  # a broker only forwards those
                     self._on_path(self._of_message(message, is_sent=True), bonus * 0.8)
                 bonus *= 0.8
-            elif message.answers is not None and not hop and event.type != OBSERVE and (
-                    message.destination == self._past.node_of(event)):
+            elif (
+                message.answers is not None
+                and not hop
+                and event.type != OBSERVE
+                and (message.destination == self._past.node_of(event))
+            ):
                 self._on_path(self._of_answer(message), bonus + 2)
             elif message.answers is not None and not (
-                    is_steady(message) or is_control(message.answers) or is_for_zookeeper(message)
-                    or message.destination in outside or hasattr(message.answers.content, "request")):
+                is_steady(message)
+                or is_control(message.answers)
+                or is_for_zookeeper(message)
+                or message.destination in outside
+                or hasattr(message.answers.content, "request")
+            ):
                 self._on_path(self._of_message(message), bonus * 0.8)
             step, position = message.sent_step, trace.events_of(message.sent_step).stop
 
@@ -426,22 +528,37 @@ class Candidates:
         if event.f == "metadata-applied":
             # A ZooKeeper-mode controller records its write when the reply arrives, which is later.
             before = event.index if event.node in past.quorum else self._subject.end
-            return next((write for write in past.earlier(before, "metadata-write")
-                         if write.value.get("end_offset") == value.get("end_offset")), None)
+            return next(
+                (
+                    write
+                    for write in past.earlier(before, "metadata-write")
+                    if write.value.get("end_offset") == value.get("end_offset")
+                ),
+                None,
+            )
         if event.f in ("leader-start", "follower-start", "log-opened"):
-            return next((write for write in past.earlier(event.index, "metadata-write")
-                         if any(record_partition(record) == event.key for _, record in records_of(write))), None)
+            return next(
+                (
+                    write
+                    for write in past.earlier(event.index, "metadata-write")
+                    if any(record_partition(record) == event.key for _, record in records_of(write))
+                ),
+                None,
+            )
         return None
 
     def _add_recency(self) -> None:
         """Prefer what happened to the subject just before and after it went wrong. Events within 20 ms count as one."""
         onset_us = self._subject.onset_us
-        found = [one for one in self._found.values()
-                 if one.score >= 1.4 and (one.event is None or one.event.type != FAULT)]
+        found = [
+            one for one in self._found.values() if one.score >= 1.4 and (one.event is None or one.event.type != FAULT)
+        ]
         for side in (True, False):
             bonus, last_us = 3.0, None
-            for one in sorted((one for one in found if (one.time_us <= onset_us + 1_000) == side),
-                              key=lambda one: abs(one.time_us - onset_us)):
+            for one in sorted(
+                (one for one in found if (one.time_us <= onset_us + 1_000) == side),
+                key=lambda one: abs(one.time_us - onset_us),
+            ):
                 if last_us is not None and abs(last_us - one.time_us) > 20_000:
                     bonus *= 0.7
                 last_us = one.time_us
@@ -463,5 +580,8 @@ def _retries(times_us: Sequence[int], error: str | None, until_us: int) -> Itera
     """Remark on a request that failed again and again."""
     times_us = [time_us for time_us in times_us if time_us <= until_us]
     if error not in (None, "NONODE") and _lasts(times_us, until_us):
-        yield Remark(CONTRARY, f"the request was retried, and got {error} {count(len(times_us), 'time')}, from "
-                               f"{seconds(times_us[0])} to {seconds(times_us[-1])}")
+        yield Remark(
+            CONTRARY,
+            f"the request was retried, and got {error} {count(len(times_us), 'time')}, from "
+            f"{seconds(times_us[0])} to {seconds(times_us[-1])}",
+        )

@@ -21,10 +21,26 @@ from fencepost.model.protocol.data import FetchRequest, FollowerFetchRequest
 from fencepost.model.protocol.raft import RaftFetchRequest
 
 #: Observations that are frequent, or that merely follow from others.
-_ROUTINE = frozenset((
-    "raft-append", "raft-fetch", "raft-high-watermark", "metadata-applied", "high-watermark", "authorised",
-    "zk-append", "zk-apply", "zk-answered", "zk-session", "zk-session-attached", "zk-watch", "derived-state", "promise",
-    "group-heartbeats", "group-member-expired"))
+_ROUTINE = frozenset(
+    (
+        "raft-append",
+        "raft-fetch",
+        "raft-high-watermark",
+        "metadata-applied",
+        "high-watermark",
+        "authorised",
+        "zk-append",
+        "zk-apply",
+        "zk-answered",
+        "zk-session",
+        "zk-session-attached",
+        "zk-watch",
+        "derived-state",
+        "promise",
+        "group-heartbeats",
+        "group-member-expired",
+    )
+)
 
 _LONG_POLLS = (FetchRequest, FollowerFetchRequest, RaftFetchRequest)
 
@@ -61,8 +77,11 @@ class StepChain:
             cause, node = trace.cause_of(step), trace.paused_node(step)
             if node is not None:
                 yield Cause(
-                    trace.time_us(step), f"{self._names(node)} resumed and handled work that its pause had delayed; "
-                    f"that work was triggered at {seconds(trace.time_us(cause))}", between=between)
+                    trace.time_us(step),
+                    f"{self._names(node)} resumed and handled work that its pause had delayed; "
+                    f"that work was triggered at {seconds(trace.time_us(cause))}",
+                    between=between,
+                )
                 between = 0
             message = trace.message_of(step)
             if message is not None:
@@ -83,8 +102,9 @@ class StepChain:
         for index in range(effect.index - 1, -1, -1):
             event = self._events[index]
             if event.f == "metadata-write" and any(
-                    record.get("leader", NO_LEADER_CHANGE) != NO_LEADER_CHANGE
-                    for _, record in _records_about(event, str(effect.key))):
+                record.get("leader", NO_LEADER_CHANGE) != NO_LEADER_CHANGE
+                for _, record in _records_about(event, str(effect.key))
+            ):
                 return event
         return None
 
@@ -112,14 +132,26 @@ class StepChain:
     def _notable_events(self, step: int, before: int | None, key: str | None) -> list[Event]:
         """Return the events of a step, without routine ones and without those of other partitions or groups."""
         events = [self._events[index] for index in self._trace.events_of(step) if before is None or index < before]
-        return [event for event in events if event.f not in _ROUTINE and (
-            key is None or event.key is None or event.key == key or event.type == FAULT
-            or (event.key.startswith(OFFSETS_TOPIC) and not is_partition(key)))]
+        return [
+            event
+            for event in events
+            if event.f not in _ROUTINE
+            and (
+                key is None
+                or event.key is None
+                or event.key == key
+                or event.type == FAULT
+                or (event.key.startswith(OFFSETS_TOPIC) and not is_partition(key))
+            )
+        ]
 
     def _cause(self, time_us: int, notable: list[Event], key: str | None, between: int = 0) -> Cause:
         """Describe a step by its most informative event: a fault, else an event about `key`, else the last event."""
-        same = [event for event in notable if event.type == FAULT] or [
-            event for event in notable if key is not None and event.key == key] or notable
+        same = (
+            [event for event in notable if event.type == FAULT]
+            or [event for event in notable if key is not None and event.key == key]
+            or notable
+        )
         more = f", and {count(len(notable) - 1, 'more event')}" if len(notable) > 1 else ""
         event = same[-1]
         if event.f == "metadata-write" and key is not None:

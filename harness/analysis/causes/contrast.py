@@ -23,8 +23,15 @@ class PassingRun(NamedTuple):
 
 def _meaning(event: Event) -> tuple[Any, ...]:
     value = fields_of(event)
-    return (event.type, event.f, event.node, event.key, event.error, *(str(value.get(name)) for name in _MEANING),
-            *(kind for kind, _ in records_of(event)))
+    return (
+        event.type,
+        event.f,
+        event.node,
+        event.key,
+        event.error,
+        *(str(value.get(name)) for name in _MEANING),
+        *(kind for kind, _ in records_of(event)),
+    )
 
 
 def unmatched(events: Iterable[Event], others: Iterable[Event]) -> list[Event]:

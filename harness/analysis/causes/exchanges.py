@@ -91,25 +91,46 @@ class Exchanges:
         if message.read_step == step:
             return message
         queue = self._queued.get(event.node, [])
-        queue = queue[:bisect_right(queue, event.index, key=lambda one: one.read_event)][-_MAX_QUEUED:]
-        waiting = [one for one in queue if (
-            one.read_us == message.read_us if (response := self.response(one)) is None else response.sent_step >= step)]
+        queue = queue[: bisect_right(queue, event.index, key=lambda one: one.read_event)][-_MAX_QUEUED:]
+        waiting = [
+            one
+            for one in queue
+            if (
+                one.read_us == message.read_us
+                if (response := self.response(one)) is None
+                else response.sent_step >= step
+            )
+        ]
         recorded = [self._past.events[index] for index in trace.events_of(step) if index < len(self._past.events)]
         names = {(one.f.replace("-", "") + "request", fields_of(one).get("broker")) for one in recorded}
         named = [one for one in waiting if (type(one.content).__name__.lower(), one.source) in names]
         if not named and message in queue and message not in waiting:
             named = [one for one in waiting if not is_steady(one)]
             return named[0] if len(named) == 1 else None
-        return named[0] if named else message if all(one is message or is_steady(one) for one in waiting) and (
-            not is_steady(message) or len(waiting) <= 1) else None
+        return (
+            named[0]
+            if named
+            else message
+            if all(one is message or is_steady(one) for one in waiting)
+            and (not is_steady(message) or len(waiting) <= 1)
+            else None
+        )
 
     def _signature(self, request: Message) -> tuple[tuple[Any, ...], tuple[Any, ...]]:
         response = self.response(request)
-        flags: list[Any] = [fact for message in (request, response) if message is not None
-                 for _, fact in parts_of(message.content) if isinstance(fact, bool)]
+        flags: list[Any] = [
+            fact
+            for message in (request, response)
+            if message is not None
+            for _, fact in parts_of(message.content)
+            if isinstance(fact, bool)
+        ]
         operation = getattr(request.content, "operation", None)
-        paths = (operation,) if operation is None or isinstance(operation, str) else tuple(
-            fact for name, fact in leaves(operation) if not name)
+        paths = (
+            (operation,)
+            if operation is None or isinstance(operation, str)
+            else tuple(fact for name, fact in leaves(operation) if not name)
+        )
         about = [getattr(request.content, name, None) for name in ("topic_id", "transactional_id", "group")]
         flags += [getattr(request.content, "member_epoch", None)]
         return (request.source, type(request.content), *about, *paths), (error_of(response), *flags)
@@ -124,8 +145,13 @@ class Exchanges:
 
     def previous_failure(self, request: Message) -> Message | None:
         """Return the response before a request of the same kind, if that had another error."""
-        earlier = [one for one in self._requests if one.sent_us < request.sent_us and one.source == request.source
-                   and type(one.content) is type(request.content)]
+        earlier = [
+            one
+            for one in self._requests
+            if one.sent_us < request.sent_us
+            and one.source == request.source
+            and type(one.content) is type(request.content)
+        ]
         response = self.response(earlier[-1]) if earlier else None
         return response if error_of(response) not in (None, error_of(self.response(request))) else None
 
@@ -142,8 +168,12 @@ class Exchanges:
         stored = [one for one in partitions if one.startswith(topic)]
         start = past.last(sent, "leader-start", key=stored[0]) if len(stored) == 1 else None
         if start is not None and start.node != response.source:
-            yield Remark(CONTRARY, f"it was no longer the coordinator: {past.names(start.node or 0)} had become the "
-                                   f"leader of {start.key} {at(start)}", start)
+            yield Remark(
+                CONTRARY,
+                f"it was no longer the coordinator: {past.names(start.node or 0)} had become the "
+                f"leader of {start.key} {at(start)}",
+                start,
+            )
 
     def is_last(self, request: Message) -> bool:
         """Return whether its sender never sent such a request again."""
@@ -156,18 +186,28 @@ class Exchanges:
             return
         yield from self.coordinator_remarks(response, partitions)
         sent = self._trace.events_of(response.sent_step).stop
-        marker = next((one for one in past.earlier(sent, "log-append", node=response.source)
-                       if one.index < request.read_event or (one.key in partitions and one.value.get("marker"))), None)
+        marker = next(
+            (
+                one
+                for one in past.earlier(sent, "log-append", node=response.source)
+                if one.index < request.read_event or (one.key in partitions and one.value.get("marker"))
+            ),
+            None,
+        )
         if marker is not None and marker.index >= request.read_event:
-            yield Remark(UNUSUAL, f"while the request waited, since {seconds(request.read_us)}, it had appended a "
-                                  f"{marker.value['marker'][0]} marker to {marker.key}")
+            yield Remark(
+                UNUSUAL,
+                f"while the request waited, since {seconds(request.read_us)}, it had appended a "
+                f"{marker.value['marker'][0]} marker to {marker.key}",
+            )
         elif response.sent_us - request.read_us > LATE_US:
             yield Remark(CONTEXT, f"it had received the request at {seconds(request.read_us)}")
         for partition in partitions[:1] if not error_of(response) else ():
             start = past.last(sent, "follower-start", node=response.source, key=partition)
             if start is not None and start.index >= request.read_event:
-                yield Remark(CONTRARY, f"it had become a follower of {partition} {at(start)}, in leader epoch "
-                                       f"{epoch_of(start)}")
+                yield Remark(
+                    CONTRARY, f"it had become a follower of {partition} {at(start)}, in leader epoch {epoch_of(start)}"
+                )
 
     def sender_remarks(self, message: Message) -> Iterator[Remark]:
         """Remark on a sender that claims what it has lost: partitions, or the right to act as the controller."""
@@ -181,20 +221,38 @@ class Exchanges:
         """Remark on a message that was read late, or that came from a deposed controller."""
         past, sender = self._past, self._past.names(message.source)
         if is_late(message):
-            words = (f"{name_of(message)} was {rounded_duration((message.read_us or 0) - message.sent_us)} old: "
-                     f"{sender} had sent it at {seconds(message.sent_us)}")
+            words = (
+                f"{name_of(message)} was {rounded_duration((message.read_us or 0) - message.sent_us)} old: "
+                f"{sender} had sent it at {seconds(message.sent_us)}"
+            )
             stop = past.last(message.read_event, "node-stopped", node=message.source)
-            newer = None if message.answers else next((
-                one for one in self._requests if one.sent_us > message.sent_us and one.source == message.source
-                and type(one.content) is type(message.content) and one.read_event < message.read_event
-                and (one.destination == message.destination or not is_control(one))), None)
+            newer = (
+                None
+                if message.answers
+                else next(
+                    (
+                        one
+                        for one in self._requests
+                        if one.sent_us > message.sent_us
+                        and one.source == message.source
+                        and type(one.content) is type(message.content)
+                        and one.read_event < message.read_event
+                        and (one.destination == message.destination or not is_control(one))
+                    ),
+                    None,
+                )
+            )
             if stop is not None and stop.time_us >= message.sent_us:
-                yield Remark(UNUSUAL if is_steady(message) else CONTRARY - 1,
-                             f"{words}, and that process had ended {at(stop)}")
+                yield Remark(
+                    UNUSUAL if is_steady(message) else CONTRARY - 1, f"{words}, and that process had ended {at(stop)}"
+                )
             elif newer is not None and (not is_steady(message) or hasattr(message.content, "group")):
                 error = error_of(self.response(newer))
-                yield Remark(CONTRARY - 1, f"{words}; a newer one had overtaken it at "
-                             f"{seconds(newer.read_us or 0)}{f', and got {error}' if error else ''}")
+                yield Remark(
+                    CONTRARY - 1,
+                    f"{words}; a newer one had overtaken it at "
+                    f"{seconds(newer.read_us or 0)}{f', and got {error}' if error else ''}",
+                )
             else:
                 yield Remark(CONTEXT if is_steady(message) else UNUSUAL, words)
             yield from self._ended_epoch(message)
@@ -204,8 +262,11 @@ class Exchanges:
         state = owner and past.last(message.read_event, "txn-state-written", key=owner, node=message.destination)
         response = self.response(message)
         if state and response is not None and error_of(response) and response.sent_step == message.read_step:
-            yield Remark(CONTEXT, f"the last state that it had written was {state.value['state']}, in producer epoch "
-                                  f"{epoch_of(state, 'producer_epoch')}")
+            yield Remark(
+                CONTEXT,
+                f"the last state that it had written was {state.value['state']}, in producer epoch "
+                f"{epoch_of(state, 'producer_epoch')}",
+            )
         if is_control(message):
             yield from self._control_remarks(message)
         if error_of(message) and message.source in (past.header.get("controllers") or ()):
@@ -221,19 +282,33 @@ class Exchanges:
         if request is None or epoch is None:
             return
         producers = producers_of(request)
-        stored = next((one.value["partition"] for one in self._past.earlier(response.read_event, "txn-state-written")
-                       if epoch_of(one, "producer_id") in producers), None)
+        stored = next(
+            (
+                one.value["partition"]
+                for one in self._past.earlier(response.read_event, "txn-state-written")
+                if epoch_of(one, "producer_id") in producers
+            ),
+            None,
+        )
         load = stored and self._past.last(
-            response.read_event, "txn-coordinator-loaded", node=response.destination, key=stored)
+            response.read_event, "txn-coordinator-loaded", node=response.destination, key=stored
+        )
         if load and epoch_of(load, "coordinator_epoch") > epoch:
-            yield Remark(CONTRARY - 1, f"its request was of coordinator epoch {epoch}, but the coordinator had "
-                                       f"begun epoch {epoch_of(load, 'coordinator_epoch')} {at(load)}", load)
+            yield Remark(
+                CONTRARY - 1,
+                f"its request was of coordinator epoch {epoch}, but the coordinator had "
+                f"begun epoch {epoch_of(load, 'coordinator_epoch')} {at(load)}",
+                load,
+            )
 
     @cached_property
     def _writes(self) -> list[tuple[Message, set[str]]]:
         """The writes that ZooKeeper did not refuse, with their paths."""
-        return [(one, written_paths(one)) for one in self._requests
-                if is_for_zookeeper(one) and not is_steady(one) and not error_of(self.response(one))]
+        return [
+            (one, written_paths(one))
+            for one in self._requests
+            if is_for_zookeeper(one) and not is_steady(one) and not error_of(self.response(one))
+        ]
 
     def _other_writer(self, request: Message) -> Iterator[Remark]:
         """Remark on the last write to a znode whose version a request did not expect."""
@@ -245,29 +320,50 @@ class Exchanges:
             is_lost = reply is None or reply.read_us is None
             if error_of(self.response(request)) == "NODEEXISTS" and not is_lost:
                 return  # clients create the znodes that they need without looking first
-            yield Remark(UNUSUAL + 1 if is_lost or write.source != request.source else CONTEXT,
-                         f"{'it' if write.source == request.source else self._past.names(write.source)} had written "
-                         f"{min(paths & written_paths(write))} at {seconds(write.read_us or 0)}"
-                         + (", and the reply to that write was lost" if is_lost else ""))
+            yield Remark(
+                UNUSUAL + 1 if is_lost or write.source != request.source else CONTEXT,
+                f"{'it' if write.source == request.source else self._past.names(write.source)} had written "
+                f"{min(paths & written_paths(write))} at {seconds(write.read_us or 0)}"
+                + (", and the reply to that write was lost" if is_lost else ""),
+            )
 
     def _control_remarks(self, request: Message) -> Iterator[Remark]:
         past, content = self._past, request.content
         start = past.last(request.read_event, "node-started", node=request.destination)
-        registration = next((
-            one for one in past.earlier(request.read_event, "broker-registration", "broker-registered")
-            if epoch_of(one, "broker_epoch") == content.broker_epoch and one.error is None
-            and fields_of(one).get("broker", one.node) == request.destination), None)
+        registration = next(
+            (
+                one
+                for one in past.earlier(request.read_event, "broker-registration", "broker-registered")
+                if epoch_of(one, "broker_epoch") == content.broker_epoch
+                and one.error is None
+                and fields_of(one).get("broker", one.node) == request.destination
+            ),
+            None,
+        )
         if start is not None and registration is not None and registration.index < start.index:
             yield Remark(UNUSUAL, f"the request was meant for the process before its restart {at(start)}")
         if name_of(request) == "LeaderAndIsr":
             yield from self._refused_states(request)
         newest = max((getattr(one, "controller_epoch", 0) for one in getattr(content, "partitions", ())), default=0)
-        if newest > content.controller_epoch and name_of(request) == "LeaderAndIsr" and (
-                not content.is_kraft_controller):
-            claim = next((one for one in past.earlier(request.read_event, "controller-claimed")
-                          if epoch_of(one, "controller_epoch") == newest), None)
-            yield Remark(CONTRARY, f"the partition's state had controller epoch {newest}, above the controller's own "
-                                   f"({content.controller_epoch})", claim)
+        if (
+            newest > content.controller_epoch
+            and name_of(request) == "LeaderAndIsr"
+            and (not content.is_kraft_controller)
+        ):
+            claim = next(
+                (
+                    one
+                    for one in past.earlier(request.read_event, "controller-claimed")
+                    if epoch_of(one, "controller_epoch") == newest
+                ),
+                None,
+            )
+            yield Remark(
+                CONTRARY,
+                f"the partition's state had controller epoch {newest}, above the controller's own "
+                f"({content.controller_epoch})",
+                claim,
+            )
 
     def _refused_states(self, request: Message) -> Iterator[Remark]:
         """Compare the partitions of a refused LeaderAndIsr with the replicas that the broker had."""
@@ -278,11 +374,15 @@ class Exchanges:
             if log is None:
                 continue
             if error == "INCONSISTENT_TOPIC_ID" and (deletion := past.deletion(log.topic_id, request.read_event)):
-                yield Remark(CONTRARY - 1, f"it still had the log of {key} from the topic that was deleted "
-                                           f"{at(deletion)}")
+                yield Remark(
+                    CONTRARY - 1, f"it still had the log of {key} from the topic that was deleted {at(deletion)}"
+                )
             elif log.role == "leader" and log.epoch == state.leader_epoch and set(log.isr) != set(state.isr):
-                yield Remark(UNUSUAL, f"the request changed the ISR of {key} from {list(log.isr)} to "
-                                      f"{list(state.isr)}, but the leader epoch stayed {log.epoch}")
+                yield Remark(
+                    UNUSUAL,
+                    f"the request changed the ISR of {key} from {list(log.isr)} to "
+                    f"{list(state.isr)}, but the leader epoch stayed {log.epoch}",
+                )
 
     def is_resent_state(self, request: Message) -> bool:
         """Return whether a new controller sends every broker the state that it found. Most brokers have it already."""

@@ -12,13 +12,15 @@ from fencepost.harness.analysis.sentences import brief
 LATE_US = 50_000
 #: Messages that flow all the time. One of them matters only if it is late or differs from the one before.
 _STEADY = re.compile(
-    "(?<!Offset)Fetch|Heartbeat|Ping|^Metadata|^Produce|ApiVersions|Quorum|Vote|Connect|FindCoord|^Client|Watch")
+    "(?<!Offset)Fetch|Heartbeat|Ping|^Metadata|^Produce|ApiVersions|Quorum|Vote|Connect|FindCoord|^Client|Watch"
+)
 #: Fields that say little, and how many of the others are shown.
 _UNSHOWN = re.compile(
     r"_us$|principal|directory|topic_id|^(topic|partition|name|xid|zxid|acl|live_.*|max_.*|is_kraft.*|is_new|offset|"
     r"(replica|broker|controller|candidate|voter|client)_id|"
     r"can_skip.*|results|refused|"
-    r"transaction_version|acks|sequence|assignor|owned_only|knows_.*|log_start_offset|leader_recovery_state|offline_replicas)$")
+    r"transaction_version|acks|sequence|assignor|owned_only|knows_.*|log_start_offset|leader_recovery_state|offline_replicas)$"
+)
 _MAX_FIELDS = 8
 _BULK = ("batches", "records", "keys", "entries", "value", "stat", "live_leaders", "protocols", "protocol_type")
 
@@ -37,13 +39,17 @@ def leaves(content: Any, topics: Collection[str] | None = None, name: str = "") 
         yield from ((field, fact) for field, fact in parts_of(content) if field == "version" and fact >= 0)
     elif fields := parts_of(content):
         defaults = getattr(content, "_field_defaults", None) or {
-            field: one.default for field, one in getattr(content, "__dataclass_fields__", {}).items()}
+            field: one.default for field, one in getattr(content, "__dataclass_fields__", {}).items()
+        }
         for field, fact in fields:
             is_unset = fact is False and defaults.get(field) is False and not field.startswith(("is_", "should_"))
             if not is_unset and field not in _BULK:
                 yield from leaves(fact, topics, field)
-    elif isinstance(content, tuple | list) and content and (
-            parts_of(content[0]) or (isinstance(content[0], tuple) and content[0] and parts_of(content[0][0]))):
+    elif (
+        isinstance(content, tuple | list)
+        and content
+        and (parts_of(content[0]) or (isinstance(content[0], tuple) and content[0] and parts_of(content[0][0])))
+    ):
         if topics is None or getattr(content[0], "topic", None) in (None, *topics) or parts_of(content[-1]):
             for item in content[:20]:
                 yield from leaves(item, topics, name)
@@ -68,7 +74,8 @@ def words_of(message: Message, topics: Collection[str]) -> str:
     facts = list(leaves(message.content, topics or None))
     for name, fact in [leaf for leaf in facts if leaf[0] == "arguments"] or facts:
         is_default = fact in ((), "", -1, {}, (-1,), ("",)) or (
-            fact is False and name.startswith(("want_", "is_migr", "is_trans")))
+            fact is False and name.startswith(("want_", "is_migr", "is_trans"))
+        )
         if is_default or _UNSHOWN.search(name) or (name == "broker_epoch" and is_control(message)):
             continue
         text = ("yes" if fact else "no") if isinstance(fact, bool) else brief(fact)

@@ -66,8 +66,13 @@ def _kind(candidate: Candidate) -> tuple[Any, ...]:
     event = candidate.event
     if event is None:
         return type(candidate.message and candidate.message.content), candidate.error
-    return (event.f, event.key, event.error, *map(fields_of(event).get, ("step", "state", "how")),
-            *(kind for kind, _ in records_of(event)[:1]))
+    return (
+        event.f,
+        event.key,
+        event.error,
+        *map(fields_of(event).get, ("step", "state", "how")),
+        *(kind for kind, _ in records_of(event)[:1]),
+    )
 
 
 def _belongs(other: Candidate, best: Candidate, share: float) -> bool:
@@ -81,8 +86,9 @@ def _belongs(other: Candidate, best: Candidate, share: float) -> bool:
 def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]]:
     """Group the best candidates into steps, in time order. A repetition counts less; one step is a fault."""
     steps: list[list[Candidate]] = []
-    left = {id(one): one for place, one in enumerate(ranked)
-            if one.score >= _MIN_SCORE and (place < 200 or _is_fault(one))}
+    left = {
+        id(one): one for place, one in enumerate(ranked) if one.score >= _MIN_SCORE and (place < 200 or _is_fault(one))
+    }
     scores = {name: one.score for name, one in left.items()}
     while left and len(steps) < MAX_STEPS:
         faults = [name for name, one in left.items() if _is_fault(one)]
@@ -101,8 +107,11 @@ def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]
             elif _kind(other) == _kind(best) and not _is_fault(other):
                 is_retry = any("retried" in remark.words for remark in best.remarks)
                 scores[id(other)] *= 0.3 if is_retry else 0.6 if other.node == best.node else 0.75
-            elif other.event is not None and other.event.error == best.error is not None and any(
-                    "retried" in remark.words for remark in best.remarks):
+            elif (
+                other.event is not None
+                and other.event.error == best.error is not None
+                and any("retried" in remark.words for remark in best.remarks)
+            ):
                 scores[id(other)] *= 0.3
             elif {one.words for one in best.remarks if one.weight} & {one.words for one in other.remarks}:
                 scores[id(other)] *= 0.6
@@ -115,8 +124,12 @@ def _is_implied(candidate: Candidate, others: Sequence[Candidate]) -> bool:
     if candidate.event is not None:
         return candidate.event.f in ("zk-answered", "control-request") and any(one.is_sent for one in others)
     return not candidate.is_sent and any(
-        one.event is not None and one.message is candidate.message and one.event.f != "zk-answered"
-        and one.score >= candidate.score * 0.5 for one in others)
+        one.event is not None
+        and one.message is candidate.message
+        and one.event.f != "zk-answered"
+        and one.score >= candidate.score * 0.5
+        for one in others
+    )
 
 
 def _clauses(candidates: Sequence[Candidate]) -> list[Candidate]:
@@ -127,11 +140,16 @@ def _clauses(candidates: Sequence[Candidate]) -> list[Candidate]:
     shown = {_kind(best): best}
     for one in others:
         is_unusual = one.closeness >= 0.7 and any(
-            remark.weight >= UNUSUAL and remark not in best.remarks for remark in one.remarks)
-        is_strong = one.score >= top / 4 if is_unusual else (
-            one.score >= top / 2 and one.event is not None and weight_of(one.event) > 0)
+            remark.weight >= UNUSUAL and remark not in best.remarks for remark in one.remarks
+        )
+        is_strong = (
+            one.score >= top / 4
+            if is_unusual
+            else (one.score >= top / 2 and one.event is not None and weight_of(one.event) > 0)
+        )
         is_related = (one.closeness >= closest or one.message is best.message) and (
-            is_unusual or abs(one.time_us - best.time_us) <= _BURST_US / 4)
+            is_unusual or abs(one.time_us - best.time_us) <= _BURST_US / 4
+        )
         if is_strong and is_related and len(shown) < _MAX_CLAUSES + is_unusual:
             shown.setdefault(_kind(one), one)
     return sorted(shown.values(), key=lambda one: (one.position, one.event is not None))
@@ -158,23 +176,37 @@ class Wording:
         steps = [self._step(candidates, sent, [step[0].time_us for step in chosen]) for candidates in chosen]
         subject = self._subject
         if subject.is_overdue and subject.keys and steps and not any("retried" in step.line for step in steps):
-            changes = [one for one in notable(subject, self._past.events)
-                       if one.index < subject.end and subject.closeness(one) == 1]
+            changes = [
+                one
+                for one in notable(subject, self._past.events)
+                if one.index < subject.end and subject.closeness(one) == 1
+            ]
             last_us = max([steps[-1].time_us, *(one.time_us for one in changes)])
             if subject.time_us - last_us > 1_000_000:
-                steps[-1].remarks.append(f"from {seconds(last_us)} on, nothing but routine traffic concerned "
-                                         f"{subject.keys[0]} for {rounded_duration(subject.time_us - last_us)}")
+                steps[-1].remarks.append(
+                    f"from {seconds(last_us)} on, nothing but routine traffic concerned "
+                    f"{subject.keys[0]} for {rounded_duration(subject.time_us - last_us)}"
+                )
         return steps
 
     def _step(self, candidates: Sequence[Candidate], sent: Sequence[Message | None], times_us: Sequence[int]) -> Step:
         """sent: the messages that other steps describe. times_us: the times of all steps."""
         best = candidates[0]
         if best.event is not None and best.event.type == FAULT:
-            return Step(best.time_us, best.node, "fault", self.sentence(best.event), [], [best.position],
-                        best.position, None)
+            return Step(
+                best.time_us, best.node, "fault", self.sentence(best.event), [], [best.position], best.position, None
+            )
         # A clause must not jump over another step, unless it would be a step itself.
-        clauses = _clauses([one for one in candidates if one.score > 0.7 * best.score or not any(
-            min(one.time_us, best.time_us) < time_us < max(one.time_us, best.time_us) for time_us in times_us)])
+        clauses = _clauses(
+            [
+                one
+                for one in candidates
+                if one.score > 0.7 * best.score
+                or not any(
+                    min(one.time_us, best.time_us) < time_us < max(one.time_us, best.time_us) for time_us in times_us
+                )
+            ]
+        )
         first, *others = dict.fromkeys(map(self._clause, clauses))
         who = re.match(r"\D*\d+ |", first)[0]  # type: ignore[index]  # the pattern always matches
         words = ", then ".join([first, *(other.removeprefix(who) for other in others)])
@@ -185,15 +217,23 @@ class Wording:
         if message is None and (handled := clauses[-1].message) is not None and self._matters(handled, is_contrary):
             message = handled
             if handled not in sent:
-                lines.insert(0, f"it was handling {words_of(handled, self._subject.topics)} from "
-                                f"{self._past.names(handled.source)}")
+                lines.insert(
+                    0,
+                    f"it was handling {words_of(handled, self._subject.topics)} from "
+                    f"{self._past.names(handled.source)}",
+                )
         return Step(
-            best.time_us, best.node, "contrary" if is_contrary else "event",
-            without_topic_ids(f"{words} at {seconds(best.time_us)}"), [*map(without_topic_ids, lines)],
+            best.time_us,
+            best.node,
+            "contrary" if is_contrary else "event",
+            without_topic_ids(f"{words} at {seconds(best.time_us)}"),
+            [*map(without_topic_ids, lines)],
             [one.position for one in clauses if one.event is not None],
             max(one.position - (one.event is None) for one in clauses),
-            None if message is None or message.read_us is None else (
-                message.source, message.sent_us, message.destination, message.read_us))
+            None
+            if message is None or message.read_us is None
+            else (message.source, message.sent_us, message.destination, message.read_us),
+        )
 
     def _matters(self, handled: Message, is_contrary: bool) -> bool:
         """Return whether the message that a node was handling says more than the node's events do."""
@@ -217,8 +257,10 @@ class Wording:
         error = error_of(response)
         if candidate.is_sent and message.answers is not None:
             outcome = error_of(message) or words.replace(name_of(message), "success", 1)
-            return (f"{names(message.source)} answered {words_of(message.answers, self._subject.topics)} from "
-                    f"{names(message.destination)} with {outcome}")
+            return (
+                f"{names(message.source)} answered {words_of(message.answers, self._subject.topics)} from "
+                f"{names(message.destination)} with {outcome}"
+            )
         if candidate.is_sent:
             got = f" and got {error}" if error and response and response.read_us is not None else ""
             return f"{names(message.source)} sent {words} to {names(message.destination)}{got}"
@@ -229,8 +271,11 @@ class Wording:
     def sentence(self, event: Event) -> str:
         """Describe an event. Of a metadata write, describe the records about the subject."""
         subject = self._subject
-        records = [record for record in records_of(event)
-                   if subject.has_record(record[1]) or subject.has_broker(record[1].get("broker_id"))]
+        records = [
+            record
+            for record in records_of(event)
+            if subject.has_record(record[1]) or subject.has_broker(record[1].get("broker_id"))
+        ]
         records = (records if subject.keys else []) or records_of(event)
         if records and event.f == "metadata-applied":
             return f"{self._past.names(event.node or 0)} committed {records_words(records)}"

@@ -36,7 +36,8 @@ _CONTROL = ("controller-claimed", "migration-claimed", "migration-step", "broker
 def _has_replicas(past: Past, key: str) -> bool:
     """Return whether a key names a partition. A transactional id such as "app-0" only looks like one."""
     return is_partition(key) and bool(
-        past.all("leader-start", "leader-seen", "log-truncate", key=key) or past.metadata(key, sys.maxsize)[0])
+        past.all("leader-start", "leader-seen", "log-truncate", key=key) or past.metadata(key, sys.maxsize)[0]
+    )
 
 
 class Subject:
@@ -69,15 +70,18 @@ class Subject:
         self.keys = self._keys(past, violation.get("key"), message)
         self.partitions = [key for key in self.keys if _has_replicas(past, key)]
         self.has_coordinator = any(past.all(*_COORDINATED, key=key) for key in self.keys)
-        self.topics = {key.rpartition("-")[0] if is_partition(key) and not past.all(*_COORDINATED, key=key) else key
-                       for key in self.keys}
+        self.topics = {
+            key.rpartition("-")[0] if is_partition(key) and not past.all(*_COORDINATED, key=key) else key
+            for key in self.keys
+        }
         message = re.split("Faults elsewhere|No fault|All faults", message)[0]
         named = [violation.get("node"), *map(int, _NODE.findall(message)), *(one.node for one in self.evidence)]
         self.nodes = {node for node in named if node is not None}
         self.replicas = {one.node for key in self.partitions for one in past.all("log-opened", key=key)}
         self._session_owners = past.describer.session_owners
         self._sections = {_SECTION.get(one.f) for one in self.evidence} | {
-            section for section in SECTIONS if section in violation["rule"]}
+            section for section in SECTIONS if section in violation["rule"]
+        }
 
     def _keys(self, past: Past, key: str | None, message: str) -> list[str]:
         keys = [key, *(one.key for one in self.evidence if one.f != "disk-lost")]
@@ -85,8 +89,11 @@ class Subject:
         names = [name for row in _ROW.findall(message)[:1] for name in row.split("/")]
         keys += [name for name in names if past.all(*_COORDINATED, key=name)]
         writers = {producer_of(one) for one in self.evidence} | set(map(int, _PRODUCER.findall(message)))
-        states = [one for one in past.all("txn-state-written") if one.index < self.end
-                  and (one.key in keys or epoch_of(one, "producer_id") in writers)]
+        states = [
+            one
+            for one in past.all("txn-state-written")
+            if one.index < self.end and (one.key in keys or epoch_of(one, "producer_id") in writers)
+        ]
         self.producers = {epoch_of(one, "producer_id") for one in states}
         keys += [one.key for one in states]
         keys += [partition for one in states[-_LAST_STATES:] for partition in one.value["partitions"]]

@@ -83,7 +83,7 @@ class Trace:
     def ran(self, entry: Timer) -> None:
         self._times_us.append(self._scheduler.now_us)
         self._scheduled.append(self._scheduler.sequence)
-        first = entry[INCARNATION + 1:][:1]
+        first = entry[INCARNATION + 1 :][:1]
         if first:
             self._paused[len(self._entry_numbers)] = entry[NODE].node_id
         self._entry_numbers.append(first[0] if first else entry[SEQUENCE])
@@ -115,8 +115,11 @@ class Trace:
         if isinstance(connection, Connection) and connection.stuck[direction] is not None:
             return  # it is delivered again when the reader resumes
         del self._in_flight[id(item)]
-        receiver, incarnation = ((connection.server, connection.server_incarnation) if direction == TO_SERVER
-                                 else (connection.client, connection.client_incarnation))
+        receiver, incarnation = (
+            (connection.server, connection.server_incarnation)
+            if direction == TO_SERVER
+            else (connection.client, connection.client_incarnation)
+        )
         if receiver.paused or receiver.waiting is not None:
             self._unread[receiver.node_id, id(message.content)] = message
         elif receiver.incarnation == incarnation:

@@ -7,9 +7,19 @@ from typing import Any, NamedTuple
 from fencepost.histories.event import Event
 
 #: The observations that change a replica.
-CHANGES = frozenset((
-    "log-opened", "log-append", "log-truncate", "disk-lost", "high-watermark", "leader-start", "follower-start",
-    "replica-stopped", "isr-changed"))
+CHANGES = frozenset(
+    (
+        "log-opened",
+        "log-append",
+        "log-truncate",
+        "disk-lost",
+        "high-watermark",
+        "leader-start",
+        "follower-start",
+        "replica-stopped",
+        "isr-changed",
+    )
+)
 
 
 class Entry(NamedTuple):
@@ -67,7 +77,7 @@ class PartitionLogs:
             if event.f == "leader-start" and log.topic_id != committed.topic_id:
                 committed = Log(log.topic_id)
             if log.role == "leader" and log.topic_id == committed.topic_id and log.high_watermark > committed.end:
-                committed = _appended(committed, committed.end, log.entries[committed.end:log.high_watermark])
+                committed = _appended(committed, committed.end, log.entries[committed.end : log.high_watermark])
             self._indexes.append(event.index)
             self._states.append((logs, committed))
 
@@ -108,14 +118,17 @@ class PartitionLogs:
         elif event.f == "log-opened":
             log = log._replace(role="")
         end = value.get("end_offset", log.end)
-        return log._replace(end=end, high_watermark=min(end, value.get("high_watermark", log.high_watermark)),
-                            isr=tuple(value.get("isr") or log.isr))
+        return log._replace(
+            end=end,
+            high_watermark=min(end, value.get("high_watermark", log.high_watermark)),
+            isr=tuple(value.get("isr") or log.isr),
+        )
 
 
 def _appended(log: Log, base_offset: int, added: Iterable[Entry | None]) -> Log:
     entries = log.entries
     if not entries or len(entries) != base_offset:
-        entries = entries[:min(log.end, base_offset)]
+        entries = entries[: min(log.end, base_offset)]
         entries += [None] * (base_offset - len(entries))
     entries.extend(added)
     return log._replace(entries=entries, end=len(entries))

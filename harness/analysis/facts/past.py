@@ -77,8 +77,11 @@ class Past:
         wanted = names, node, key
         if wanted not in self._selections:
             self._selections[wanted] = sorted(
-                event for name in names for event in self.by_name.get(name, ())
-                if node in (None, event.node) and key in (None, event.key))
+                event
+                for name in names
+                for event in self.by_name.get(name, ())
+                if node in (None, event.node) and key in (None, event.key)
+            )
         return self._selections[wanted]
 
     def earlier(self, before: int, *names: str, node: int | None = None, key: str | None = None) -> Iterator[Event]:
@@ -100,7 +103,8 @@ class Past:
         """Return the replicas of a partition."""
         if partition not in self._logs:
             self._logs[partition] = PartitionLogs(
-                event for event in self.all(*sorted(CHANGES)) if str(event.key).partition("/")[0] == partition)
+                event for event in self.all(*sorted(CHANGES)) if str(event.key).partition("/")[0] == partition
+            )
         return self._logs[partition]
 
     def node_of(self, event: Event) -> int | None:
@@ -115,8 +119,11 @@ class Past:
 
     def successor(self, node: int, before: int) -> Event | None:
         """If a node was a controller and another had taken over since, return the latest takeover."""
-        claims = [claim for claim in self.earlier(before, "controller-claimed", "migration-claimed")
-                  if (claim.f == "controller-claimed" and claim.node in self.quorum) == (node in self.quorum)]
+        claims = [
+            claim
+            for claim in self.earlier(before, "controller-claimed", "migration-claimed")
+            if (claim.f == "controller-claimed" and claim.node in self.quorum) == (node in self.quorum)
+        ]
         start = self.last(before, "node-started", node=node)
         own = [claim for claim in claims if claim.node == node and (start is None or claim.index > start.index)]
         if not own:
@@ -154,8 +161,11 @@ class Past:
         return records
 
     def _is_copy(self, applied: Event) -> bool:
-        claims = (claim for claim in self.earlier(applied.index, "controller-claimed", "migration-claimed")
-                  if claim.f == "migration-claimed" or claim.node not in self.quorum)
+        claims = (
+            claim
+            for claim in self.earlier(applied.index, "controller-claimed", "migration-claimed")
+            if claim.f == "migration-claimed" or claim.node not in self.quorum
+        )
         return applied.node not in self.quorum and next(claims, applied).f == "migration-claimed"
 
     @cached_property
@@ -183,5 +193,11 @@ class Past:
 
     def deletion(self, topic_id: str | None, before: int) -> Event | None:
         """Return the event that committed the deletion of a topic."""
-        return next((event for event, kind, record in self.committed_records if event.index < before
-                     and kind == "RemoveTopicRecord" and record["topic_id"] == topic_id), None)
+        return next(
+            (
+                event
+                for event, kind, record in self.committed_records
+                if event.index < before and kind == "RemoveTopicRecord" and record["topic_id"] == topic_id
+            ),
+            None,
+        )

@@ -71,8 +71,10 @@ def _other_epochs(past: Past, event: Event) -> Iterator[Remark]:
     for name, epoch in epochs.items():
         own = {**fields_of(event), **epochs}.get(f"current_{name}", fields_of(event).get(f"local_{name}"))
         if isinstance(own, int) and own != epoch and min(own, epoch) >= 0 and (epoch < own or event.error):
-            yield Remark(CONTEXT if event.error else CONTRARY,
-                         f"the request had {name.replace('_', ' ')} {epoch}, and its own was {own}")
+            yield Remark(
+                CONTEXT if event.error else CONTRARY,
+                f"the request had {name.replace('_', ' ')} {epoch}, and its own was {own}",
+            )
 
 
 def _superseded(past: Past, event: Event) -> Iterator[Remark]:
@@ -86,7 +88,10 @@ def _superseded(past: Past, event: Event) -> Iterator[Remark]:
         return
     for start in past.earlier(event.index, "leader-start", key=partition):
         if epoch_of(start) > epoch and value.get("topic_id") in (None, start.value["topic_id"]):
-            yield Remark(CONTRARY if start.node == event.node else UNUSUAL,
-                         f"its leader epoch {epoch} was over: {past.names(start.node or 0)} had begun epoch "
-                         f"{epoch_of(start)} of {partition} {at(start)}", start)
+            yield Remark(
+                CONTRARY if start.node == event.node else UNUSUAL,
+                f"its leader epoch {epoch} was over: {past.names(start.node or 0)} had begun epoch "
+                f"{epoch_of(start)} of {partition} {at(start)}",
+                start,
+            )
             return

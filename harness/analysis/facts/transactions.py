@@ -18,8 +18,9 @@ def producer_of(event: Event) -> int | None:
 
 
 def _state(past: Past, producer: int, before: int) -> Event | None:
-    return next((one for one in past.earlier(before, "txn-state-written")
-                 if epoch_of(one, "producer_id") == producer), None)
+    return next(
+        (one for one in past.earlier(before, "txn-state-written") if epoch_of(one, "producer_id") == producer), None
+    )
 
 
 def _appends(past: Past, partition: str | None, producer: int, before: int) -> Iterator[Event]:
@@ -33,17 +34,26 @@ def append(past: Past, event: Event) -> Iterator[Remark]:
     _, epoch, sequence = event.value["producer"]
     last, state = next(_appends(past, event.key, producer, event.index), None), _state(past, producer, event.index)
     if last is not None and last.value["producer"][1] > epoch:
-        yield Remark(CONTRARY, f"its log already had epoch {last.value['producer'][1]} of that producer, at offset "
-                               f"{last.value['base_offset']}", last)
+        yield Remark(
+            CONTRARY,
+            f"its log already had epoch {last.value['producer'][1]} of that producer, at offset "
+            f"{last.value['base_offset']}",
+            last,
+        )
     if event.value.get("marker"):
         yield from _marker(past, event, state, last)
         return
     if sequence > 0 and (last is None or last.value["producer"][1] < epoch):
-        yield Remark(CONTRARY, f"this was the producer's first batch of epoch {epoch} here, but had sequence "
-                               f"{sequence}")
+        yield Remark(
+            CONTRARY, f"this was the producer's first batch of epoch {epoch} here, but had sequence {sequence}"
+        )
     if state is not None and (state.value["state"] != "Ongoing" or event.key not in state.value["partitions"]):
-        yield Remark(CONTRARY - 1, f"the coordinator's state of {state.key} was {state.value['state']} in epoch "
-                     f"{epoch_of(state, 'producer_epoch')}, with no open transaction on this partition", state)
+        yield Remark(
+            CONTRARY - 1,
+            f"the coordinator's state of {state.key} was {state.value['state']} in epoch "
+            f"{epoch_of(state, 'producer_epoch')}, with no open transaction on this partition",
+            state,
+        )
 
 
 def _marker(past: Past, event: Event, state: Event | None, last: Event | None) -> Iterator[Remark]:
@@ -52,8 +62,11 @@ def _marker(past: Past, event: Event, state: Event | None, last: Event | None) -
     if state.value["state"].upper() != f"PREPARE{event.value['marker'][0]}":
         is_open = last is not None and not last.value.get("marker")
         ended = f"; the marker ended the records that were appended {at(last)}" if last and is_open else ""
-        yield Remark(CONTRARY if is_open else CONTEXT,
-                     f"the coordinator's state of {state.key} was {state.value['state']}{ended}", state)
+        yield Remark(
+            CONTRARY if is_open else CONTEXT,
+            f"the coordinator's state of {state.key} was {state.value['state']}{ended}",
+            state,
+        )
     elif past.logs(state.value["partition"]).committed(event.index).end <= state.value["record_offset"]:
         yield Remark(CONTRARY, f"the coordinator's decision was not yet committed in {state.value['partition']}", state)
 
@@ -70,10 +83,17 @@ def state_written(past: Past, event: Event) -> Iterator[Remark]:
         if before.value["state"] == value["state"] == "PrepareAbort" and epoch > epoch_of(before, "producer_epoch"):
             yield Remark(CONTRARY, f"it had written PrepareAbort {at(before)}, and now raised the epoch once more")
         if before.value["state"].startswith("Prepare") and value["state"][-5:] != before.value["state"][-5:]:
-            yield Remark(CONTRARY - 1, f"{past.names(before.node or 0)} had written {before.value['state']} "
-                                       f"{at(before)}", before)
-    commit = next((one for one in past.all("high-watermark", key=value["partition"]) if one.time_us >= event.time_us
-                   and one.value["high_watermark"] > value["record_offset"]), None)
+            yield Remark(
+                CONTRARY - 1, f"{past.names(before.node or 0)} had written {before.value['state']} {at(before)}", before
+            )
+    commit = next(
+        (
+            one
+            for one in past.all("high-watermark", key=value["partition"])
+            if one.time_us >= event.time_us and one.value["high_watermark"] > value["record_offset"]
+        ),
+        None,
+    )
     if (commit or past.events[-1]).time_us - event.time_us > _COMMIT_US:
         until = "never committed" if commit is None else f"not committed until {seconds(commit.time_us)}"
         yield Remark(UNUSUAL + 1, f"its append to {value['partition']} was {until}")
@@ -92,16 +112,23 @@ def loaded(past: Past, event: Event) -> Iterator[Remark]:
         is_loaded = last.value["state"].startswith("Prepare") and last.value["record_offset"] < event.value["loaded_to"]
         if is_loaded and (later or past.events[-1]).time_us - event.time_us > _COMPLETION_US:
             until = "again" if later is None else f"until {seconds(later.time_us)}"
-            yield Remark(UNUSUAL + 1, f"it took over the transaction of {key} in {last.value['state']}, and that "
-                                      f"state did not change {until}")
+            yield Remark(
+                UNUSUAL + 1,
+                f"it took over the transaction of {key} in {last.value['state']}, and that "
+                f"state did not change {until}",
+            )
 
 
 def producers_expired(past: Past, event: Event) -> Iterator[Remark]:
     for producer in event.value["producer_ids"]:
         last = next(_appends(past, event.key, producer, event.index), None)
         if last is not None:
-            yield Remark(UNUSUAL, f"the last {'marker' if last.value.get('marker') else 'batch'} of producer "
-                                  f"{producer} was {rounded_duration(event.time_us - last.time_us)} old", last)
+            yield Remark(
+                UNUSUAL,
+                f"the last {'marker' if last.value.get('marker') else 'batch'} of producer "
+                f"{producer} was {rounded_duration(event.time_us - last.time_us)} old",
+                last,
+            )
 
 
 def completion(past: Past, event: Event) -> Iterator[Remark]:

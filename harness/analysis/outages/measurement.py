@@ -102,7 +102,8 @@ class _Observer:
         self._kraft_voters: tuple[int, ...] = tuple(header["controllers"]) if header.get("mode") == "migration" else ()
         self._kraft_controller: tuple[int, int | None] = (-1, None)
         self._quorum: tuple[int, ...] = tuple(
-            header.get("zookeepers" if self._is_zk else "voters") or header.get("controllers") or ())
+            header.get("zookeepers" if self._is_zk else "voters") or header.get("controllers") or ()
+        )
         self._ensemble = self._quorum
         self._clients: tuple[int, ...] = tuple(header.get("clients") or ())
         self._properties: dict[str, str] = header.get("properties") or {}
@@ -124,15 +125,23 @@ class _Observer:
         self._now_us = 0
         self._handlers: dict[str, Callable[[Event], None]] = {
             **dict.fromkeys(Reachability.CONSUMES, self._on_reachability),
-            "migration-state": self._on_migration_state, "migration-step": self._on_migration_step,
-            "controller-claimed": self._claimed, "controller-renounced": self._renounced,
-            "leader-start": self._on_leader_start, "follower-start": self._on_leader_stop,
+            "migration-state": self._on_migration_state,
+            "migration-step": self._on_migration_step,
+            "controller-claimed": self._claimed,
+            "controller-renounced": self._renounced,
+            "leader-start": self._on_leader_start,
+            "follower-start": self._on_leader_stop,
             "replica-stopped": self._on_leader_stop,
-            "isr-changed": self._on_isr_change, "coordinator-loaded": self._loaded,
+            "isr-changed": self._on_isr_change,
+            "coordinator-loaded": self._loaded,
             "coordinator-unloaded": self._unloaded,
-            "raft-voters": self._voters_changed, "raft-high-watermark": self._quorum_committed,
-            "log-append": self._appended, "high-watermark": self._committed,
-            "subscribe": self._on_subscribe, "delete-topic": self._deleted}
+            "raft-voters": self._voters_changed,
+            "raft-high-watermark": self._quorum_committed,
+            "log-append": self._appended,
+            "high-watermark": self._committed,
+            "subscribe": self._on_subscribe,
+            "delete-topic": self._deleted,
+        }
 
     def feed(self, event: Event) -> None:
         self._now_us = event.time_us
@@ -149,8 +158,11 @@ class _Observer:
             if ".ms=" in (outage.setting or ""):
                 outage.setting = None  # No timeout has ended it.
             self._found.append(outage)
-        return [outage for outage in self._found if outage.length_us >= SHORTEST_US
-                and (outage.what != COORDINATOR or outage.key in self._group_partitions)]
+        return [
+            outage
+            for outage in self._found
+            if outage.length_us >= SHORTEST_US and (outage.what != COORDINATOR or outage.key in self._group_partitions)
+        ]
 
     # --- nodes and links ------------------------------------------------------------------------------------------
 
@@ -181,7 +193,8 @@ class _Observer:
     def _serves(self, node: int) -> bool:
         """Whether a broker runs and a client can reach it. A client that is down or paused is no outage."""
         return self._reach.runs(node) and (
-            not self._clients or not all(self._reach.is_cut(node, client) for client in self._clients))
+            not self._clients or not all(self._reach.is_cut(node, client) for client in self._clients)
+        )
 
     # --- roles ----------------------------------------------------------------------------------------------------
 
@@ -224,8 +237,11 @@ class _Observer:
         assert event.node is not None
         partition, value = self._partitions.setdefault(event.key or "", _Partition()), event.value
         leadership = partition.leaders[event.node] = _Leadership(
-            (event.epochs or {}).get("leader_epoch", 0), tuple(value["isr"]),
-            tuple(value.get("replicas", value["isr"])), value.get("min_isr") or 1)
+            (event.epochs or {}).get("leader_epoch", 0),
+            tuple(value["isr"]),
+            tuple(value.get("replicas", value["isr"])),
+            value.get("min_isr") or 1,
+        )
         if leadership.epoch >= partition.latest.epoch:
             partition.latest = leadership
         partition.epochs[event.node] = leadership.epoch
@@ -277,7 +293,7 @@ class _Observer:
         # Each of the records has reached every ISR member since its append, so these connections worked then.
         committed_us = [time_us for offset, time_us in leadership.appends if offset < event.value["high_watermark"]]
         if committed_us:
-            del leadership.appends[:len(committed_us)]
+            del leadership.appends[: len(committed_us)]
             for member in event.value["isr"]:
                 link = (event.node, member)
                 self._fetch_passed_us[link] = max(committed_us[-1], self._fetch_passed_us.get(link, 0))
@@ -323,9 +339,15 @@ class _Observer:
     def _update_controller(self, gone: int | None = None) -> None:
         node = self._controller[1]
         quorum = self._quorum if self._is_zk else self._voters.get(node, self._quorum)
-        works = node is not None and self._reach.runs(node) and (
-            self._has_session(node)
-            if self._is_zk else self._reach.reaches_majority(node, quorum, self._quorum_passed_us))
+        works = (
+            node is not None
+            and self._reach.runs(node)
+            and (
+                self._has_session(node)
+                if self._is_zk
+                else self._reach.reaches_majority(node, quorum, self._quorum_passed_us)
+            )
+        )
         timeout = "zookeeper.session.timeout.ms" if self._is_zk else "controller.quorum.fetch.timeout.ms"
         self._record(CONTROLLER, None, works, (node, gone, *quorum), timeout)
 
@@ -333,8 +355,11 @@ class _Observer:
         """Return whether a ZooKeeper-mode controller reaches a server that can lead a majority or follow its leader."""
         reach = self._reach
         can_lead = [one for one in self._quorum if reach.runs(one) and reach.reaches_majority(one, self._quorum)]
-        return any(reach.connected(node, server) and reach.connected(server, leader)
-                   for server in self._quorum for leader in can_lead)
+        return any(
+            reach.connected(node, server) and reach.connected(server, leader)
+            for server in self._quorum
+            for leader in can_lead
+        )
 
     def _update_partition(self, name: str, partition: _Partition, *gone: int | None) -> None:
         serving = sorted(filter(self._serves, partition.leaders), key=lambda node: partition.leaders[node].epoch)
@@ -353,10 +378,17 @@ class _Observer:
     def _blocks_writes(self, partition: _Partition, leader: int) -> tuple[list[int], str | None] | None:
         """Return the replicas and the setting that prevent a leader from committing; None if it can commit."""
         own, reach = partition.leaders[leader], self._reach
-        missing = [member for member in own.isr if member != leader and (
-            member in partition.stopped or partition.epochs.get(member, -1) > own.epoch
-            or not reach.connected(leader, member)
-            or reach.is_stalled(leader, member, self._fetch_passed_us.get((leader, member), 0)))]
+        missing = [
+            member
+            for member in own.isr
+            if member != leader
+            and (
+                member in partition.stopped
+                or partition.epochs.get(member, -1) > own.epoch
+                or not reach.connected(leader, member)
+                or reach.is_stalled(leader, member, self._fetch_passed_us.get((leader, member), 0))
+            )
+        ]
         if len(own.isr) < own.min_isr:
             # The replicas that left the ISR are the cause, however long ago they left.
             return [*missing, *(replica for replica in own.replicas if replica not in own.isr)], "min.insync.replicas"
@@ -373,8 +405,10 @@ class _Observer:
 
     def _isr_shrink_setting(self) -> str:
         """Return the shorter of the two timeouts that remove an unresponsive replica from the ISR."""
-        names = ("zookeeper.session.timeout.ms" if self._is_zk else "broker.session.timeout.ms",
-                 "replica.lag.time.max.ms")
+        names = (
+            "zookeeper.session.timeout.ms" if self._is_zk else "broker.session.timeout.ms",
+            "replica.lag.time.max.ms",
+        )
         return min(names, key=lambda name: float(self._properties.get(name, "inf")))
 
     def _record(
@@ -401,8 +435,11 @@ class _Observer:
             return None
         partition = self._partitions.get(key or "")
         latest = _Leadership() if partition is None else partition.latest
-        by_topic = {"min.insync.replicas": latest.min_isr, "default.replication.factor": len(latest.replicas),
-                    "offsets.topic.replication.factor": len(latest.replicas)}
+        by_topic = {
+            "min.insync.replicas": latest.min_isr,
+            "default.replication.factor": len(latest.replicas),
+            "offsets.topic.replication.factor": len(latest.replicas),
+        }
         value = str(by_topic.get(setting, self._properties.get(setting, "?")))
         if self._time_factor > 1 and setting.endswith(".ms") and value != "?":
             value = f"{float(value) * self._time_factor:.12g}"

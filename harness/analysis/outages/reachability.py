@@ -50,8 +50,9 @@ class Reachability:
     def end_cuts(self, now_us: int) -> None:
         """Remove the cuts and holds that have expired."""
         self._cuts = {link: until_us for link, until_us in self._cuts.items() if until_us > now_us}
-        self._holds = {link: left for link, holds in self._holds.items()
-                       if (left := [hold for hold in holds if hold[1] > now_us])}
+        self._holds = {
+            link: left for link, holds in self._holds.items() if (left := [hold for hold in holds if hold[1] > now_us])
+        }
         ends_us = [until_us for holds in self._holds.values() for _, until_us in holds]
         self.next_end_us = min([*self._cuts.values(), *ends_us], default=FOREVER_US)
 
@@ -62,8 +63,9 @@ class Reachability:
 
     def is_stalled(self, one: int, other: int, passed_us: int) -> bool:
         """Whether a `hold` stalls a connection of two nodes, over which a message last passed at `passed_us`."""
-        return any(from_us >= passed_us for link in ((one, other), (other, one))
-                   for from_us, _ in self._holds.get(link, ()))
+        return any(
+            from_us >= passed_us for link in ((one, other), (other, one)) for from_us, _ in self._holds.get(link, ())
+        )
 
     def is_cut(self, one: int, other: int) -> bool:
         """Whether the link between two nodes is cut, in one direction or both."""
@@ -84,7 +86,8 @@ class Reachability:
         """
         return not others or len(others) < 2 * sum(
             node == other or (self.connected(node, other) and not self.is_stalled(node, other, passed_us))
-            for other in others)
+            for other in others
+        )
 
     def fault_at(self, nodes: Iterable[int | None], now_us: int) -> str | None:
         """Return the kind of the fault that is active at one of the nodes or has stopped it. Earlier nodes win."""

@@ -69,7 +69,10 @@ class OutageStats:
                 **_figures(*self.lengths_us[what].values()),
                 "worst": outage_data(self.worst[what]),
                 "by_fault": {fault: _figures(them) for fault, them in sorted(self.lengths_us[what].items())},
-            } for what in SERVICES if what in self.worst}
+            }
+            for what in SERVICES
+            if what in self.worst
+        }
 
 
 def _figures(*counts: dict[int, int]) -> dict[str, int]:
@@ -80,8 +83,14 @@ def _figures(*counts: dict[int, int]) -> dict[str, int]:
 
 
 def outage_data(outage: Outage) -> dict[str, Any]:
-    return {"key": outage.key, "from_us": outage.from_us, "until_us": outage.until_us, "ended": outage.ended,
-            "fault": outage.fault, "setting": outage.setting}
+    return {
+        "key": outage.key,
+        "from_us": outage.from_us,
+        "until_us": outage.until_us,
+        "ended": outage.ended,
+        "fault": outage.fault,
+        "setting": outage.setting,
+    }
 
 
 def outage_lines(data: dict[str, Any], verbose: bool = False, times: int = 1) -> list[str]:
@@ -95,16 +104,18 @@ def outage_lines(data: dict[str, Any], verbose: bool = False, times: int = 1) ->
     figures = ", ".join(
         f"{_WORDS[what][0]} {rough_duration(one['median_us'] * times).removesuffix(' s')} / "
         f"{rough_duration(one['worst_us'] * times)}"
-        for what, one in data.items())
+        for what, one in data.items()
+    )
     scale = ", scaled to your cluster's timeouts" if times > 1 else ""
     longest = max(reversed([*data]), key=lambda what: data[what]["worst_us"])
-    return [f"median / worst{scale}: {figures}",
-            *(worst_words(what, one["worst"], times) for what, one in data.items() if verbose or what == longest)]
+    return [
+        f"median / worst{scale}: {figures}",
+        *(worst_words(what, one["worst"], times) for what, one in data.items() if verbose or what == longest),
+    ]
 
 
 def worst_words(what: str, outage: dict[str, Any], times: int = 1) -> str:
-    """Describe the result of `outage_data`: "orders-0 had no leader for 0.9 s (kill, broker.session.timeout.ms=900)".
-    """
+    """Describe the result of `outage_data`: "orders-0 had no leader for 0.9 s (kill, broker.session.timeout.ms=900)"."""
     time = rough_duration((outage["until_us"] - outage["from_us"]) * times)
     why = ", ".join(text for text in (outage["fault"] or NO_FAULT, outage["setting"]) if text)
     to_the_end = "" if outage["ended"] else ", until the run ended"

@@ -19,8 +19,13 @@ if TYPE_CHECKING:
 
 #: Shared options that `advise` does not offer, with their fixed values.
 _FIXED: dict[str, Any] = {
-    "schedule": None, "bugs": (), "no_excuses": True, "workload_kind": "plain", "transaction_version": None,
-    "has_own_workload": True}
+    "schedule": None,
+    "bugs": (),
+    "no_excuses": True,
+    "workload_kind": "plain",
+    "transaction_version": None,
+    "has_own_workload": True,
+}
 #: Shared options that `advise` redefines or removes.
 _OWN = ("duration", "faults", "verbose", "as_json")
 #: An enumerated failure is small already, so a few runs remove most of what is not needed.
@@ -29,54 +34,107 @@ _SHRINK_SECONDS, _SHRINK_RUNS = 20, 16
 
 def _without(*names: str) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
     """Return a decorator that removes some of the shared options."""
+
     def take(command: Callable[..., Any]) -> Callable[..., Any]:
         options = command.__click_params__  # type: ignore[attr-defined]
         options[:] = [option for option in options if option.name not in names]
         return command
+
     return take
 
 
 _ROW_NAMES = Name("rows", lambda _: ROWS, "broker,disk", many=True)
-_ROW_LIST = "\b\nRows:\n" + "\n".join(textwrap.wrap(
-    ", ".join(ROWS), 76, initial_indent="  ", subsequent_indent="  ", break_on_hyphens=False))
+_ROW_LIST = "\b\nRows:\n" + "\n".join(
+    textwrap.wrap(", ".join(ROWS), 76, initial_indent="  ", subsequent_indent="  ", break_on_hyphens=False)
+)
 
 
 @click.command(short_help="Answer whether your cluster can lose data, and what to change.", epilog=_ROW_LIST)
-@click.option("--must-survive", type=_ROW_NAMES, multiple=True, metavar="ROW,...",
-              help="For CI: exit with 1 only if one of these rows loses data.")
-@click.option("--must-stay-writable", type=_ROW_NAMES, multiple=True, metavar="ROW,...",
-              help="For CI: exit with 1 only if writes do not resume without a repair in one of these rows.")
-@click.option("--kafka-version", metavar="X.Y",
-              help="Your release of Apache Kafka.  [default: as your files say, else 4.0, or 3.9 with ZooKeeper]")
-@click.option("--migration", is_flag=True,
-              help="Assess a migration from ZooKeeper to KRaft instead: the duration of each step, the worst single "
-              "crash, and the rollback.")
+@click.option(
+    "--must-survive",
+    type=_ROW_NAMES,
+    multiple=True,
+    metavar="ROW,...",
+    help="For CI: exit with 1 only if one of these rows loses data.",
+)
+@click.option(
+    "--must-stay-writable",
+    type=_ROW_NAMES,
+    multiple=True,
+    metavar="ROW,...",
+    help="For CI: exit with 1 only if writes do not resume without a repair in one of these rows.",
+)
+@click.option(
+    "--kafka-version",
+    metavar="X.Y",
+    help="Your release of Apache Kafka.  [default: as your files say, else 4.0, or 3.9 with ZooKeeper]",
+)
+@click.option(
+    "--migration",
+    is_flag=True,
+    help="Assess a migration from ZooKeeper to KRaft instead: the duration of each step, the worst single "
+    "crash, and the rollback.",
+)
 @click.option("--partitions", type=IntRange(1, 1000), help="With --migration: number of partitions.  [default: 1000]")
-@click.option("--topics", type=IntRange(1, 100),
-              help="With --migration: number of topics.  [default: a tenth of the partitions]")
-@click.option("--seeds", type=IntRange(1, 30), default=12, show_default=True,
-              help="Number of runs with random faults, in addition to the enumerated failures.")
+@click.option(
+    "--topics", type=IntRange(1, 100), help="With --migration: number of topics.  [default: a tenth of the partitions]"
+)
+@click.option(
+    "--seeds",
+    type=IntRange(1, 30),
+    default=12,
+    show_default=True,
+    help="Number of runs with random faults, in addition to the enumerated failures.",
+)
 @click.option("--first", type=IntRange(0, 100), default=0, show_default=True, help="The first seed.")
-@click.option("--duration", type=TIME, default="15s", show_default=True,
-              help="Virtual time during which random faults are injected.")
-@click.option("--faults", default="core", show_default=True, metavar="all|core|KIND,...",
-              help="The kinds of random faults (see `fencepost faults`).")
-@click.option("--budget", type=TIME, help="Wall-clock limit for shrinking the mildest loss; 0 skips it.  "
-              f"[default: {_SHRINK_SECONDS}s, and at most {_SHRINK_RUNS} runs]")
+@click.option(
+    "--duration",
+    type=TIME,
+    default="15s",
+    show_default=True,
+    help="Virtual time during which random faults are injected.",
+)
+@click.option(
+    "--faults",
+    default="core",
+    show_default=True,
+    metavar="all|core|KIND,...",
+    help="The kinds of random faults (see `fencepost faults`).",
+)
+@click.option(
+    "--budget",
+    type=TIME,
+    help="Wall-clock limit for shrinking the mildest loss; 0 skips it.  "
+    f"[default: {_SHRINK_SECONDS}s, and at most {_SHRINK_RUNS} runs]",
+)
 @click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
-@click.option("--format", "form", type=Choice(["text", "markdown", "json"]), default="text", show_default=True,
-              help="Text, Markdown for a ticket, or one JSON object.")
+@click.option(
+    "--format",
+    "form",
+    type=Choice(["text", "markdown", "json"]),
+    default="text",
+    show_default=True,
+    help="Text, Markdown for a ticket, or one JSON object.",
+)
 @click.option("--json", "as_json", is_flag=True, help="The same as --format json.")
-@click.option("--verbose", is_flag=True,
-              help="Print every row of every group of topics, the costs of changes, all assumptions, consumers' "
-              "stalls and known flaws.")
+@click.option(
+    "--verbose",
+    is_flag=True,
+    help="Print every row of every group of topics, the costs of changes, all assumptions, consumers' "
+    "stalls and known flaws.",
+)
 @dask_option
 @junit_option
 @live_options
 @_without(*_FIXED, *_OWN)
 @spec_options
 def advise(
-    migration: bool, partitions: int | None, topics: int | None, jobs: int | None, form: str, as_json: bool,
+    migration: bool,
+    partitions: int | None,
+    topics: int | None,
+    jobs: int | None,
+    form: str,
+    as_json: bool,
     **options: Any,
 ) -> int:
     """Find out which failures lose data or stop your cluster, and which changes help.
@@ -134,7 +192,8 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     cluster = replace(cluster_under_test(spec), release=release.name)
     with pools(options["dask"], jobs) as make_pool, Progress() as watch:
         advice = assessment.advise(
-            groups, release, replace(plan, make_pool=make_pool), watch, shrink_output.progress_callback(watch), known)
+            groups, release, replace(plan, make_pool=make_pool), watch, shrink_output.progress_callback(watch), known
+        )
     for group in advice.groups if asked.is_ephemeral else ():
         group.table = on_ephemeral_storage(group.table)
     # Without files the timeouts are a tenth of Kafka's defaults, unless the user has asked for exactly those.
@@ -161,10 +220,15 @@ def _plan(options: dict[str, Any], jobs: int, form: str) -> "Plan":
 
     first, budget_us = options["first"], options["budget"]
     return Plan(
-        range(first, first + options["seeds"]), jobs, options["store"],
+        range(first, first + options["seeds"]),
+        jobs,
+        options["store"],
         _SHRINK_SECONDS if budget_us is None else budget_us / 1_000_000,
-        _rows(options, "must_survive"), _rows(options, "must_stay_writable"),
-        explains_threats=form == "json", shrink_runs=_SHRINK_RUNS if budget_us is None else None)
+        _rows(options, "must_survive"),
+        _rows(options, "must_stay_writable"),
+        explains_threats=form == "json",
+        shrink_runs=_SHRINK_RUNS if budget_us is None else None,
+    )
 
 
 def _rows(options: dict[str, Any], name: str) -> tuple[str, ...]:

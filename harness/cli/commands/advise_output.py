@@ -76,16 +76,22 @@ class Answer:
     def sections(self) -> list[Section]:
         """Return the sections after the configuration, except the minimal failure."""
         advice, weak = self.advice, weak_lines(self.asked.weak_partitions)
-        partitions = Section("Partitions that are less safe than their topic's settings suggest",
-                             lines=[("", line) for line in weak])
+        partitions = Section(
+            "Partitions that are less safe than their topic's settings suggest", lines=[("", line) for line in weak]
+        )
         return [
             *(section for group in advice.groups for section in words.group_sections(group, self.times, advice)),
             *([partitions] if weak else []),
-            Section("When a consumer group loses its position",
-                    lines=consumer_lines(advice, self.asked.auto_offset_reset)),
-            *([Section("How long consumers stall", lines=stall_lines(self.stalls, advice.release))]
-              if self.stalls is not None else []),
-            words.flaws_section(advice)]
+            Section(
+                "When a consumer group loses its position", lines=consumer_lines(advice, self.asked.auto_offset_reset)
+            ),
+            *(
+                [Section("How long consumers stall", lines=stall_lines(self.stalls, advice.release))]
+                if self.stalls is not None
+                else []
+            ),
+            words.flaws_section(advice),
+        ]
 
     def minimal_failure(self) -> str | None:
         """Describe the shrunk run in one sentence."""
@@ -94,8 +100,10 @@ class Answer:
             return None
         schedule = shrunk.result.spec.faults or ()
         faults = joined(scheduled_fault_words(fault, schedule) for fault in schedule)
-        return (f"{count(shrunk.after.faults, 'fault')} and {count(shrunk.after.operations, 'operation')} are enough "
-                f"for a loss: {faults}")
+        return (
+            f"{count(shrunk.after.faults, 'fault')} and {count(shrunk.after.operations, 'operation')} are enough "
+            f"for a loss: {faults}"
+        )
 
 
 def as_shown(cluster: ClusterUnderTest, asked: RunOptions) -> ClusterUnderTest:
@@ -108,19 +116,27 @@ def as_shown(cluster: ClusterUnderTest, asked: RunOptions) -> ClusterUnderTest:
         return cluster
     unused = ["default.replication.factor"] if asked.topics and all(topic.replicas for topic in asked.topics) else []
     return replace(
-        cluster, times_divided_by=1,
+        cluster,
+        times_divided_by=1,
         settings=tuple(one for one in cluster.settings if one.name not in unused and one.source != OWN_PRODUCERS),
-        surprises=tuple(line for line in cluster.surprises if not any(name in line for name in unused)))
+        surprises=tuple(line for line in cluster.surprises if not any(name in line for name in unused)),
+    )
 
 
 def print_screen(answer: Answer) -> None:
     """Print the default answer. It is wrapped in a pipe too, because its table is."""
     page, cluster, advice = Printer(), as_shown(answer.cluster, answer.asked), answer.advice
     told = [*answer.without_effect, *answer.ephemeral]
-    warnings = [line for line in config_output.unmodelled_warnings(answer.asked)
-                if UNMODELLED[line.partition(":")[0]].reach is Reach.NOTHING]
-    notes = [line for line in (*cluster.surprises, *warnings, *answer.asked.notes)
-             if not line.startswith((*told, "no consumer group can work"))]
+    warnings = [
+        line
+        for line in config_output.unmodelled_warnings(answer.asked)
+        if UNMODELLED[line.partition(":")[0]].reach is Reach.NOTHING
+    ]
+    notes = [
+        line
+        for line in (*cluster.surprises, *warnings, *answer.asked.notes)
+        if not line.startswith((*told, "no consumer group can work"))
+    ]
     release = f"Kafka {advice.release.name}{'' if advice.release.source else ' (assumed; see --kafka-version)'}"
     replay = None if answer.directory is None else runnable(output.replay_line(str(answer.directory)))
     around = Surroundings(f"{release}, {cluster.nodes}", notes, replay, answer.times)
@@ -168,10 +184,19 @@ def _print_sections(page: Printer, sections: Sequence[Section], is_first: bool =
 def print_markdown(answer: Answer) -> None:
     """Print the answer as Markdown."""
     asked, cluster = answer.asked, as_shown(answer.cluster, answer.asked)
-    given = [*cluster.lines(), *cluster.surprises, *config_output.unmodelled_warnings(asked), *asked.notes,
-             *(f"assumed: {line}" for line in words.assumptions(answer.advice))]
-    lines = [*_markdown(answer.first_sections())[1:], "", *(f"> {escaped(line)}  " for line in given),
-             *_markdown(answer.sections())]
+    given = [
+        *cluster.lines(),
+        *cluster.surprises,
+        *config_output.unmodelled_warnings(asked),
+        *asked.notes,
+        *(f"assumed: {line}" for line in words.assumptions(answer.advice)),
+    ]
+    lines = [
+        *_markdown(answer.first_sections())[1:],
+        "",
+        *(f"> {escaped(line)}  " for line in given),
+        *_markdown(answer.sections()),
+    ]
     minimal, report = answer.minimal_failure(), output.report_file(answer.directory)
     if minimal is not None:
         lines += ["", escaped(minimal)]
@@ -188,12 +213,16 @@ def _markdown(sections: Sequence[Section]) -> list[str]:
         if section.heading:
             lines += ["", f"**{escaped(section.heading)}** {section.answer}".rstrip()]
         if section.rows:
-            table = [(*words.HEADS, "what happens"), ("---",) * (len(words.HEADS) + 1),
-                     *((*row, ROWS[row[0]].failure) for row in section.rows)]
+            table = [
+                (*words.HEADS, "what happens"),
+                ("---",) * (len(words.HEADS) + 1),
+                *((*row, ROWS[row[0]].failure) for row in section.rows),
+            ]
             lines += ["", *(f"| {' | '.join(map(escaped, row))} |" for row in table)]
         lines += [""] * bool(section.lines) + [
             f"{'  ' * label.startswith(' ')}- {f'**{escaped(label.strip())}** ' if label else ''}{escaped(text)}"
-            for label, text in section.lines]
+            for label, text in section.lines
+        ]
     return lines
 
 
@@ -207,33 +236,53 @@ def to_data(answer: Answer) -> dict[str, Any]:
     advice, asked, directory = answer.advice, answer.asked, answer.directory
     report, summary = output.report_file(directory), answer.summary
     return {
-        "risk": summary.risk, "headline": summary.headline, "needed": summary.needed, "optional": summary.optional,
+        "risk": summary.risk,
+        "headline": summary.headline,
+        "needed": summary.needed,
+        "optional": summary.optional,
         "without_effect": answer.without_effect,
-        **advice_data(advice, answer.times), "judged": answer.cluster.to_data(), "may_decide": asked.may_decide,
-        "shrunk": None if advice.shrunk is None else {
-            **advice.shrunk.to_data(), "faults": advice.shrunk.result.spec.faults,
+        **advice_data(advice, answer.times),
+        "judged": answer.cluster.to_data(),
+        "may_decide": asked.may_decide,
+        "shrunk": None
+        if advice.shrunk is None
+        else {
+            **advice.shrunk.to_data(),
+            "faults": advice.shrunk.result.spec.faults,
             "replay": None if directory is None else output.replay_line(str(directory)),
-            "report": None if report is None else str(report)},
-        "release": advice.release.name, "assumed": [*words.assumptions(advice), *asked.notes],
+            "report": None if report is None else str(report),
+        },
+        "release": advice.release.name,
+        "assumed": [*words.assumptions(advice), *asked.notes],
         "flaws": [flaw._asdict() for flaw in exposures(advice.release, [group.subject for group in advice.groups])],
         "consumers": dict(consumer_lines(advice, asked.auto_offset_reset)),
         "stalls": None if answer.stalls is None else stall_data(answer.stalls),
-        "weak_partitions": [asdict(weak) for weak in asked.weak_partitions]}
+        "weak_partitions": [asdict(weak) for weak in asked.weak_partitions],
+    }
 
 
 def junit_cases(answer: Answer) -> Iterator[Case]:
     """Yield a case for each row that decides the exit code: those of the gates, or else all."""
     advice, plan = answer.advice, answer.advice.plan
     table, again = advice.table, f"replay: {typed_command()}"
-    minimal = () if answer.directory is None else (
-        f"minimal failure of the mildest loss: {output.replay_line(str(answer.directory))}",)
+    minimal = (
+        ()
+        if answer.directory is None
+        else (f"minimal failure of the mildest loss: {output.replay_line(str(answer.directory))}",)
+    )
     for name in plan.must_survive if plan.gated else table:
         reasons = table[name].evidence.reasons
-        message = f"{name}: acknowledged records or committed offsets are lost" if table[name].loss else (
-            next(iter(reasons), ""))
+        message = (
+            f"{name}: acknowledged records or committed offsets are lost"
+            if table[name].loss
+            else (next(iter(reasons), ""))
+        )
         yield Case(f"survives {name}", verdict_of(table, [name]), message, (message, again, *minimal))
     for name in plan.must_stay_writable:
         verdict = verdict_of(table, (), [name])
-        message = f"{name}: writes do not resume without a repair" if verdict == "invalid" else (
-            next(iter(table[name].evidence.reasons), ""))
+        message = (
+            f"{name}: writes do not resume without a repair"
+            if verdict == "invalid"
+            else (next(iter(table[name].evidence.reasons), ""))
+        )
         yield Case(f"stays writable in {name}", verdict, message, (message, again))

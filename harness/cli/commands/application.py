@@ -23,49 +23,105 @@ if TYPE_CHECKING:
     from fencepost.harness.application.live_cluster import LiveCluster
 
 _OPTIONS = (
-    click.option("--topic", "topics", multiple=True, metavar="NAME[:PARTITIONS[:REPLICAS]]",
-                 help="Create this topic first. Others are created on first use."),
-    click.option("--schedule", "schedules", type=Name("name", lambda _: [*SCENARIOS, "all"], "lost-ack"), multiple=True,
-                 metavar="SCENARIO|FILE", help="A scenario, or a JSON file with faults."),
-    click.option("--pipeline", "pipelines", multiple=True, metavar="INPUT:OUTPUT",
-                 help="Check that each record of INPUT has exactly one in OUTPUT with the same id. A side may have "
-                      "several topics, with commas. It is empty for --input-ids or --output-ids."),
-    click.option("--key", metavar="key|value|header:NAME|json:FIELD",
-                 help="With --pipeline: where both records have that id.  [default: key]"),
-    click.option("--allow", multiple=True, metavar="losses|duplicates|reordering|skips[:TOPIC]",
-                 help="Accept these, in all topics or in one."),
-    click.option("--recover-within", type=TIME,
-                 help="The application must make progress within this time after the faults.  [default: from its "
-                      "clients' timeouts]"),
-    click.option("--instances", type=IntRange(1, 2), default=1, show_default=True,
-                 help="Number of application instances. Some scenarios need 2, and get them."),
+    click.option(
+        "--topic",
+        "topics",
+        multiple=True,
+        metavar="NAME[:PARTITIONS[:REPLICAS]]",
+        help="Create this topic first. Others are created on first use.",
+    ),
+    click.option(
+        "--schedule",
+        "schedules",
+        type=Name("name", lambda _: [*SCENARIOS, "all"], "lost-ack"),
+        multiple=True,
+        metavar="SCENARIO|FILE",
+        help="A scenario, or a JSON file with faults.",
+    ),
+    click.option(
+        "--pipeline",
+        "pipelines",
+        multiple=True,
+        metavar="INPUT:OUTPUT",
+        help="Check that each record of INPUT has exactly one in OUTPUT with the same id. A side may have "
+        "several topics, with commas. It is empty for --input-ids or --output-ids.",
+    ),
+    click.option(
+        "--key",
+        metavar="key|value|header:NAME|json:FIELD",
+        help="With --pipeline: where both records have that id.  [default: key]",
+    ),
+    click.option(
+        "--allow",
+        multiple=True,
+        metavar="losses|duplicates|reordering|skips[:TOPIC]",
+        help="Accept these, in all topics or in one.",
+    ),
+    click.option(
+        "--recover-within",
+        type=TIME,
+        help="The application must make progress within this time after the faults.  [default: from its "
+        "clients' timeouts]",
+    ),
+    click.option(
+        "--instances",
+        type=IntRange(1, 2),
+        default=1,
+        show_default=True,
+        help="Number of application instances. Some scenarios need 2, and get them.",
+    ),
     click.option("--seed", type=IntRange(0, 7), default=1, show_default=True, help="The cluster's seed."),
-    click.option("--mode", type=Choice(["kraft", "zk"]), default="kraft", show_default=True,
-                 help="Where the metadata is stored."),
+    click.option(
+        "--mode", type=Choice(["kraft", "zk"]), default="kraft", show_default=True, help="Where the metadata is stored."
+    ),
     click.option("--brokers", type=IntRange(1, 3), default=3, show_default=True, help="Number of brokers."),
-    click.option("--broker-property", "properties", multiple=True, metavar="NAME=VALUE",
-                 help="Set a property of all brokers."),
-    click.option("--server-properties", type=path_type(), metavar="FILE",
-                 help="Take the brokers' properties from this file."),
-    click.option("--topic-config", type=Name("name=value", completion.topic_properties, "min.insync.replicas=2"),
-                 multiple=True, help="Set a property of the topics of --topic."),
-    click.option("--bug", "bugs", type=Name("id", completion.bug_ids, "KAFKA-1211"), multiple=True,
-                 help="Switch on a known bug of the cluster."),
-    click.option("--host", default="127.0.0.1", show_default=True,
-                 help="The address to listen on. The cluster has no authentication."),
+    click.option(
+        "--broker-property", "properties", multiple=True, metavar="NAME=VALUE", help="Set a property of all brokers."
+    ),
+    click.option(
+        "--server-properties", type=path_type(), metavar="FILE", help="Take the brokers' properties from this file."
+    ),
+    click.option(
+        "--topic-config",
+        type=Name("name=value", completion.topic_properties, "min.insync.replicas=2"),
+        multiple=True,
+        help="Set a property of the topics of --topic.",
+    ),
+    click.option(
+        "--bug",
+        "bugs",
+        type=Name("id", completion.bug_ids, "KAFKA-1211"),
+        multiple=True,
+        help="Switch on a known bug of the cluster.",
+    ),
+    click.option(
+        "--host",
+        default="127.0.0.1",
+        show_default=True,
+        help="The address to listen on. The cluster has no authentication.",
+    ),
     click.option("--advertised-host", help="The address that clients are given.  [default: --host]"),
-    click.option("--port", type=IntRange(0, 9092), default=0,
-                 help="The first of consecutive ports, one for each broker and instance.  [default: free ones]"),
+    click.option(
+        "--port",
+        type=IntRange(0, 9092),
+        default=0,
+        help="The first of consecutive ports, one for each broker and instance.  [default: free ones]",
+    ),
     click.option("--store", type=path_type(), default="store", show_default=True, help="Directory for stored runs."),
-    click.option("--records/--no-records", default=True, show_default=True,
-                 help="Store what the clients sent, with their records. `replay` and `debug` need it."),
+    click.option(
+        "--records/--no-records",
+        default=True,
+        show_default=True,
+        help="Store what the clients sent, with their records. `replay` and `debug` need it.",
+    ),
     junit_option,
     click.option("--verbose", is_flag=True, help="Print every violation, with the events that led to it."),
     click.option("--json", "as_json", is_flag=True, help="Print JSON instead of text."),
 )
 _SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
     textwrap.fill(f"{name:<22}{scenario.description}", 76, initial_indent="  ", subsequent_indent=" " * 24)
-    for name, scenario in SCENARIOS.items())
+    for name, scenario in SCENARIOS.items()
+)
 
 
 def _cluster_options(command: Callable[..., Any]) -> Callable[..., Any]:
@@ -74,30 +130,66 @@ def _cluster_options(command: Callable[..., Any]) -> Callable[..., Any]:
     return command
 
 
-@click.command(name="exec", short_help="Run your application against a failing cluster, and check it.",
-               epilog=_SCENARIO_LIST, context_settings={"allow_interspersed_args": False})
+@click.command(
+    name="exec",
+    short_help="Run your application against a failing cluster, and check it.",
+    epilog=_SCENARIO_LIST,
+    context_settings={"allow_interspersed_args": False},
+)
 @click.argument("words", metavar="-- COMMAND...", nargs=-1, required=True, type=click.UNPROCESSED)
 @_cluster_options
-@click.option("--setup", metavar="COMMAND",
-              help="Run this shell command before each run and without faults, for example to write the input.")
-@click.option("--expect", type=Choice(["each", "baseline", "final"]), default="each", show_default=True,
-              help="With --pipeline: one output for each input; the same outputs as without faults; or the same last "
-                   "value for each key as without faults.")
-@click.option("--output-ids", metavar="COMMAND",
-              help="With --pipeline INPUT: this prints the ids that were processed, one a line.")
-@click.option("--input-ids", metavar="COMMAND",
-              help="With --pipeline :OUTPUT this prints the ids that must be sent, one a line.")
-@click.option("--verify", metavar="COMMAND",
-              help="Run this after recovery, with the cluster still up. If it fails, the run is INVALID.")
-@click.option("--until-caught-up", is_flag=True,
-              help="Stop the command with SIGTERM when the faults have ended and its work is done. For services.")
+@click.option(
+    "--setup",
+    metavar="COMMAND",
+    help="Run this shell command before each run and without faults, for example to write the input.",
+)
+@click.option(
+    "--expect",
+    type=Choice(["each", "baseline", "final"]),
+    default="each",
+    show_default=True,
+    help="With --pipeline: one output for each input; the same outputs as without faults; or the same last "
+    "value for each key as without faults.",
+)
+@click.option(
+    "--output-ids",
+    metavar="COMMAND",
+    help="With --pipeline INPUT: this prints the ids that were processed, one a line.",
+)
+@click.option(
+    "--input-ids", metavar="COMMAND", help="With --pipeline :OUTPUT this prints the ids that must be sent, one a line."
+)
+@click.option(
+    "--verify",
+    metavar="COMMAND",
+    help="Run this after recovery, with the cluster still up. If it fails, the run is INVALID.",
+)
+@click.option(
+    "--until-caught-up",
+    is_flag=True,
+    help="Stop the command with SIGTERM when the faults have ended and its work is done. For services.",
+)
 @click.option("--duration", type=TIME, help="Stop the command with SIGTERM after this time.")
-@click.option("--timeout", type=TIME, default="10m", show_default=True,
-              help="A command fails if it runs for longer. --duration replaces it for the application.")
-@click.option("--restarts", type=IntRange(0, 3), default=0, show_default=True,
-              help="Start an instance that fails again this many times, as a supervisor would.")
+@click.option(
+    "--timeout",
+    type=TIME,
+    default="10m",
+    show_default=True,
+    help="A command fails if it runs for longer. --duration replaces it for the application.",
+)
+@click.option(
+    "--restarts",
+    type=IntRange(0, 3),
+    default=0,
+    show_default=True,
+    help="Start an instance that fails again this many times, as a supervisor would.",
+)
 def exec_command(
-    words: tuple[str, ...], setup: str | None, duration: int | None, until_caught_up: bool, restarts: int,
+    words: tuple[str, ...],
+    setup: str | None,
+    duration: int | None,
+    until_caught_up: bool,
+    restarts: int,
     **options: Any,
 ) -> int:
     """Start a cluster, run a command against it, inject faults, and check what the command wrote.
@@ -125,10 +217,16 @@ def exec_command(
     schedules = _schedules(options["schedules"]) or [Schedule("no-faults", [])]
     output = STDERR if options["as_json"] or len(schedules) > 1 else STDOUT
     plan = Plan(
-        Command(words, output, restarts), None if setup is None else Command(ShellCommand("--setup", setup), output),
-        duration, options["timeout"], until_caught_up, options["instances"], options["expect"] != "each",
+        Command(words, output, restarts),
+        None if setup is None else Command(ShellCommand("--setup", setup), output),
+        duration,
+        options["timeout"],
+        until_caught_up,
+        options["instances"],
+        options["expect"] != "each",
         lambda instances, baseline: _cluster({**options, "instances": instances, "baseline": baseline}),
-        lambda: remove_junit(options["junit"]))
+        lambda: remove_junit(options["junit"]),
+    )
     with interruptible():
         outcomes = run_series(plan, schedules)
     verdict = application_output.print_results(outcomes, len(schedules) > 1, options["as_json"], options["verbose"])
@@ -191,15 +289,37 @@ def _cluster(options: dict[str, Any]) -> "LiveCluster":
     if options["topic_config"] and not options["topics"]:
         raise InputError("--topic-config: it applies to the topics of --topic; give one, or use --broker-property")
     check_store(options["store"])
-    same = ("topics", "seed", "mode", "brokers", "bugs", "instances", "pipelines", "allow", "store", "records", "host",
-            "port", "advertised_host", "server_properties", "expect", "baseline", "verify", "input_ids", "output_ids")
-    seconds = {name: options[name] / 1_000_000 for name in ("recover_within", "timeout")
-               if options.get(name) is not None}
+    same = (
+        "topics",
+        "seed",
+        "mode",
+        "brokers",
+        "bugs",
+        "instances",
+        "pipelines",
+        "allow",
+        "store",
+        "records",
+        "host",
+        "port",
+        "advertised_host",
+        "server_properties",
+        "expect",
+        "baseline",
+        "verify",
+        "input_ids",
+        "output_ids",
+    )
+    seconds = {
+        name: options[name] / 1_000_000 for name in ("recover_within", "timeout") if options.get(name) is not None
+    }
     live = LiveCluster(
-        **{name: options[name] for name in same if name in options}, **seconds,
+        **{name: options[name] for name in same if name in options},
+        **seconds,
         key="key" if options["key"] is None else options["key"],
         properties=_pairs("--broker-property", options["properties"]),
-        topic_config=_pairs("--topic-config", options["topic_config"]))
+        topic_config=_pairs("--topic-config", options["topic_config"]),
+    )
     for remark in live.remarks:
         say(f"fencepost: {remark}", err=True)
     return live
@@ -226,8 +346,10 @@ def _schedules(given: tuple[str, ...]) -> list[Schedule]:
             continue
         if not Path(text).is_file():
             unknown = next(name for name in names if name not in SCENARIOS)
-            raise InputError(f"--schedule {text}: there is no such scenario or file; "
-                             f"{did_you_mean(unknown, SCENARIOS, listed_by='fencepost exec --help')}")
+            raise InputError(
+                f"--schedule {text}: there is no such scenario or file; "
+                f"{did_you_mean(unknown, SCENARIOS, listed_by='fencepost exec --help')}"
+            )
         data = read_json(Path(text))
         if own_fields(data):
             raise InputError(f"{text}: the application is the workload; take out {' and '.join(own_fields(data))}")

@@ -33,15 +33,21 @@ def print_results(outcomes: Sequence[Outcome], is_table: bool, as_json: bool, ve
 
 
 def _print_table(page: Printer, outcomes: Sequence[Outcome], verdict: str) -> None:
-    page.table(("scenario", "verdict", "why"), [
-        (one.name, "not applicable" if one.verdict == NOT_APPLICABLE else one.verdict.upper(), _why(one))
-        for one in outcomes])
+    page.table(
+        ("scenario", "verdict", "why"),
+        [
+            (one.name, "not applicable" if one.verdict == NOT_APPLICABLE else one.verdict.upper(), _why(one))
+            for one in outcomes
+        ],
+    )
     page.line()
     verdicts = [outcome.verdict for outcome in outcomes]
     left_out = verdicts.count(NOT_APPLICABLE)
-    page.line((verdict.upper(), output.COLOURS[verdict]),
-              f": {verdicts.count('valid')} of {count(len(outcomes) - left_out, 'scenario')} passed",
-              f"; {left_out} not applicable." if left_out else ".")
+    page.line(
+        (verdict.upper(), output.COLOURS[verdict]),
+        f": {verdicts.count('valid')} of {count(len(outcomes) - left_out, 'scenario')} passed",
+        f"; {left_out} not applicable." if left_out else ".",
+    )
     happened = [one.name for one in outcomes if one.verdict != NOT_APPLICABLE and _why(one) != _NOT_TRIGGERED]
     if 0 < len(happened) < len(outcomes) - left_out:
         page.line(f"To leave out those that were not triggered: --schedule {','.join(happened)}", hang=2)
@@ -49,9 +55,19 @@ def _print_table(page: Printer, outcomes: Sequence[Outcome], verdict: str) -> No
 
 def _data(outcome: Outcome) -> dict[str, Any]:
     """A scenario that was not run has the fields that programs read of every run."""
-    data = outcome.result.data if outcome.result is not None else {
-        "violations": [], "gaps": [], "evidence": {"gaps": []}, "run_directory": None, "replay": None, "unstored": None,
-        "application": {"scenarios": [outcome.name], "faults": [], "failures": [], "notes": []}}
+    data = (
+        outcome.result.data
+        if outcome.result is not None
+        else {
+            "violations": [],
+            "gaps": [],
+            "evidence": {"gaps": []},
+            "run_directory": None,
+            "replay": None,
+            "unstored": None,
+            "application": {"scenarios": [outcome.name], "faults": [], "failures": [], "notes": []},
+        }
+    )
     return {"schedule": outcome.name, **data, "verdict": outcome.verdict, "not_applicable": outcome.not_applicable}
 
 
@@ -65,8 +81,13 @@ def _why(outcome: Outcome) -> str:
         return "the command failed"
     if data["application"]["missed_scenarios"]:
         return _NOT_TRIGGERED
-    return "see above" if data["gaps"] else "with allowed damage" if any(
-        note.startswith("allowed") for note in data["application"]["notes"]) else ""
+    return (
+        "see above"
+        if data["gaps"]
+        else "with allowed damage"
+        if any(note.startswith("allowed") for note in data["application"]["notes"])
+        else ""
+    )
 
 
 def junit_cases(outcomes: Sequence[Outcome]) -> Iterator[junit.Case]:
@@ -74,10 +95,14 @@ def junit_cases(outcomes: Sequence[Outcome]) -> Iterator[junit.Case]:
     for outcome in outcomes:
         result = outcome.result
         if result is None or outcome.not_applicable:
-            yield junit.Case(outcome.name, junit.SKIPPED, f"not applicable: {outcome.not_applicable}",
-                             seconds=outcome.seconds)
+            yield junit.Case(
+                outcome.name, junit.SKIPPED, f"not applicable: {outcome.not_applicable}", seconds=outcome.seconds
+            )
         else:
             case = junit.case_of(
-                outcome.name, result.data, result.data["replay"] or "the run was not stored", outcome.seconds)
-            yield case._replace(details=(*case.details, *result.details()),
-                                notes=tuple(dict.fromkeys((*case.notes, *result.data["application"]["notes"]))))
+                outcome.name, result.data, result.data["replay"] or "the run was not stored", outcome.seconds
+            )
+            yield case._replace(
+                details=(*case.details, *result.details()),
+                notes=tuple(dict.fromkeys((*case.notes, *result.data["application"]["notes"]))),
+            )

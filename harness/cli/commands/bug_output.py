@@ -17,9 +17,16 @@ if TYPE_CHECKING:
 def print_bugs(bugs: Iterable[KnownBug], as_json: bool) -> None:
     """Print the list of known bugs."""
     if as_json:
-        print_json([
-            {**{name: value for name, value in asdict(bug).items() if name != "patches"},
-             "consumer_config": dict(bug.consumer_config), "kafka_config": dict(bug.kafka_config)} for bug in bugs])
+        print_json(
+            [
+                {
+                    **{name: value for name, value in asdict(bug).items() if name != "patches"},
+                    "consumer_config": dict(bug.consumer_config),
+                    "kafka_config": dict(bug.kafka_config),
+                }
+                for bug in bugs
+            ]
+        )
         return
     page = Printer()
     for bug in bugs:
@@ -32,12 +39,20 @@ def print_bugs(bugs: Iterable[KnownBug], as_json: bool) -> None:
 def bug_data(bug: KnownBug, reproduction: "BugReproduction") -> dict[str, Any]:
     """Return the JSON of `bugs show`."""
     return {
-        "bug_id": bug.bug_id, "mode": bug.mode, "what_went_wrong": bug.what_went_wrong,
-        "versions": reproduction.versions, "trigger": reproduction.trigger, "fix": reproduction.fix,
+        "bug_id": bug.bug_id,
+        "mode": bug.mode,
+        "what_went_wrong": bug.what_went_wrong,
+        "versions": reproduction.versions,
+        "trigger": reproduction.trigger,
+        "fix": reproduction.fix,
         "guards": [guard._asdict() for guard in guards_of(bug)],
-        "settings": dict(bug.consumer_config + bug.kafka_config), "faults": list(bug.faults),
-        "rules": list(bug.rules), "also": list(bug.also), "source": bug.source,
-        "replay": f"fencepost bugs replay {bug.bug_id}"}
+        "settings": dict(bug.consumer_config + bug.kafka_config),
+        "faults": list(bug.faults),
+        "rules": list(bug.rules),
+        "also": list(bug.also),
+        "source": bug.source,
+        "replay": f"fencepost bugs replay {bug.bug_id}",
+    }
 
 
 def print_bug(data: dict[str, Any]) -> None:

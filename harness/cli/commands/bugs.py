@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 _bug_id = click.argument("bug_id", type=Name("id", completion.bug_ids, "KAFKA-1211"), metavar="ID")
 
+
 @click.group(invoke_without_command=True)
 @click.option("--mode", help="List only the bugs of this mode.")
 @click.option("--json", "as_json", is_flag=True, help="Print a JSON array instead of text.")
@@ -87,15 +88,28 @@ def _known(bug_id: str) -> "KnownBug":
 
 @bugs.command(short_help="Measure how many runs it takes to find each bug.")
 @click.argument("ids", type=Name("id", completion.bug_ids, "KAFKA-1211"), metavar="[ID]...", nargs=-1)
-@click.option("--mode", type=Choice(["kraft", "zk", "migration"]),
-              help="Search only for the bugs of this mode. Bugs that exist in every mode are searched for in this "
-              "mode (by default in kraft).")
+@click.option(
+    "--mode",
+    type=Choice(["kraft", "zk", "migration"]),
+    help="Search only for the bugs of this mode. Bugs that exist in every mode are searched for in this "
+    "mode (by default in kraft).",
+)
 @workload_option
-@click.option("--budget", type=TIME, default="5m", show_default=True,
-              help="Wall-clock limit for each bug and first seed, including shrinking.")
+@click.option(
+    "--budget",
+    type=TIME,
+    default="5m",
+    show_default=True,
+    help="Wall-clock limit for each bug and first seed, including shrinking.",
+)
 @click.option("--runs", type=IntRange(1, 300), help="Give up a search after this many runs.  [default: no limit]")
-@click.option("--first", "first_seeds", type=IntRange(0, 10000), multiple=True,
-              help="The first seed. Repeat the option to search several times and report the median.  [default: 0]")
+@click.option(
+    "--first",
+    "first_seeds",
+    type=IntRange(0, 10000),
+    multiple=True,
+    help="The first seed. Repeat the option to search several times and report the median.  [default: 0]",
+)
 @click.option("--shrink/--no-shrink", default=True, show_default=True, help="Shrink the failure that was found.")
 @click.option("--guide", type=Choice(["coverage"]), help="Use coverage-guided search, as `campaign --guide` does.")
 @click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
@@ -103,8 +117,17 @@ def _known(bug_id: str) -> "KnownBug":
 @click.option("--store", type=path_type(), default="store", show_default=True, help="Directory for stored runs.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of a table.")
 def hunt(
-    ids: tuple[str, ...], mode: str | None, budget: int, guide: str | None, jobs: int | None, store: Path,
-    as_json: bool, runs: int | None, first_seeds: tuple[int, ...], shrink: bool, workload_kind: str | None,
+    ids: tuple[str, ...],
+    mode: str | None,
+    budget: int,
+    guide: str | None,
+    jobs: int | None,
+    store: Path,
+    as_json: bool,
+    runs: int | None,
+    first_seeds: tuple[int, ...],
+    shrink: bool,
+    workload_kind: str | None,
     dask: str | None,
 ) -> int:
     """Run the default campaign against each bug until it is found, then shrink the failure."""
@@ -125,11 +148,21 @@ def hunt(
     done: list[Hunted] = []
     jobs = jobs or available_cpus()
     with contextlib.suppress(KeyboardInterrupt), pools(dask, jobs) as make_pool, Progress() as watch:
-        for one in hunts(hunted, jobs, store, budget / 1_000_000,
-                         hunt_output.progress_callback(watch, hunted, budget / 1_000_000),
-                         shrink_output.progress_callback(watch),
-                         guided=guide is not None, mode=mode or "kraft", first_seeds=first_seeds or (0,),
-                         most_runs=runs, shrinks=shrink, workload_kind=workload_kind or "", make_pool=make_pool):
+        for one in hunts(
+            hunted,
+            jobs,
+            store,
+            budget / 1_000_000,
+            hunt_output.progress_callback(watch, hunted, budget / 1_000_000),
+            shrink_output.progress_callback(watch),
+            guided=guide is not None,
+            mode=mode or "kraft",
+            first_seeds=first_seeds or (0,),
+            most_runs=runs,
+            shrinks=shrink,
+            workload_kind=workload_kind or "",
+            make_pool=make_pool,
+        ):
             done.append(one)
     interrupted = len(done) < len(hunted) or any(one.interrupted for one in done)
     hunt_output.print_hunted(done, len(hunted), interrupted, as_json)

@@ -28,17 +28,39 @@ if TYPE_CHECKING:
 
 #: The options to repeat in the command that reruns a seed. Mode, bugs and faults come from the spec.
 _RUN_OPTIONS = (
-    "controllers", "zookeepers", "brokers", "clients", "combined", "duration", "profile", "schedule",
-    "server_properties", "env_file", "zookeeper_properties", "producer_properties", "consumer_properties",
-    "cluster_file", "client_library", "spring_profile", "topic_config", "consumer_property", "no_excuses",
-    "producer_property", "workload_kind", "transaction_version")
+    "controllers",
+    "zookeepers",
+    "brokers",
+    "clients",
+    "combined",
+    "duration",
+    "profile",
+    "schedule",
+    "server_properties",
+    "env_file",
+    "zookeeper_properties",
+    "producer_properties",
+    "consumer_properties",
+    "cluster_file",
+    "client_library",
+    "spring_profile",
+    "topic_config",
+    "consumer_property",
+    "no_excuses",
+    "producer_property",
+    "workload_kind",
+    "transaction_version",
+)
 #: How many failing seeds are listed for each rule.
 MAX_SEEDS = 10
 #: In JUnit XML, the valid seeds beyond this number are one case.
 _MOST_VALID_CASES = 5000
 #: For each mode, a bug that a campaign catches within its first seeds.
 _EXAMPLES = {
-    "kraft": "--bug KAFKA-1211", "zk": "--mode zk --bug ZOMBIE-CTRL", "migration": "--mode migration --bug KAFKA-15010"}
+    "kraft": "--bug KAFKA-1211",
+    "zk": "--mode zk --bug ZOMBIE-CTRL",
+    "migration": "--mode migration --bug KAFKA-15010",
+}
 
 
 def progress_callback(
@@ -49,8 +71,12 @@ def progress_callback(
 
     def show(campaign: Campaign) -> None:
         words = [f"{verdict} {number}" for verdict in ("invalid", "unknown") if (number := campaign.count(verdict))]
-        watch.at(campaign.config.first - first + campaign.done,
-                 "   ".join(filter(None, (workers_words(campaign.workers), *words))), campaign.resumed)
+        watch.at(
+            campaign.config.first - first + campaign.done,
+            "   ".join(filter(None, (workers_words(campaign.workers), *words))),
+            campaign.resumed,
+        )
+
     return show
 
 
@@ -82,16 +108,28 @@ def _print_details(page: Printer, campaign: Campaign, verbose: bool) -> None:
     where = "" if campaign.workers is None else f" on {workers_words(campaign.workers)}"
     resumed = f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
     seeds = count(campaign.done, "seed") if config.seeds == UNLIMITED else f"{campaign.done}/{config.seeds} seeds"
-    detail("runs", [f"{seeds}{resumed} in {clock(campaign.ended - campaign.started)}{where}; "
-                    f"{spec.mode}, {shape}, {duration(spec.duration_us)} each{bugs}"])
+    detail(
+        "runs",
+        [
+            f"{seeds}{resumed} in {clock(campaign.ended - campaign.started)}{where}; "
+            f"{spec.mode}, {shape}, {duration(spec.duration_us)} each{bugs}"
+        ],
+    )
     covered = coverage_words(coverage.to_data(), *_known(campaign))
     detail("coverage", covered if verbose else covered[:1])
     ends = sorted(coverage.migrations.items())
     detail("migration", [", ".join(f"{runs:,} {end}" for end, runs in ends)] if ends else [])
     detail("downtime", outage_lines(campaign.away.to_data(), verbose, cluster_under_test(spec).times_divided_by))
     if verbose:
-        output.print_excused(page, ({**excuse, "message": f"seed {outcome.seed}: {excuse['message']}"}
-                                    for outcome in campaign.all_outcomes() for excuse in outcome.excused), verbose)
+        output.print_excused(
+            page,
+            (
+                {**excuse, "message": f"seed {outcome.seed}: {excuse['message']}"}
+                for outcome in campaign.all_outcomes()
+                for excuse in outcome.excused
+            ),
+            verbose,
+        )
     else:
         output.print_excused_counts(page, campaign.expected_losses)
     if verbose or spec.faults is not None:
@@ -102,8 +140,10 @@ def _print_details(page: Printer, campaign: Campaign, verbose: bool) -> None:
     if campaign.deaths:
         page.line(f"{count(campaign.deaths, 'worker')} died; new ones took over", style="yellow")
     if campaign.stopped is not None and (config.seeds != UNLIMITED or campaign.interrupted):
-        page.line(f"ended early: {campaign.stopped} after {campaign.runs_words('seed')}",
-                  style="yellow" if campaign.interrupted else "")
+        page.line(
+            f"ended early: {campaign.stopped} after {campaign.runs_words('seed')}",
+            style="yellow" if campaign.interrupted else "",
+        )
     if campaign.can_resume:
         page.line("To continue, repeat the command with --resume.")
 
@@ -179,26 +219,41 @@ def _next(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> tuple[str, str,
     """Return the next step: its description, its command, and the page to read."""
     config = campaign.config
     failures = campaign.found() or [
-        outcome for outcome in campaign.outcomes.values() if outcome.verdict != "valid" != campaign.verdict]
+        outcome for outcome in campaign.outcomes.values() if outcome.verdict != "valid" != campaign.verdict
+    ]
     stored = [
         *(str(one.result.run_directory) for one in shrunk.values() if one.result.run_directory is not None),
-        *(outcome.run_directory for outcome in failures if outcome.violations and outcome.run_directory is not None)]
+        *(outcome.run_directory for outcome in failures if outcome.violations and outcome.run_directory is not None),
+    ]
     if stored:
-        return "Next, find the cause in the debugger (type `why`)", (
-            output.debug_line(output.replay_line(stored[0]))), "docs/how-to/read-a-failure.md"
+        return (
+            "Next, find the cause in the debugger (type `why`)",
+            (output.debug_line(output.replay_line(stored[0]))),
+            "docs/how-to/read-a-failure.md",
+        )
     if failures:
-        return "Next, run the first failing seed again", replay_of(campaign, failures[0]), (
-            "docs/how-to/read-a-failure.md")
+        return (
+            "Next, run the first failing seed again",
+            replay_of(campaign, failures[0]),
+            ("docs/how-to/read-a-failure.md"),
+        )
     if config.spec.bugs:
         wanted = " ".join(f"--bug {bug}" for bug in config.spec.bugs)
         kinds = with_missing_faults(config.spec)
         wanted += f" --faults {kinds}" if kinds != ALL else ""
-        return "Next, add the faults that the bug needs" if missing_faults(config.spec) else "Next, try more seeds", (
-            f"fencepost campaign --mode {config.spec.mode} {wanted} --first {config.first + campaign.seeds}"
-            f" --seeds 300 --until-failure{typed_options(_RUN_OPTIONS)}"
-        ), "docs/explanation/what-it-takes-to-find-a-bug.md"
-    return "Next, catch a bug that Kafka really had", (
-        f"fencepost campaign {_EXAMPLES[config.spec.mode]} --until-failure"), "docs/tutorial/first-failure.md"
+        return (
+            "Next, add the faults that the bug needs" if missing_faults(config.spec) else "Next, try more seeds",
+            (
+                f"fencepost campaign --mode {config.spec.mode} {wanted} --first {config.first + campaign.seeds}"
+                f" --seeds 300 --until-failure{typed_options(_RUN_OPTIONS)}"
+            ),
+            "docs/explanation/what-it-takes-to-find-a-bug.md",
+        )
+    return (
+        "Next, catch a bug that Kafka really had",
+        (f"fencepost campaign {_EXAMPLES[config.spec.mode]} --until-failure"),
+        "docs/tutorial/first-failure.md",
+    )
 
 
 def replay_of(campaign: Campaign, outcome: SeedOutcome) -> str:
@@ -227,44 +282,73 @@ def print_json(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> None:
     """Print the campaign as one JSON object. shrunk: the shrunk failure of each rule."""
     outcomes, reached = campaign.all_outcomes, campaign.coverage.to_data()
     failures = outcomes if campaign.count("invalid") else tuple[SeedOutcome, ...]
-    output.print_json({
-        "verdict": campaign.verdict, "digest": campaign.digest, "mode": campaign.config.spec.mode,
-        "first": campaign.config.first, "seeds": campaign.seeds, "done": campaign.done,
-        "counts": {verdict: campaign.count(verdict) for verdict in ("valid", "invalid", "unknown")},
-        "violations": StreamedArray(lambda: (
-            {"seed": outcome.seed, "run_directory": outcome.run_directory,
-             "replay": replay_of(campaign, outcome), **violation}
-            for outcome in failures() for violation in outcome.violations)),
-        "excused": StreamedArray(lambda: (
-            {"seed": outcome.seed, **excuse} for outcome in outcomes() for excuse in outcome.excused)),
-        "failures": [
-            {"rule": rule, "seeds": _failing_seeds(campaign, rule, kept), "replay": replay_of(campaign, kept[0])}
-            for rule, kept in campaign.failures_by_rule().items()
-        ],
-        "shrunk": {rule: one.to_data() for rule, one in shrunk.items()},
-        "unknown": StreamedArray(lambda: (
-            {"seed": outcome.seed, "why": outcome.trouble} for outcome in outcomes() if outcome.trouble)),
-        "evidence": campaign.evidence().to_json(),
-        "digests": StreamedObject(lambda: ((str(outcome.seed), outcome.digest) for outcome in outcomes())),
-        "away": campaign.away.to_data(), "coverage": reached, "never": never_reached(reached, *_known(campaign)),
-        "judged": cluster_under_test(campaign.config.spec).to_data(),
-        "not_modelled": list(campaign.config.not_modelled), "may_decide": campaign.config.may_decide,
-        "sought": list(campaign.config.sought),
-        "found": StreamedArray(lambda: (outcome.seed for outcome in failures() if campaign.is_found(outcome))),
-        "stopped": campaign.stopped, "interrupted": campaign.interrupted, "workers_died": campaign.deaths,
-        "summary": None if campaign.summary is None else str(campaign.summary), "unstored": campaign.unstored,
-        "wall_seconds": round(campaign.ended - campaign.started, 3),
-        "cpu_seconds": round(campaign.cpu_seconds, 3), "kernel_events": campaign.kernel_events,
-        "virtual_us": campaign.virtual_us, "resumed": campaign.resumed, "workers": campaign.workers,
-    })
+    output.print_json(
+        {
+            "verdict": campaign.verdict,
+            "digest": campaign.digest,
+            "mode": campaign.config.spec.mode,
+            "first": campaign.config.first,
+            "seeds": campaign.seeds,
+            "done": campaign.done,
+            "counts": {verdict: campaign.count(verdict) for verdict in ("valid", "invalid", "unknown")},
+            "violations": StreamedArray(
+                lambda: (
+                    {
+                        "seed": outcome.seed,
+                        "run_directory": outcome.run_directory,
+                        "replay": replay_of(campaign, outcome),
+                        **violation,
+                    }
+                    for outcome in failures()
+                    for violation in outcome.violations
+                )
+            ),
+            "excused": StreamedArray(
+                lambda: ({"seed": outcome.seed, **excuse} for outcome in outcomes() for excuse in outcome.excused)
+            ),
+            "failures": [
+                {"rule": rule, "seeds": _failing_seeds(campaign, rule, kept), "replay": replay_of(campaign, kept[0])}
+                for rule, kept in campaign.failures_by_rule().items()
+            ],
+            "shrunk": {rule: one.to_data() for rule, one in shrunk.items()},
+            "unknown": StreamedArray(
+                lambda: ({"seed": outcome.seed, "why": outcome.trouble} for outcome in outcomes() if outcome.trouble)
+            ),
+            "evidence": campaign.evidence().to_json(),
+            "digests": StreamedObject(lambda: ((str(outcome.seed), outcome.digest) for outcome in outcomes())),
+            "away": campaign.away.to_data(),
+            "coverage": reached,
+            "never": never_reached(reached, *_known(campaign)),
+            "judged": cluster_under_test(campaign.config.spec).to_data(),
+            "not_modelled": list(campaign.config.not_modelled),
+            "may_decide": campaign.config.may_decide,
+            "sought": list(campaign.config.sought),
+            "found": StreamedArray(lambda: (outcome.seed for outcome in failures() if campaign.is_found(outcome))),
+            "stopped": campaign.stopped,
+            "interrupted": campaign.interrupted,
+            "workers_died": campaign.deaths,
+            "summary": None if campaign.summary is None else str(campaign.summary),
+            "unstored": campaign.unstored,
+            "wall_seconds": round(campaign.ended - campaign.started, 3),
+            "cpu_seconds": round(campaign.cpu_seconds, 3),
+            "kernel_events": campaign.kernel_events,
+            "virtual_us": campaign.virtual_us,
+            "resumed": campaign.resumed,
+            "workers": campaign.workers,
+        }
+    )
 
 
 def _failing_seeds(campaign: Campaign, rule: str, kept: list[SeedOutcome]) -> list[int]:
     if len(kept) == campaign.failing[rule]:
         return [outcome.seed for outcome in kept]
-    return StreamedArray(lambda: (
-        outcome.seed for outcome in campaign.all_outcomes() if outcome.violations[:1]
-        and outcome.violations[0]["rule"] == rule))
+    return StreamedArray(
+        lambda: (
+            outcome.seed
+            for outcome in campaign.all_outcomes()
+            if outcome.violations[:1] and outcome.violations[0]["rule"] == rule
+        )
+    )
 
 
 def junit_cases(campaign: Campaign, shrunk: "Mapping[str, Shrunk]", notes: Sequence[str] = ()) -> Iterator[junit.Case]:
@@ -277,16 +361,27 @@ def junit_cases(campaign: Campaign, shrunk: "Mapping[str, Shrunk]", notes: Seque
         valid += outcome.verdict == "valid"
         if outcome.verdict == "valid" and valid > _MOST_VALID_CASES:
             continue
-        results = {"verdict": junit.SKIPPED if outcome.verdict == "unknown" and campaign.config.is_left_out(
-            outcome.trouble) else outcome.verdict,
-            "violations": outcome.violations, "evidence": {"gaps": [outcome.trouble or ""]}, "excused": outcome.excused,
-            "notes": [*notes, *outcome.notes]}
+        results = {
+            "verdict": junit.SKIPPED
+            if outcome.verdict == "unknown" and campaign.config.is_left_out(outcome.trouble)
+            else outcome.verdict,
+            "violations": outcome.violations,
+            "evidence": {"gaps": [outcome.trouble or ""]},
+            "excused": outcome.excused,
+            "notes": [*notes, *outcome.notes],
+        }
         case = junit.case_of(
-            f"{campaign.config.spec.mode} seed {outcome.seed}", results, replay_of(campaign, outcome),
-            outcome.cpu_seconds)
-        minimal = [f"minimal failure of {rule}: {output.replay_line(str(one.result.run_directory))}"
-                   for rule, one in shrunk.items() if one.result.run_directory is not None
-                   and any(violation["rule"] == rule for violation in outcome.violations)]
+            f"{campaign.config.spec.mode} seed {outcome.seed}",
+            results,
+            replay_of(campaign, outcome),
+            outcome.cpu_seconds,
+        )
+        minimal = [
+            f"minimal failure of {rule}: {output.replay_line(str(one.result.run_directory))}"
+            for rule, one in shrunk.items()
+            if one.result.run_directory is not None
+            and any(violation["rule"] == rule for violation in outcome.violations)
+        ]
         yield case._replace(details=(*case.details, *minimal))
     if valid > _MOST_VALID_CASES:
         yield junit.Case(count(valid - _MOST_VALID_CASES, "more valid seed"), "valid")
@@ -295,5 +390,6 @@ def junit_cases(campaign: Campaign, shrunk: "Mapping[str, Shrunk]", notes: Seque
         yield junit.Case("the whole campaign", "unknown", reasons[0], (*reasons, f"replay: {typed_command()}"))
     elif campaign.stopped == TIME_IS_UP and campaign.done < campaign.seeds:
         why = f"{TIME_IS_UP} after {campaign.runs_words('seed')}"
-        yield junit.Case(f"{count(campaign.seeds - campaign.done, 'seed')} not run", junit.SKIPPED, why, (why,),
-                         notes=(why,))
+        yield junit.Case(
+            f"{count(campaign.seeds - campaign.done, 'seed')} not run", junit.SKIPPED, why, (why,), notes=(why,)
+        )

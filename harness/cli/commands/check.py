@@ -21,30 +21,57 @@ from fencepost.histories.foreign.names import NameMapping, mapping_of
 @click.command()
 @click.argument("history", metavar="[RUN_DIR|HISTORY|-]", type=FileOrName(completion.run_directories), required=False)
 @store_to_look_in
-@click.option("--model", type=Name("name", completion.contracts, "register"),
-              help="Check the history against this model (see --models).")
+@click.option(
+    "--model",
+    type=Name("name", completion.contracts, "register"),
+    help="Check the history against this model (see --models).",
+)
 @click.option("--models", is_flag=True, help="List the models.")
-@click.option("--format", "format_", type=Name("name", completion.formats, "edn"),
-              help="The history's format.  [default: detected]")
-@click.option("--per-key/--whole", "per_key", default=None,
-              help="Read values as [key value] and check each key separately, or check all keys as one object.")
+@click.option(
+    "--format",
+    "format_",
+    type=Name("name", completion.formats, "edn"),
+    help="The history's format.  [default: detected]",
+)
+@click.option(
+    "--per-key/--whole",
+    "per_key",
+    default=None,
+    help="Read values as [key value] and check each key separately, or check all keys as one object.",
+)
 @click.option("--initial", metavar="JSON", help="The object's initial value, such as 0 or '{\"x\": 0}'.")
 @click.option("--only", metavar="F,F", help="Keep only these functions.")
 @name_options
 @click.option("--timeout", type=TIME, help="Time limit; beyond it the verdict is unknown.  [default: 60s]")
 @click.option("--memory", type=SIZE, help="Memory limit; beyond it the verdict is unknown.  [default: 2GiB]")
-@click.option("--option", "options_", type=Name("name=value", completion.contract_options, "x=yes"), multiple=True,
-              help="An option of an anomaly model, such as consistency_models=serializable.")
+@click.option(
+    "--option",
+    "options_",
+    type=Name("name=value", completion.contract_options, "x=yes"),
+    multiple=True,
+    help="An option of an anomaly model, such as consistency_models=serializable.",
+)
 @click.option("--engine", type=Choice(["auto", "pure", "compiled"]), help="The search engine.  [default: auto]")
 @click.option("--explain", is_flag=True, help="Print the full counterexample.")
 @click.option("--report", type=path_type(), help="Write an HTML page that shows the history and its violations.")
-@click.option("--strict", "--no-excuses", "no_excuses", is_flag=True,
-              help="For a stored run: report expected losses as violations.")
+@click.option(
+    "--strict",
+    "--no-excuses",
+    "no_excuses",
+    is_flag=True,
+    help="For a stored run: report expected losses as violations.",
+)
 @junit_option
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def check(
-    history: Path | None, store: Path, models: bool, report: Path | None, no_excuses: bool, as_json: bool,
-    junit: Path | None, **options: Any
+    history: Path | None,
+    store: Path,
+    models: bool,
+    report: Path | None,
+    no_excuses: bool,
+    as_json: bool,
+    junit: Path | None,
+    **options: Any,
 ) -> int:
     """Check a stored run again, or check any history against a model.
 
@@ -90,8 +117,10 @@ def _recheck(history: Path, no_excuses: bool, report: Path | None, as_json: bool
 
     found = format_of(history)
     if found not in (RUN, None):
-        raise InputError(f"{history}: this is a history in {found}, not a run of Fencepost; choose a model to check it "
-                         "against, such as --model register (`fencepost check --models` lists them all)")
+        raise InputError(
+            f"{history}: this is a history in {found}, not a run of Fencepost; choose a model to check it "
+            "against, such as --model register (`fencepost check --models` lists them all)"
+        )
     with Progress(on_start=lambda: remove_junit(junit)) as watch:
         data = recheck.recheck(history, False if no_excuses else None, watch)
         if report is not None:
@@ -119,11 +148,21 @@ def _check_against_model(
     timeout_s = history_check.TIMEOUT_S if options["timeout"] is None else options["timeout"] / 1_000_000
     with Progress(limit_s=timeout_s, on_start=lambda: remove_junit(junit)) as watch:
         data = history_check.check_history(
-            history, options["model"], format=options["format"], per_key=options["per_key"],
-            initial=_initial(options["initial"]), only=[f for f in (options["only"] or "").split(",") if f],
-            fields=fields, functions=functions, options=options["option"] or (), engine=options["engine"] or "auto",
-            timeout_s=timeout_s, explain=options["explain"], watch=watch,
-            memory_bytes=history_check.MEMORY_BYTES if options["memory"] is None else options["memory"]).data
+            history,
+            options["model"],
+            format=options["format"],
+            per_key=options["per_key"],
+            initial=_initial(options["initial"]),
+            only=[f for f in (options["only"] or "").split(",") if f],
+            fields=fields,
+            functions=functions,
+            options=options["option"] or (),
+            engine=options["engine"] or "auto",
+            timeout_s=timeout_s,
+            explain=options["explain"],
+            watch=watch,
+            memory_bytes=history_check.MEMORY_BYTES if options["memory"] is None else options["memory"],
+        ).data
     if report is not None and data["engine"] == "none":
         data["notes"].append("no report was written, because the check did not finish")
         report = None
@@ -132,13 +171,17 @@ def _check_against_model(
     output.print_json(data) if as_json else check_output.print_result(data, options["explain"])
     _print_report_path(None if as_json else report)
     lines = (*(data["words"].splitlines() or data["evidence"]["gaps"]), *data["notes"], f"replay: {typed_command()}")
-    write_junit(junit, "check", lambda: [Case(str(history), data["verdict"], lines[0], lines, data["elapsed_s"],
-                                              tuple(data["notes"]))])
+    write_junit(
+        junit,
+        "check",
+        lambda: [Case(str(history), data["verdict"], lines[0], lines, data["elapsed_s"], tuple(data["notes"]))],
+    )
     return EXIT_CODES[data["verdict"]]
 
 
-def _write_report(report: Path, history: Path, options: dict[str, Any], names: NameMapping,
-                  data: dict[str, Any]) -> None:
+def _write_report(
+    report: Path, history: Path, options: dict[str, Any], names: NameMapping, data: dict[str, Any]
+) -> None:
     from fencepost.harness.checking.check import CheckRequest, lines_as_checked
     from fencepost.harness.report.history_report import write_history_report
     from fencepost.harness.terminal.progress import Progress
@@ -146,7 +189,8 @@ def _write_report(report: Path, history: Path, options: dict[str, Any], names: N
     with Progress() as watch:
         watch.begin(f"writing the report of {history}")
         request = CheckRequest(
-            history, data["model"], options["format"], initial=_initial(options["initial"]), names=names)
+            history, data["model"], options["format"], initial=_initial(options["initial"]), names=names
+        )
         write_history_report(report, lines_as_checked(request), data)
 
 

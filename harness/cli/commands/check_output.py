@@ -38,8 +38,14 @@ def print_result(data: dict[str, Any], explain: bool) -> None:
     if len(shown) < len(lines):
         page.line(f"  and {count(len(lines) - len(shown), 'more line')}: --explain prints all, --json gives it as data")
     page.listed("note", data["notes"], 2, "yellow")
-    page.listed("history", [f"{data['history']}: {count(data['operations'], 'operation')}, model {data['model']}, "
-                            f"engine {data['engine']}, {data['elapsed_s']:.3f} s"], 2)
+    page.listed(
+        "history",
+        [
+            f"{data['history']}: {count(data['operations'], 'operation')}, model {data['model']}, "
+            f"engine {data['engine']}, {data['elapsed_s']:.3f} s"
+        ],
+        2,
+    )
     evidence = data["evidence"]
     left_out = f"; left out: {_counts(evidence['left_out'])}" if evidence["left_out"] else ""
     page.listed("checked", [(_counts(evidence["checked"]) or "nothing") + left_out], 2)

@@ -21,7 +21,8 @@ def _partitions(context: click.Context, parameter: click.Parameter, value: str) 
         number = text.strip()
         if not (number.isascii() and number.isdigit() and 1 <= int(number[:9]) <= MOST_PARTITIONS and len(number) < 9):
             raise click.BadParameter(
-                f"{text!r}: must be whole numbers from 1 to {MOST_PARTITIONS}, such as 10,100,1000")
+                f"{text!r}: must be whole numbers from 1 to {MOST_PARTITIONS}, such as 10,100,1000"
+            )
         counts.append(int(number))
     return tuple(sorted(set(counts)))
 
@@ -36,16 +37,33 @@ def _what(context: click.Context, parameter: click.Parameter, value: str) -> tup
 
 
 @click.command(short_help="Compare the failover times of ZooKeeper and KRaft.")
-@click.option("--partitions", metavar="N,...", callback=_partitions, default="10,100,1000,10000", show_default=True,
-              help="The cluster sizes to measure, in partitions.")
-@click.option("--what", type=Name("name,...", lambda _: WHAT, WHAT[0], many=True), callback=_what,
-              default=",".join(WHAT), show_default=True, help="The measurements to make.")
+@click.option(
+    "--partitions",
+    metavar="N,...",
+    callback=_partitions,
+    default="10,100,1000,10000",
+    show_default=True,
+    help="The cluster sizes to measure, in partitions.",
+)
+@click.option(
+    "--what",
+    type=Name("name,...", lambda _: WHAT, WHAT[0], many=True),
+    callback=_what,
+    default=",".join(WHAT),
+    show_default=True,
+    help="The measurements to make.",
+)
 @click.option("--seed", type=IntRange(0, 7), default=0, show_default=True, help="The simulation's random seed.")
 @click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 @click.option("--plot", type=path_type(), help="Plot the results to a .png or .svg file.")
 def compare(
-    partitions: tuple[int, ...], what: tuple[str, ...], seed: int, jobs: int | None, as_json: bool, plot: Path | None,
+    partitions: tuple[int, ...],
+    what: tuple[str, ...],
+    seed: int,
+    jobs: int | None,
+    as_json: bool,
+    plot: Path | None,
 ) -> int:
     """Compare the failover, shutdown and admin times of ZooKeeper and KRaft on the same cluster, in virtual time."""
     from fencepost.harness.cli.commands import compare_output

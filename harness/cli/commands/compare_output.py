@@ -38,17 +38,23 @@ def print_comparison(comparison: Comparison, plot: Path | None) -> None:
         page.line(f"  {assumption.name}: {assumption.value} ({assumption.source})", hang=4)
     if plot is not None:
         page.listed("plot", [str(plot)])
-    page.line(f"measured in {clock(comparison.ended - comparison.started)} of wall-clock time, seed "
-              f"{comparison.config.seed}")
+    page.line(
+        f"measured in {clock(comparison.ended - comparison.started)} of wall-clock time, seed {comparison.config.seed}"
+    )
 
 
 def _print_measurement(page: Printer, comparison: Comparison, what: str) -> None:
     table = TABLES[what]
     page.line((what, "bold"), f"  {table.title}")
     rows = [
-        [f"{partitions:,}", MODE_NAMES[mode],
-         *(measured_duration(comparison.figures(what, mode, partitions)[column.figure]) for column in table.columns)]
-        for partitions in comparison.config.partitions for mode in modes_of(what)]
+        [
+            f"{partitions:,}",
+            MODE_NAMES[mode],
+            *(measured_duration(comparison.figures(what, mode, partitions)[column.figure]) for column in table.columns),
+        ]
+        for partitions in comparison.config.partitions
+        for mode in modes_of(what)
+    ]
     page.line()
     page.table(["partitions", "mode", *(column.head for column in table.columns)], rows, indent=2)
     page.line()
@@ -70,7 +76,9 @@ def bars(comparison: Comparison, what: str, page: Printer) -> list[str]:
     headline = TABLES[what].headline
     values = [
         (partitions, mode, comparison.figures(what, mode, partitions)[headline])
-        for partitions in comparison.config.partitions for mode in modes_of(what)]
+        for partitions in comparison.config.partitions
+        for mode in modes_of(what)
+    ]
     longest = max(value for _, _, value in values) or 1
     width = max(len(f"{partitions:,}") for partitions in comparison.config.partitions)
     # Leave room for the number of partitions, the mode and the value.
@@ -78,7 +86,8 @@ def bars(comparison: Comparison, what: str, page: Printer) -> list[str]:
     return [
         f"{f'{partitions:,}' if mode == modes_of(what)[0] else '':>{width}} {MODE_NAMES[mode]:<9} "
         f"{page.block * max(1, round(room * value / longest))} {measured_duration(value)}"
-        for partitions, mode, value in values]
+        for partitions, mode, value in values
+    ]
 
 
 # --- JSON -------------------------------------------------------------------------------------------------------------
@@ -88,19 +97,37 @@ def comparison_data(comparison: Comparison) -> dict[str, Any]:
     """Return the comparison as JSON data. Everything except `wall_seconds` is deterministic."""
     config = comparison.config
     return {
-        "seed": config.seed, "partitions": list(config.partitions), "what": list(config.what),
+        "seed": config.seed,
+        "partitions": list(config.partitions),
+        "what": list(config.what),
         "assumed": [asdict(assumption) for assumption in assumptions.listed()],
         "measured": [
-            {"what": each.what, "mode": each.mode, "partitions": each.partitions, "figures_us": each.figures_us,
-             "trials_us": list(each.repetitions)}
-            for each in comparison.measured],
+            {
+                "what": each.what,
+                "mode": each.mode,
+                "partitions": each.partitions,
+                "figures_us": each.figures_us,
+                "trials_us": list(each.repetitions),
+            }
+            for each in comparison.measured
+        ],
         "growth": [
-            {"what": what, "mode": mode, "figure": column.figure, "since": column.since,
-             "us_per_partition": growth_us(comparison, what, mode, column.figure, column.since)}
-            for what in config.what for mode in modes_of(what) for column in TABLES[what].columns],
+            {
+                "what": what,
+                "mode": mode,
+                "figure": column.figure,
+                "since": column.since,
+                "us_per_partition": growth_us(comparison, what, mode, column.figure, column.since),
+            }
+            for what in config.what
+            for mode in modes_of(what)
+            for column in TABLES[what].columns
+        ],
         "published": [
             {"what": claim.what, "says": claim.says, "source": claim.source, "here": claim.here(comparison)}
-            for claim in CLAIMS if claim.what in config.what],
+            for claim in CLAIMS
+            if claim.what in config.what
+        ],
         "wall_seconds": round(comparison.ended - comparison.started, 3),
     }
 

@@ -13,8 +13,13 @@ from fencepost.histories.errors import EXIT_CODES, InputError
 @click.command(short_help="Compare a run on real Kafka with the model.")
 @run_argument
 @store_to_look_in
-@click.option("--seeds", type=IntRange(1, 20), default=20, show_default=True,
-              help="How many simulations to run. Their latencies differ.")
+@click.option(
+    "--seeds",
+    type=IntRange(1, 20),
+    default=20,
+    show_default=True,
+    help="How many simulations to run. Their latencies differ.",
+)
 @click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def conform(run_dir: Path | None, store: Path, seeds: int, jobs: int | None, as_json: bool) -> int:

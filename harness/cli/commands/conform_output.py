@@ -17,10 +17,17 @@ _HEADS = {ERRORS: "responses", ROLES: "leader sequences", RECOVERIES: "recovery 
 def comparison_data(run_directory: Path, real: RealRun, comparison: Comparison) -> dict[str, Any]:
     """Return the comparison as plain data, for --json."""
     return {
-        "verdict": comparison.verdict, "run_directory": str(run_directory), "mode": real.spec.mode,
-        "release": real.header.get("release"), "seeds": comparison.seeds, "faults": len(real.faults),
-        "tolerance_us": comparison.tolerance_us, "agreed": comparison.agreed,
-        "differences": [asdict(difference) for difference in comparison.differences], "untold": comparison.not_compared}
+        "verdict": comparison.verdict,
+        "run_directory": str(run_directory),
+        "mode": real.spec.mode,
+        "release": real.header.get("release"),
+        "seeds": comparison.seeds,
+        "faults": len(real.faults),
+        "tolerance_us": comparison.tolerance_us,
+        "agreed": comparison.agreed,
+        "differences": [asdict(difference) for difference in comparison.differences],
+        "untold": comparison.not_compared,
+    }
 
 
 def print_comparison(run_directory: Path, real: RealRun, comparison: Comparison) -> None:
@@ -32,19 +39,35 @@ def print_comparison(run_directory: Path, real: RealRun, comparison: Comparison)
     else:
         page.line(("UNKNOWN", "bold yellow"), "  too little can be compared")
     for kind, head in _HEADS.items():
-        rows = [[one.what, one.real, one.model, "" if one.event is None else f"event {one.event}"]
-                for one in comparison.differences if one.kind == kind]
+        rows = [
+            [one.what, one.real, one.model, "" if one.event is None else f"event {one.event}"]
+            for one in comparison.differences
+            if one.kind == kind
+        ]
         if rows:
             page.line()
             page.table([head, "real", "model", "see"], rows)
     page.line()
-    page.listed("run", [f"{run_directory}: Kafka {real.header.get('release')}, "
-                        f"{shape_words(real.spec.mode, real.spec.shape)}, {count(len(real.faults), 'fault')}"])
-    page.listed("model", [f"{count(comparison.seeds, 'seed')}; recovery times may differ by "
-                          f"{comparison.tolerance_us / 1_000_000:.1f} s, because of polling and this machine's load"])
-    page.listed("agrees", [f"{_HEADS[kind]}: {number:,}" for kind, number in comparison.agreed.items() if number],
-                style="green")
+    page.listed(
+        "run",
+        [
+            f"{run_directory}: Kafka {real.header.get('release')}, "
+            f"{shape_words(real.spec.mode, real.spec.shape)}, {count(len(real.faults), 'fault')}"
+        ],
+    )
+    page.listed(
+        "model",
+        [
+            f"{count(comparison.seeds, 'seed')}; recovery times may differ by "
+            f"{comparison.tolerance_us / 1_000_000:.1f} s, because of polling and this machine's load"
+        ],
+    )
+    page.listed(
+        "agrees", [f"{_HEADS[kind]}: {number:,}" for kind, number in comparison.agreed.items() if number], style="green"
+    )
     page.listed("unknown", comparison.not_compared, style="yellow")
     if comparison.verdict == INVALID:
-        page.listed("see", [f"the events in {run_directory / 'history.jsonl'}, and the servers' logs in "
-                            f"{run_directory / 'logs'}"])
+        page.listed(
+            "see",
+            [f"the events in {run_directory / 'history.jsonl'}, and the servers' logs in {run_directory / 'logs'}"],
+        )

@@ -33,10 +33,15 @@ _CONVERTED = OutputKind("a converted history", None)
 @click.command()
 @click.argument("history", metavar="RUN_DIR|HISTORY|-", type=FileOrName(completion.run_directories))
 @click.option("--to", type=Choice((*WRITTEN, *VIEWERS)), required=True, help="The format to write.")
-@click.option("--format", "format_", type=Name("name", completion.formats, "edn"),
-              help="The history's format.  [default: detected]")
-@click.option("--output", "-o", type=path_type(), help="The file to write; it must not exist.  "
-              "[default: standard output]")
+@click.option(
+    "--format",
+    "format_",
+    type=Name("name", completion.formats, "edn"),
+    help="The history's format.  [default: detected]",
+)
+@click.option(
+    "--output", "-o", type=path_type(), help="The file to write; it must not exist.  [default: standard output]"
+)
 @name_options
 def convert(
     history: Path, to: str, format_: str | None, output: Path | None, field: tuple[str, ...], function: tuple[str, ...]
@@ -74,8 +79,10 @@ def convert(
             operations = in_order(watch.each(read_operations(history, format_, reading=reading)))
             watch.begin("writing", "lines", len(operations))
             if has_only_session_order(operations):
-                notes.append("other tools take the order of the lines as real time: do not let them check a level "
-                             "that depends on it, such as strict-serializable")
+                notes.append(
+                    "other tools take the order of the lines as real time: do not let them check a level "
+                    "that depends on it, such as strict-serializable"
+                )
             if to == "edn":
                 operations = as_in_jepsen(operations)
                 keys = len({str(operation.key) for operation in operations if operation.key is not None})

@@ -48,10 +48,16 @@ def _kinds() -> list[dict[str, Any]]:
     from fencepost.nemesis.kinds import KINDS
 
     return [
-        {"name": kind.name, "heading": kind.plane, "modes": kind.modes,
-         "needs": [*(["target"] if kind.has_target else []), *(name.removesuffix("_us") for name in kind.needs)],
-         "meaning": _event(kind)}
-        for kind in KINDS.values() if kind.modes]
+        {
+            "name": kind.name,
+            "heading": kind.plane,
+            "modes": kind.modes,
+            "needs": [*(["target"] if kind.has_target else []), *(name.removesuffix("_us") for name in kind.needs)],
+            "meaning": _event(kind),
+        }
+        for kind in KINDS.values()
+        if kind.modes
+    ]
 
 
 def _event(kind: object) -> str:
@@ -64,9 +70,14 @@ def _targets() -> list[dict[str, Any]]:
 
     examples = {"partition": "PARTITION", "id": "ID", "name": "FAULT", "rack": "NAME", "transactional_id": "ID"}
     return [
-        {"name": f"{role} {examples[ROLE_NEEDS[role]]}" if role in ROLE_NEEDS else role, "heading": "targets",
-         "modes": ["zk"] if role.startswith("zookeeper") else ["kraft", "zk"], "meaning": meaning}
-        for role, meaning in ROLES.items()]
+        {
+            "name": f"{role} {examples[ROLE_NEEDS[role]]}" if role in ROLE_NEEDS else role,
+            "heading": "targets",
+            "modes": ["zk"] if role.startswith("zookeeper") else ["kraft", "zk"],
+            "meaning": meaning,
+        }
+        for role, meaning in ROLES.items()
+    ]
 
 
 def _points() -> list[dict[str, Any]]:
@@ -75,10 +86,20 @@ def _points() -> list[dict[str, Any]]:
 
     in_mode = {mode: general_points(mode) for mode in ("kraft", "zk")}
     return [
-        *({"name": point.name, "heading": "points", "modes": point.modes, "meaning": point.meaning}
-          for point in POINTS.values()),
-        *({"name": name, "heading": "general points", "modes": [mode for mode in in_mode if name in in_mode[mode]],
-           "meaning": meaning_of(name)} for name in general_points("migration"))]
+        *(
+            {"name": point.name, "heading": "points", "modes": point.modes, "meaning": point.meaning}
+            for point in POINTS.values()
+        ),
+        *(
+            {
+                "name": name,
+                "heading": "general points",
+                "modes": [mode for mode in in_mode if name in in_mode[mode]],
+                "meaning": meaning_of(name),
+            }
+            for name in general_points("migration")
+        ),
+    ]
 
 
 def _examples() -> list[dict[str, Any]]:
@@ -86,5 +107,12 @@ def _examples() -> list[dict[str, Any]]:
     from fencepost.histories.store import read_json
 
     found = {name: read_json(path) for name, path in examples().items()}
-    return [{"name": name, "heading": "examples", "modes": [data["mode"]] if "mode" in data else ["kraft", "zk"],
-             "meaning": data["about"]} for name, data in found.items()]
+    return [
+        {
+            "name": name,
+            "heading": "examples",
+            "modes": [data["mode"]] if "mode" in data else ["kraft", "zk"],
+            "meaning": data["about"],
+        }
+        for name, data in found.items()
+    ]

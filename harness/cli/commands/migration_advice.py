@@ -30,8 +30,10 @@ def check_files(options: dict[str, Any]) -> None:
 
     nodes = node_files(options)
     if mode_of_nodes(nodes) == "kraft":
-        raise InputError(f"{nodes[0][0]}: process.roles is for KRaft, so there is nothing to migrate; give the file "
-                         "that a broker on ZooKeeper reads, or leave --migration out")
+        raise InputError(
+            f"{nodes[0][0]}: process.roles is for KRaft, so there is nothing to migrate; give the file "
+            "that a broker on ZooKeeper reads, or leave --migration out"
+        )
 
 
 def numbers(partitions: int | None, topics: int | None) -> tuple[int, int]:
@@ -67,9 +69,15 @@ def advise_migration(
     with pools(dask, jobs) as make_pool, Progress() as watch:
         advice = migration.advise_migration(benchmark, jobs, watch, make_pool)
     if form == "json":
-        output.print_json({
-            "judged": cluster.to_data(), **migration_words.to_data(advice), "may_decide": asked.may_decide,
-            "ready": not is_blocked, "preconditions": [each._asdict() for each in asked.preconditions]})
+        output.print_json(
+            {
+                "judged": cluster.to_data(),
+                **migration_words.to_data(advice),
+                "may_decide": asked.may_decide,
+                "ready": not is_blocked,
+                "preconditions": [each._asdict() for each in asked.preconditions],
+            }
+        )
     elif form == "markdown":
         warnings = config_output.unmodelled_warnings(asked)
         _print_markdown(advice, [*cluster.lines(), *cluster.surprises, *warnings], asked)
@@ -96,8 +104,9 @@ def _print_text(advice: Any, asked: RunOptions) -> None:
         page.listed("change", blocking, 2)
         page.line()
     heading = "After these changes, with" if blocking else "From ZooKeeper to KRaft with"
-    page.line((f"{heading} {sizes(advice)}", "bold"),
-              "  ", (f"ABOUT {measured_duration(advice.figures_us['total'])}", "bold"))
+    page.line(
+        (f"{heading} {sizes(advice)}", "bold"), "  ", (f"ABOUT {measured_duration(advice.figures_us['total'])}", "bold")
+    )
     if notes := _preconditions(asked, False):
         page.listed("check", notes, 2)
     page.listed("downtime", [totals(advice)], 2)
@@ -114,13 +123,20 @@ def _print_markdown(advice: Any, cluster: list[str], asked: RunOptions) -> None:
     from fencepost.histories.durations import measured_duration
 
     blocking, notes = ([f"- {escaped(line)}" for line in _preconditions(asked, blocks)] for blocks in (True, False))
-    lines = [*(f"> {escaped(line)}  " for line in cluster), "",
-             *([f"**{_NOT_READY}**", "", *blocking, ""] if blocking else []),
-             *(["Check before you begin:", "", *notes, ""] if notes else []),
-             f"**From ZooKeeper to KRaft with {sizes(advice)}** about "
-             f"{measured_duration(advice.figures_us['total'])}; {totals(advice)}", "",
-             "| step | takes | worst single crash | rollback |", "| --- | --- | --- | --- |"]
+    lines = [
+        *(f"> {escaped(line)}  " for line in cluster),
+        "",
+        *([f"**{_NOT_READY}**", "", *blocking, ""] if blocking else []),
+        *(["Check before you begin:", "", *notes, ""] if notes else []),
+        f"**From ZooKeeper to KRaft with {sizes(advice)}** about "
+        f"{measured_duration(advice.figures_us['total'])}; {totals(advice)}",
+        "",
+        "| step | takes | worst single crash | rollback |",
+        "| --- | --- | --- | --- |",
+    ]
     lines += [
         f"| {number}. {words.does} | {measured_duration(advice.figures_us[step])} | {worst(advice.crashes[step])} | "
-        f"{words.back} |" for number, (step, words) in enumerate(WORDS.items(), 1)]
+        f"{words.back} |"
+        for number, (step, words) in enumerate(WORDS.items(), 1)
+    ]
     say(*lines, "", f"Times are {basis(advice)}; your own pauses come on top.")

@@ -91,10 +91,12 @@ def run_and_report(target: Target, options: dict[str, Any]) -> int:
         # The user must learn of leftovers on the cluster even after a crash.
         at_the_end.callback(lambda: output.warn_unstored(dict.fromkeys((*cluster.warnings, *left))))
         kinds = _kinds(cluster, options["faults"], target.kinds_mode)
-        faults = asked.faults if asked.faults is not None else [
-            fault.to_data() for fault in target.generate_schedule(asked.seed, asked.duration_us, kinds)]
-        spec = RealRunSpec(
-            target.name, target.mode, target.nodes, asked.seed, asked.duration_us, faults, target.setup)
+        faults = (
+            asked.faults
+            if asked.faults is not None
+            else [fault.to_data() for fault in target.generate_schedule(asked.seed, asked.duration_us, kinds)]
+        )
+        spec = RealRunSpec(target.name, target.mode, target.nodes, asked.seed, asked.duration_us, faults, target.setup)
         if not options["as_json"]:
             _print_setup(target, cluster, spec.is_scenario)
         with Progress() as watch:
@@ -145,12 +147,17 @@ def _stored(target: Target, cluster: "RealCluster", result: "RealRunResult", sto
     from fencepost.harness.report.writing import report_failure
     from fencepost.harness.runs import run as runs
 
-    data = {**runs.report(result), "figures": target.figures(result.header, result.events), "run_directory": None,
-            "unstored": None}
+    data = {
+        **runs.report(result),
+        "figures": target.figures(result.header, result.events),
+        "run_directory": None,
+        "unstored": None,
+    }
     try:
         data["run_directory"] = str(runs.store_run(result, store))
         data["replay"] = result.spec.replay_command + (
-            "" if result.spec.is_scenario else f" {shlex.quote(data['run_directory'])}")
+            "" if result.spec.is_scenario else f" {shlex.quote(data['run_directory'])}"
+        )
         store_logs(cluster, Path(data["run_directory"]), target.secrets)
         data["unstored"] = report_failure(result, data)
     except StoreError as error:
@@ -161,8 +168,11 @@ def _stored(target: Target, cluster: "RealCluster", result: "RealRunResult", sto
 def _without_commands(arguments: Sequence[str]) -> list[str]:
     """Return the arguments with `COMMAND_PLACEHOLDER` in place of each of the user's commands."""
     flags = [f"--{name}" for name in COMMANDS]
-    words = [word for argument in arguments
-             for word in (argument.split("=", 1) if argument.partition("=")[0] in flags else [argument])]
+    words = [
+        word
+        for argument in arguments
+        for word in (argument.split("=", 1) if argument.partition("=")[0] in flags else [argument])
+    ]
     return [COMMAND_PLACEHOLDER if before in flags else word for before, word in pairwise(["", *words])]
 
 
@@ -193,14 +203,17 @@ def _run_settings(options: dict[str, Any]) -> _RunSettings:
         for index, fault in enumerate(check_faults(faults, where)):
             for name, trigger in fault.triggers.items():
                 if name == "until" or is_general(trigger.point):
-                    raise InputError(f"{where}: fault {index}: {name}: real servers do not report {trigger.point}; "
-                                     "give the fault a fixed time and duration")
+                    raise InputError(
+                        f"{where}: fault {index}: {name}: real servers do not report {trigger.point}; "
+                        "give the fault a fixed time and duration"
+                    )
         stored, faults = (data, faults) if is_spec(data) else ({}, asked(faults))
     ends_us = [fault.get("at_us", 0) + fault.get("duration_us", 0) for fault in faults or ()]
     length_us = max(ends_us) + 1_000_000 if ends_us else 30_000_000
     seed, duration_us = (
-        given if given is not None else stored.get(name, default) for name, given, default in (
-            ("seed", options["seed"], 1), ("duration_us", options["duration"], length_us)))
+        given if given is not None else stored.get(name, default)
+        for name, given, default in (("seed", options["seed"], 1), ("duration_us", options["duration"], length_us))
+    )
     if duration_us < 1_000_000:
         raise InputError("--duration: must be at least 1s")
     return _RunSettings(seed, duration_us, faults)
@@ -230,7 +243,10 @@ def _print_setup(target: Target, cluster: "RealCluster", is_scenario: bool) -> N
     page = Printer()
     page.listed("real", [f"{target.name}, {target.nodes}, {target.place}"])
     if cluster.sandbox.why_no_network is not None:
-        limits = LIMITS if cluster.sandbox.link_control else (
-            "for network faults, install a C compiler and reinstall Fencepost")
+        limits = (
+            LIMITS
+            if cluster.sandbox.link_control
+            else ("for network faults, install a C compiler and reinstall Fencepost")
+        )
         page.listed("note", [f"hosts are loopback addresses: {cluster.sandbox.why_no_network}", limits], style="yellow")
     page.listed("omitted", [f"{', '.join(kinds)}: {why}" for why, kinds in reasons.items()], style="dim")

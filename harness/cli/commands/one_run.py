@@ -33,7 +33,11 @@ def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool
         result = runs.run(spec, watch=watch)
         explain(result, watch=watch)
     data = {
-        **runs.report(result, not_modelled), "may_decide": asked.may_decide, "run_directory": None, "unstored": None}
+        **runs.report(result, not_modelled),
+        "may_decide": asked.may_decide,
+        "run_directory": None,
+        "unstored": None,
+    }
     try:
         data["run_directory"] = str(runs.store_run(result, store, not_modelled))
         data["replay"] = output.replay_line(data["run_directory"])
@@ -49,6 +53,7 @@ def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool
         output.print_run_details(result, data, verbose)
     output.warn_unstored([data["unstored"]] if data["unstored"] else [])
     notes = config_output.all_notes(cluster, asked)
-    write_junit(junit, "run", lambda: [
-        case_of(spec.name, {**data, "notes": notes}, data["replay"], time.monotonic() - started)])
+    write_junit(
+        junit, "run", lambda: [case_of(spec.name, {**data, "notes": notes}, data["replay"], time.monotonic() - started)]
+    )
     return EXIT_CRASH if result.crash is not None and data["verdict"] != "invalid" else EXIT_CODES[data["verdict"]]

@@ -18,17 +18,33 @@ COMMANDS = ("kill", "stop", "start", "pause", "resume")
 COMMAND_PLACEHOLDER = "YOUR_COMMAND"
 
 _SHARED_OPTIONS = (
-    click.option("--duration", type=TIME, help="How long faults are injected. Startup and recovery take extra time.  "
-                 "[default: as long as the schedule, or 30s]"),
-    click.option("--seed", type=IntRange(0, 7),
-                 help="Seed of the faults and the workload. Real servers never behave exactly the same twice.  "
-                 "[default: that of the stored run, or 1]"),
-    click.option("--faults", type=Name("kinds", completion.fault_kinds, "kill,pause", many=True), default="all",
-                 show_default=True, metavar="all|core|KIND,...",
-                 help="The kinds of fault in the random schedule (see `fencepost faults`)."),
-    click.option("--schedule", type=FileOrName(completion.schedules), metavar="FILE|EXAMPLE|RUN_DIR",
-                 help="A JSON file with the faults, the name of an example (see `fencepost faults examples`), or a "
-                 "stored run whose faults are injected again."),
+    click.option(
+        "--duration",
+        type=TIME,
+        help="How long faults are injected. Startup and recovery take extra time.  "
+        "[default: as long as the schedule, or 30s]",
+    ),
+    click.option(
+        "--seed",
+        type=IntRange(0, 7),
+        help="Seed of the faults and the workload. Real servers never behave exactly the same twice.  "
+        "[default: that of the stored run, or 1]",
+    ),
+    click.option(
+        "--faults",
+        type=Name("kinds", completion.fault_kinds, "kill,pause", many=True),
+        default="all",
+        show_default=True,
+        metavar="all|core|KIND,...",
+        help="The kinds of fault in the random schedule (see `fencepost faults`).",
+    ),
+    click.option(
+        "--schedule",
+        type=FileOrName(completion.schedules),
+        metavar="FILE|EXAMPLE|RUN_DIR",
+        help="A JSON file with the faults, the name of an example (see `fencepost faults examples`), or a "
+        "stored run whose faults are injected again.",
+    ),
     click.option("--store", type=path_type(), default="store", show_default=True, help="The folder for stored runs."),
     click.option("--verbose", is_flag=True, help="Also print each skipped fault and the digest."),
     click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text."),
@@ -57,14 +73,22 @@ def real(context: click.Context) -> None:
 @click.option("--nodes", type=IntRange(1, 3), default=3, show_default=True, help="How many servers, 1 to 7.")
 @click.option("--clients", type=IntRange(1, 5), default=5, show_default=True, help="How many clients.")
 @click.option("--zookeeper-version", metavar="VERSION", help="The release, from Maven Central.  [default: 3.9.4]")
-@click.option("--zookeeper-home", type=path_type(),
-              help="Use this unpacked distribution instead of fetching one.  [default: ZOOKEEPER_HOME]")
-@click.option("--zookeeper-properties", type=path_type(),
-              help="Your own zoo.cfg. Fencepost sets the servers, ports and folders.")
+@click.option(
+    "--zookeeper-home",
+    type=path_type(),
+    help="Use this unpacked distribution instead of fetching one.  [default: ZOOKEEPER_HOME]",
+)
+@click.option(
+    "--zookeeper-properties", type=path_type(), help="Your own zoo.cfg. Fencepost sets the servers, ports and folders."
+)
 @real_run_options
 def zookeeper(
-    nodes: int, clients: int, zookeeper_version: str | None, zookeeper_home: Path | None,
-    zookeeper_properties: Path | None, **options: Any
+    nodes: int,
+    clients: int,
+    zookeeper_version: str | None,
+    zookeeper_home: Path | None,
+    zookeeper_properties: Path | None,
+    **options: Any,
 ) -> int:
     """Test a real ZooKeeper ensemble under faults.
 
@@ -92,8 +116,13 @@ def zookeeper(
     class_path = zookeeper_class_path(zookeeper_home, zookeeper_version)
     from fencepost.harness.real.zookeeper.target import ZooKeeperTarget
 
-    given = {"nodes": nodes, "clients": clients, "zookeeper_version": zookeeper_version,
-             "zookeeper_home": zookeeper_home, "zookeeper_properties": zookeeper_properties}
+    given = {
+        "nodes": nodes,
+        "clients": clients,
+        "zookeeper_version": zookeeper_version,
+        "zookeeper_home": zookeeper_home,
+        "zookeeper_properties": zookeeper_properties,
+    }
     return run_and_report(ZooKeeperTarget(nodes, clients, class_path, own, changed_options(given)), options)
 
 
@@ -101,8 +130,11 @@ def changed_options(given: dict[str, Any]) -> dict[str, Any]:
     """Return the command's options that differ from their defaults, as plain data."""
     command = click.get_current_context().command
     defaults = {option.name: option.default for option in command.params}
-    return {name: COMMAND_PLACEHOLDER if name in COMMANDS else _plain(value) for name, value in given.items()
-            if value is not False and value not in (None, (), defaults[name])}
+    return {
+        name: COMMAND_PLACEHOLDER if name in COMMANDS else _plain(value)
+        for name, value in given.items()
+        if value is not False and value not in (None, (), defaults[name])
+    }
 
 
 def _plain(value: Any) -> Any:

@@ -28,8 +28,16 @@ _SCENARIO_OPTIONS = ("scenario", "control", "kafka_version", "kafka_home", "stor
 _CLIENT_OPTIONS = ("clients", "rate", "producer_properties", "consumer_property", "workload")
 
 #: The options for a cluster that Fencepost starts, and those for an existing one.
-_MANAGED_OPTIONS = ("mode", "controllers", "brokers", "combined", "zookeepers", "kafka_version", "kafka_home",
-           "server_properties")
+_MANAGED_OPTIONS = (
+    "mode",
+    "controllers",
+    "brokers",
+    "combined",
+    "zookeepers",
+    "kafka_version",
+    "kafka_home",
+    "server_properties",
+)
 _EXISTING_OPTIONS = ("bootstrap_server", "command_config", *COMMANDS)
 
 
@@ -38,36 +46,74 @@ def _command(name: str, does: str) -> Callable[[Callable[..., Any]], Callable[..
 
 
 @real.command(short_help="Test a Kafka cluster.")
-@click.option("--mode", type=Choice(["kraft", "zk"]),
-              help="KRaft mode or ZooKeeper mode.  [default: from your files, else kraft]")
-@click.option("--controllers", type=IntRange(1, 3),
-              help="How many controllers (KRaft).  [default: from your files, else 3]")
+@click.option(
+    "--mode", type=Choice(["kraft", "zk"]), help="KRaft mode or ZooKeeper mode.  [default: from your files, else kraft]"
+)
+@click.option(
+    "--controllers", type=IntRange(1, 3), help="How many controllers (KRaft).  [default: from your files, else 3]"
+)
 @click.option("--brokers", type=IntRange(1, 3), help="How many brokers.  [default: from your files, else 3]")
 @click.option("--combined", is_flag=True, help="Each controller is a broker, too.")
-@click.option("--zookeepers", type=IntRange(1, 3), default=3, show_default=True,
-              help="How many ZooKeeper servers (ZooKeeper mode).")
+@click.option(
+    "--zookeepers",
+    type=IntRange(1, 3),
+    default=3,
+    show_default=True,
+    help="How many ZooKeeper servers (ZooKeeper mode).",
+)
 @click.option("--clients", type=IntRange(1, 6), default=6, show_default=True, help="How many clients.")
-@click.option("--rate", type=IntRange(0, 100), default=100, show_default=True,
-              help="Writes and reads per second, in addition to the random operations.")
-@click.option("--kafka-version", metavar="VERSION",
-              help=f"The release, from Maven Central.  [default: {_RELEASES['kraft']}; on ZooKeeper {_RELEASES['zk']}]")
-@click.option("--kafka-home", type=path_type(),
-              help="Use this unpacked distribution; Maven is then not needed.  [default: KAFKA_HOME]")
-@click.option("--server-properties", type=path_type(), multiple=True,
-              help="Your own server.properties, or a folder of them. Repeat it for each node. Fencepost sets ids, "
-                   "addresses and folders.")
+@click.option(
+    "--rate",
+    type=IntRange(0, 100),
+    default=100,
+    show_default=True,
+    help="Writes and reads per second, in addition to the random operations.",
+)
+@click.option(
+    "--kafka-version",
+    metavar="VERSION",
+    help=f"The release, from Maven Central.  [default: {_RELEASES['kraft']}; on ZooKeeper {_RELEASES['zk']}]",
+)
+@click.option(
+    "--kafka-home",
+    type=path_type(),
+    help="Use this unpacked distribution; Maven is then not needed.  [default: KAFKA_HOME]",
+)
+@click.option(
+    "--server-properties",
+    type=path_type(),
+    multiple=True,
+    help="Your own server.properties, or a folder of them. Repeat it for each node. Fencepost sets ids, "
+    "addresses and folders.",
+)
 @click.option("--producer-properties", type=path_type(), help="Your own producer.properties, for all producers.")
-@click.option("--consumer-property", multiple=True, metavar="NAME=VALUE",
-              help="Set a property of all consumers, such as group.protocol=consumer.")
-@click.option("--workload", type=Choice(["plain", "transactions"]), default="plain", show_default=True,
-              help="With transactions: Jepsen's transactions, and a consume-transform-produce pipeline.")
-@click.option("--scenario", type=Choice(list(_SCENARIOS)),
-              help="Show a flaw of Kafka, with its own cluster, clients and faults.")
+@click.option(
+    "--consumer-property",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="Set a property of all consumers, such as group.protocol=consumer.",
+)
+@click.option(
+    "--workload",
+    type=Choice(["plain", "transactions"]),
+    default="plain",
+    show_default=True,
+    help="With transactions: Jepsen's transactions, and a consume-transform-produce pipeline.",
+)
+@click.option(
+    "--scenario", type=Choice(list(_SCENARIOS)), help="Show a flaw of Kafka, with its own cluster, clients and faults."
+)
 @click.option("--control", is_flag=True, help="Run the scenario without the step that causes the flaw.")
-@click.option("--bootstrap-server", metavar="HOST:PORT,...",
-              help="Test an existing cluster. The run touches only its own topics, groups and ACLs, and removes them.")
-@click.option("--command-config", type=path_type(),
-              help="TLS and SASL settings, in the properties file that Kafka's own tools take.")
+@click.option(
+    "--bootstrap-server",
+    metavar="HOST:PORT,...",
+    help="Test an existing cluster. The run touches only its own topics, groups and ACLs, and removes them.",
+)
+@click.option(
+    "--command-config",
+    type=path_type(),
+    help="TLS and SASL settings, in the properties file that Kafka's own tools take.",
+)
 @_command("kill", "kills a broker of the existing cluster, such as 'docker kill kafka-{node}'")
 @_command("stop", "shuts a broker down gracefully")
 @_command("start", "starts a broker again")
@@ -114,9 +160,12 @@ def kafka(**options: Any) -> int:
     if mode == "zk" and not is_old:
         raise InputError(f"--mode zk: Kafka {release_of(class_path)} cannot run on ZooKeeper; use 3.9 or older")
     choice.check_brokers(not is_old)
-    return run_and_report(KafkaTarget(
-        mode, _shape(setup, cluster), class_path, own, {}, producer, setup["rate"], changed_options(setup), choice),
-        options)
+    return run_and_report(
+        KafkaTarget(
+            mode, _shape(setup, cluster), class_path, own, {}, producer, setup["rate"], changed_options(setup), choice
+        ),
+        options,
+    )
 
 
 def _class_path(setup: dict[str, Any], mode: str) -> str:
@@ -136,8 +185,10 @@ def _run_scenario(options: dict[str, Any]) -> int:
     context = click.get_current_context()
     for name in options:
         if name not in _SCENARIO_OPTIONS and context.get_parameter_source(name) is ParameterSource.COMMANDLINE:
-            raise InputError(f"--{name.replace('_', '-')}: cannot be used with --scenario, which has its own cluster, "
-                             "clients and faults")
+            raise InputError(
+                f"--{name.replace('_', '-')}: cannot be used with --scenario, which has its own cluster, "
+                "clients and faults"
+            )
     require_librdkafka()
     from fencepost.harness.real.kafka.scenarios.target import LIMIT_US, ScenarioTarget
 
@@ -167,16 +218,27 @@ def _test_existing(options: dict[str, Any]) -> int:
     for name in _MANAGED_OPTIONS:
         if context.get_parameter_source(name) is ParameterSource.COMMANDLINE:
             raise InputError(
-                f"--{name.replace('_', '-')}: cannot be used with --bootstrap-server, which starts no servers")
+                f"--{name.replace('_', '-')}: cannot be used with --bootstrap-server, which starts no servers"
+            )
         options.pop(name)
     setup = {name: options.pop(name) for name in (*_EXISTING_OPTIONS, *_CLIENT_OPTIONS)}
     commands = Commands({name: setup[name] for name in COMMANDS if setup[name] is not None})
     config = setup["command_config"]
     security = {} if config is None else read_command_config(config)
     producer = _producer_settings(setup["producer_properties"], "kraft")
-    return run_and_report(ExistingTarget(
-        addresses(setup["bootstrap_server"]), security, commands, setup["clients"], producer, setup["rate"],
-        changed_options(setup), _client_choice(setup, producer)), options)
+    return run_and_report(
+        ExistingTarget(
+            addresses(setup["bootstrap_server"]),
+            security,
+            commands,
+            setup["clients"],
+            producer,
+            setup["rate"],
+            changed_options(setup),
+            _client_choice(setup, producer),
+        ),
+        options,
+    )
 
 
 def _given_cluster(setup: dict[str, Any], schedule: Path | None) -> "tuple[str, GivenCluster]":
@@ -206,7 +268,8 @@ def _shape(setup: dict[str, Any], cluster: "GivenCluster") -> "Shape":
     controllers = setup["controllers"] or cluster.controllers or 3
     brokers = setup["brokers"] or cluster.brokers or max(3, cluster.replicas)
     shape = Shape(
-        controllers, max(brokers, controllers if combined else 1), setup["clients"], combined, setup["zookeepers"])
+        controllers, max(brokers, controllers if combined else 1), setup["clients"], combined, setup["zookeepers"]
+    )
     check_shape(shape, "options")
     return shape
 

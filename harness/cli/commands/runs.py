@@ -20,9 +20,11 @@ _SEEDS = 60
 
 
 @click.command(short_help="Simulate one cluster under one schedule of faults.")
-@click.option("--seed", type=IntRange(0, 7),
-              help="The seed of all random choices: the same seed gives the same run.  [default: 1, or the seed of a "
-              "stored run]")
+@click.option(
+    "--seed",
+    type=IntRange(0, 7),
+    help="The seed of all random choices: the same seed gives the same run.  [default: 1, or the seed of a stored run]",
+)
 @junit_option
 @spec_options
 def run(seed: int | None, junit: Path | None, as_json: bool, verbose: bool, **options: Any) -> int:
@@ -32,30 +34,57 @@ def run(seed: int | None, junit: Path | None, as_json: bool, verbose: bool, **op
 
 
 @click.command(short_help="Run many seeds in parallel; group failures by rule.")
-@click.option("--seeds", type=IntRange(1, 60),
-              help=f"Number of seeds.  [default: {_SEEDS}; with --time-limit, as many as fit]")
+@click.option(
+    "--seeds", type=IntRange(1, 60), help=f"Number of seeds.  [default: {_SEEDS}; with --time-limit, as many as fit]"
+)
 @click.option("--first", type=IntRange(0, 100), default=0, show_default=True, help="The first seed.")
 @click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
-@click.option("--until-failure", is_flag=True,
-              help="Stop at the first failing seed. With --bug, stop at the first seed that catches that bug.")
-@click.option("--guide", type=Choice(["coverage"]),
-              help="Coverage-guided search: also mutate schedules that reached rare states.")
-@click.option("--keep", type=Choice(["failures", "all"]), default="failures", show_default=True,
-              help="Which runs to store.")
-@click.option("--shrink/--no-shrink", "shrinks", default=True, show_default=True,
-              help="Shrink the first failure of each rule. With --bug, shrink only the failure that caught it.")
-@click.option("--budget", type=TIME, default="1m", show_default=True,
-              help="Wall-clock limit for shrinking one failure.")
-@click.option("--time-limit", type=TIME,
-              help="Start no seed after this much wall-clock time, such as 10m. Shrinking comes on top.")
+@click.option(
+    "--until-failure",
+    is_flag=True,
+    help="Stop at the first failing seed. With --bug, stop at the first seed that catches that bug.",
+)
+@click.option(
+    "--guide", type=Choice(["coverage"]), help="Coverage-guided search: also mutate schedules that reached rare states."
+)
+@click.option(
+    "--keep", type=Choice(["failures", "all"]), default="failures", show_default=True, help="Which runs to store."
+)
+@click.option(
+    "--shrink/--no-shrink",
+    "shrinks",
+    default=True,
+    show_default=True,
+    help="Shrink the first failure of each rule. With --bug, shrink only the failure that caught it.",
+)
+@click.option(
+    "--budget", type=TIME, default="1m", show_default=True, help="Wall-clock limit for shrinking one failure."
+)
+@click.option(
+    "--time-limit",
+    type=TIME,
+    help="Start no seed after this much wall-clock time, such as 10m. Shrinking comes on top.",
+)
 @click.option("--resume", is_flag=True, help="Continue the interrupted campaign with these options in the store.")
 @dask_option
 @junit_option
 @spec_options
 def campaign(
-    seeds: int | None, first: int, jobs: int | None, until_failure: bool, guide: str | None, keep: str,
-    shrinks: bool, budget: int, time_limit: int | None, resume: bool, dask: str | None, junit: Path | None,
-    as_json: bool, verbose: bool, **options: Any
+    seeds: int | None,
+    first: int,
+    jobs: int | None,
+    until_failure: bool,
+    guide: str | None,
+    keep: str,
+    shrinks: bool,
+    budget: int,
+    time_limit: int | None,
+    resume: bool,
+    dask: str | None,
+    junit: Path | None,
+    as_json: bool,
+    verbose: bool,
+    **options: Any,
 ) -> int:
     """Run many seeds in parallel, and group the failures by the rule that they broke."""
     asked = build_spec(first, options)
@@ -79,8 +108,19 @@ def campaign(
     limit_s = None if time_limit is None else time_limit / 1_000_000
     seeds = seeds or (_SEEDS if limit_s is None else UNLIMITED)
     config = CampaignConfig(
-        spec, first, seeds, jobs or campaigns.available_cpus(), options["store"], until_failure, keep,
-        tuple(asked.not_modelled), sought, guide is not None, asked.may_decide, time_limit_s=limit_s)
+        spec,
+        first,
+        seeds,
+        jobs or campaigns.available_cpus(),
+        options["store"],
+        until_failure,
+        keep,
+        tuple(asked.not_modelled),
+        sought,
+        guide is not None,
+        asked.may_decide,
+        time_limit_s=limit_s,
+    )
     campaigns.check_store(config.store)
     cluster = cluster_under_test(spec)
     if not as_json:
@@ -91,8 +131,11 @@ def campaign(
         done = campaigns.run_campaign(config, show, make_pool=make_pool, resume=resume)
     campaigns.raise_if_nothing(done)
     if resume and not done.resumed:
-        say(f"fencepost: --resume: {config.store} had no interrupted campaign with these options and this version of "
-            "Fencepost, so all seeds were run", err=True)
+        say(
+            f"fencepost: --resume: {config.store} had no interrupted campaign with these options and this version of "
+            "Fencepost, so all seeds were run",
+            err=True,
+        )
     if not as_json:
         campaign_output.print_campaign(done, verbose, config_output.caveats(asked))
     shrunk = {}
@@ -106,7 +149,8 @@ def campaign(
             say()
             shrink_output.print_shrunk(one)
     output.warn_unstored(
-        dict.fromkeys([*done.unstored, *(one.unstored for one in shrunk.values() if one.unstored is not None)]))
+        dict.fromkeys([*done.unstored, *(one.unstored for one in shrunk.values() if one.unstored is not None)])
+    )
     if not as_json:
         campaign_output.print_end(done, shrunk)
     notes = config_output.all_notes(cluster, asked)
@@ -117,8 +161,12 @@ def campaign(
 @click.command(short_help="Run a stored run again, and compare event by event.")
 @run_argument
 @store_to_look_in
-@click.option("--at", type=Name("time", lambda _: ["violation"], "12.5s"), metavar="TIME|violation",
-              help="Instead of comparing, show the state of every node at this time (such as 12.5s).")
+@click.option(
+    "--at",
+    type=Name("time", lambda _: ["violation"], "12.5s"),
+    metavar="TIME|violation",
+    help="Instead of comparing, show the state of every node at this time (such as 12.5s).",
+)
 @click.option("--interactive", is_flag=True, help="Step through the run, as `fencepost debug` does.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def replay(run_dir: Path | None, store: Path, at: str | None, interactive: bool, as_json: bool) -> int:
@@ -145,13 +193,24 @@ def replay(run_dir: Path | None, store: Path, at: str | None, interactive: bool,
 
 @click.command(short_help="Find the smallest run that still breaks the rule.")
 @run_argument
-@click.option("--rule", type=Name("rule", completion.broken_rules, "WeakIsr"),
-              help="The rule that the smaller run must still break.  [default: the first that was broken]")
-@click.option("--budget", type=TIME, default="2m", show_default=True,
-              help="Wall-clock limit. When it is reached, the result is the smallest run so far.")
+@click.option(
+    "--rule",
+    type=Name("rule", completion.broken_rules, "WeakIsr"),
+    help="The rule that the smaller run must still break.  [default: the first that was broken]",
+)
+@click.option(
+    "--budget",
+    type=TIME,
+    default="2m",
+    show_default=True,
+    help="Wall-clock limit. When it is reached, the result is the smallest run so far.",
+)
 @click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
-@click.option("--store", type=path_type(),
-              help="Where to store the result, and to look for the latest run.  [default: beside the run]")
+@click.option(
+    "--store",
+    type=path_type(),
+    help="Where to store the result, and to look for the latest run.  [default: beside the run]",
+)
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def shrink(
     run_dir: Path | None, rule: str | None, budget: int, jobs: int | None, store: Path | None, as_json: bool
@@ -168,7 +227,8 @@ def shrink(
     check_store(store)
     with Progress() as watch:
         shrunk = shrink_run(
-            run_dir, store, rule, budget / 1_000_000, shrink_output.progress_callback(watch), jobs or available_cpus())
+            run_dir, store, rule, budget / 1_000_000, shrink_output.progress_callback(watch), jobs or available_cpus()
+        )
     output.print_json(shrunk.to_data()) if as_json else shrink_output.print_shrunk(shrunk)
     output.warn_unstored([shrunk.unstored] if shrunk.unstored else [])
     return EXIT_VALID

@@ -13,8 +13,12 @@ from fencepost.histories.errors import EXIT_VALID, InputError
 
 @click.command(short_help="Show a store in the browser: runs, verdicts, reports.")
 @click.argument("store", metavar="[STORE]", type=path_type(), default=DEFAULT_STORE)
-@click.option("--host", default="127.0.0.1", show_default=True,
-              help="The address to listen on. With a non-loopback address, other hosts can read the store.")
+@click.option(
+    "--host",
+    default="127.0.0.1",
+    show_default=True,
+    help="The address to listen on. With a non-loopback address, other hosts can read the store.",
+)
 @click.option("--port", type=IntRange(0, 8484), default=8484, show_default=True, help="The port; 0 picks a free one.")
 def serve(store: Path, host: str, port: int) -> int:
     """Show the runs of a store in the browser: the verdict, rules, faults and report of each.
@@ -33,8 +37,9 @@ def serve(store: Path, host: str, port: int) -> int:
         server = StoreServer(store, host, port)
     except (OSError, OverflowError) as error:
         reason = getattr(error, "strerror", None) or error
-        raise InputError(f"--host {host} --port {port}: cannot listen there: {reason}; --port 0 takes any free port") \
-            from None
+        raise InputError(
+            f"--host {host} --port {port}: cannot listen there: {reason}; --port 0 takes any free port"
+        ) from None
     with server:
         shown = f"[{host}]" if ":" in host else host
         say(f"{store} is at http://{shown}:{server.server_address[1]}/ (Ctrl-C stops it)")

@@ -31,28 +31,34 @@ def progress_callback(watch: ProgressListener) -> Callable[[Shrinker], None]:
             watch.begin(f"shrinking {shrinker.rule}", "runs", limit_s=shrinker.seconds_left)
         size = shrinker.size
         watch.at(shrinker.runs, f"{count(size.faults, 'fault')} and {count(size.operations, 'operation')} are left")
+
     return show
 
 
 def sizes(before: Size, after: Size) -> str:
     """Return "12 faults to 2, 640 operations to 7, 6 nodes to 4, 30 s to 5 s"."""
-    return (f"{count(before.faults, 'fault')} to {after.faults}, {count(before.operations, 'operation')} to "
-            f"{after.operations}, {count(before.nodes, 'node')} to {after.nodes}, {duration(before.duration_us)} to "
-            f"{duration(after.duration_us)}")
+    return (
+        f"{count(before.faults, 'fault')} to {after.faults}, {count(before.operations, 'operation')} to "
+        f"{after.operations}, {count(before.nodes, 'node')} to {after.nodes}, {duration(before.duration_us)} to "
+        f"{duration(after.duration_us)}"
+    )
 
 
 def print_shrunk(shrunk: Shrunk) -> None:
     """Print the minimal failure: its size, faults, operations and violation, and the replay command."""
     page = Printer()
     spec = shrunk.result.spec
-    page.listed("shrunk", [f"{sizes(shrunk.before, shrunk.after)}   ({count(shrunk.runs, 'run')}, "
-                           f"{clock(shrunk.elapsed_s)})"])
+    page.listed(
+        "shrunk", [f"{sizes(shrunk.before, shrunk.after)}   ({count(shrunk.runs, 'run')}, {clock(shrunk.elapsed_s)})"]
+    )
     if shrunk.interrupted:
         page.line("  interrupted: this is the smallest failure found so far", style="yellow")
     elif not shrunk.finished:
         page.line("  the time limit was reached: a larger --budget may give a smaller failure", style="yellow")
-    page.line(f"  {shape_words(spec.mode, spec.shape)}, {count(spec.shape.clients, 'client')}"
-              + (", constant latencies" if spec.steady else ""))
+    page.line(
+        f"  {shape_words(spec.mode, spec.shape)}, {count(spec.shape.clients, 'client')}"
+        + (", constant latencies" if spec.steady else "")
+    )
     for fault in spec.faults or ():
         description = scheduled_fault_words(fault, spec.faults or ()) + _trigger(fault)
         page.line(f"  {_when(fault):>12}  {description}", hang=16)

@@ -13,21 +13,45 @@ from fencepost.histories.errors import EXIT_CODES, InputError
 
 
 @click.command(short_help="Run new seeds, and log the results so that you can resume.")
-@click.option("--mode", type=Choice(["kraft", "zk", "migration"]), default="kraft", show_default=True,
-              help="Where the metadata is stored.")
+@click.option(
+    "--mode",
+    type=Choice(["kraft", "zk", "migration"]),
+    default="kraft",
+    show_default=True,
+    help="Where the metadata is stored.",
+)
 @workload_option
 @click.option("--seeds", type=IntRange(1, 2000), default=2000, show_default=True, help="Number of new seeds to run.")
-@click.option("--duration", type=TIME, default="30s", show_default=True,
-              help="Virtual time during which faults are injected in each run.")
+@click.option(
+    "--duration",
+    type=TIME,
+    default="30s",
+    show_default=True,
+    help="Virtual time during which faults are injected in each run.",
+)
 @click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
 @dask_option
-@click.option("--log", "--ledger", "ledger", type=path_type(), default="store/soak.jsonl", show_default=True,
-              help="The file that records which seeds were run. The next soak continues after them.")
+@click.option(
+    "--log",
+    "--ledger",
+    "ledger",
+    type=path_type(),
+    default="store/soak.jsonl",
+    show_default=True,
+    help="The file that records which seeds were run. The next soak continues after them.",
+)
 @click.option("--store", type=path_type(), default="store", show_default=True, help="Directory for failing runs.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
 def soak(
-    mode: str, seeds: int, duration: int, jobs: int | None, ledger: Path, store: Path, as_json: bool,
-    workload_kind: str | None, dask: str | None,
+    mode: str,
+    seeds: int,
+    duration: int,
+    jobs: int | None,
+    ledger: Path,
+    store: Path,
+    as_json: bool,
+    workload_kind: str | None,
+    dask: str | None,
 ) -> int:
     """Run seeds that were never run before, and record the results in a log."""
     from dataclasses import asdict
@@ -53,7 +77,8 @@ def soak(
     with contextlib.suppress(KeyboardInterrupt), pools(dask, jobs) as make_pool, Progress() as watch:
         show = campaign_output.progress_callback(watch, f"soak {mode}", whole.first, seeds)
         for campaign, batch, is_logged in soaks.soak(
-                ledger, mode, seeds, jobs, store, show, duration, workload_kind or "", make_pool):
+            ledger, mode, seeds, jobs, store, show, duration, workload_kind or "", make_pool
+        ):
             verdicts.append(campaign.verdict)
             unstored += campaign.unstored
             if is_logged:
@@ -65,18 +90,33 @@ def soak(
                     campaign_output.print_campaign(campaign)
     sums = soaks.totals(soaks.read_ledger(ledger).batches)
     if as_json:
-        output.print_json({
-            "mode": mode, "first": whole.first, "done": done,
-            "interrupted": None if unlogged is None else asdict(unlogged), "unstored": unstored,
-            "ledger": [
-                {"mode": of, "commit": commit, "duration_us": duration_us, **total.verdicts, "excused": total.excused,
-                 "unnoted": total.unnoted}
-                for (of, commit, duration_us), total in sums.items()]})
+        output.print_json(
+            {
+                "mode": mode,
+                "first": whole.first,
+                "done": done,
+                "interrupted": None if unlogged is None else asdict(unlogged),
+                "unstored": unstored,
+                "ledger": [
+                    {
+                        "mode": of,
+                        "commit": commit,
+                        "duration_us": duration_us,
+                        **total.verdicts,
+                        "excused": total.excused,
+                        "unnoted": total.unnoted,
+                    }
+                    for (of, commit, duration_us), total in sums.items()
+                ],
+            }
+        )
     else:
         soak_output.print_totals(sums)
         if done < seeds:
-            say(f"{'ended early' if unstored else 'interrupted'}: {done} of {seeds} seeds are in the log; the next "
-                "soak continues from there")
+            say(
+                f"{'ended early' if unstored else 'interrupted'}: {done} of {seeds} seeds are in the log; the next "
+                "soak continues from there"
+            )
     output.warn_unstored(dict.fromkeys(unstored))
     ran = done + (unlogged.seeds if unlogged is not None else 0)
     gaps = ["a batch is unknown, or not all seeds were run"] if UNKNOWN in verdicts or ran < seeds else []

@@ -18,5 +18,7 @@ def print_totals(totals: Mapping[tuple[str, str, int], Total]) -> None:
         unrecorded = f"not recorded for {count(total.unnoted, 'seed')}" if total.unnoted else ""
         notes = "; ".join(note for note in (reasons, unrecorded) if note)
         seeds = count(sum(total.verdicts.values()), "seed")
-        page.line(f"{mode:<6} {commit:<14} {duration(duration_us):<6} {seeds}   {shown}"
-                  + (f" ({notes})" if notes else ""), hang=7)
+        page.line(
+            f"{mode:<6} {commit:<14} {duration(duration_us):<6} {seeds}   {shown}" + (f" ({notes})" if notes else ""),
+            hang=7,
+        )

@@ -129,7 +129,8 @@ class ClusterRun:
         return [
             *checker_notes(self.verdict, ((one.checker, one.notes) for one in result.results)),
             *(f"skipped: {skip_line(skip)}" for skip in skipped if "asked" in faults[skip["fault"]]),
-            *expected_losses(excuse.reason for one in result.results for excuse in one.excused)]
+            *expected_losses(excuse.reason for one in result.results for excuse in one.excused),
+        ]
 
     @property
     def _is_generated(self) -> bool:
@@ -163,8 +164,14 @@ class ClusterRun:
         events = (data["violations"][0]["events"] if data["violations"] else [])[-_SHOWN:]
         page.listed("event", [_short(event_line(self.result.events[index])) for index in events], 2)
         bugs = f", with {', '.join(spec.bugs)}" if spec.bugs else ""
-        page.listed("run", [f"{spec.mode}, seed {spec.seed}{bugs}, {count(len(spec.faults or ()), 'fault')}, "
-                            f"{count(len(spec.workload or ()), 'operation')}"], 2)
+        page.listed(
+            "run",
+            [
+                f"{spec.mode}, seed {spec.seed}{bugs}, {count(len(spec.faults or ()), 'fault')}, "
+                f"{count(len(spec.workload or ()), 'operation')}"
+            ],
+            2,
+        )
         for fault in (spec.faults or ())[:_SHOWN]:
             page.listed("fault", [_short(repr(fault_from_data(fault, "fault")))], 2)
         if is_stored:
@@ -191,9 +198,13 @@ class ClusterUnderTest:
         return f"<{_test_name()}: a cluster in {self.spec.mode} mode, {count(self.spec.shape.brokers, 'broker')}>"
 
     def run(
-        self, faults: Faults | None = None,
-        workload: Iterable[dict[str, Any]] | str | None = None, *, seed: int | None = None,
-        shape: Shape | None = None, properties: Mapping[str, Any] | None = None,
+        self,
+        faults: Faults | None = None,
+        workload: Iterable[dict[str, Any]] | str | None = None,
+        *,
+        seed: int | None = None,
+        shape: Shape | None = None,
+        properties: Mapping[str, Any] | None = None,
     ) -> ClusterRun:
         """Run the cluster and check its history.
 
@@ -206,8 +217,11 @@ class ClusterUnderTest:
         `fencepost run` rejects.
         """
         spec = replace(
-            self.spec, seed=self.spec.seed if seed is None else seed, shape=shape or self.spec.shape,
-            properties=self.spec.properties if properties is None else read_properties(properties, _test_name()))
+            self.spec,
+            seed=self.spec.seed if seed is None else seed,
+            shape=shape or self.spec.shape,
+            properties=self.spec.properties if properties is None else read_properties(properties, _test_name()),
+        )
         if faults is not None:
             spec = with_required_quorum(replace(spec, faults=read_faults(faults, spec.mode, _test_name())))
         if isinstance(workload, str):

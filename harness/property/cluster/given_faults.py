@@ -40,6 +40,9 @@ def check_written(spec: RunSpec, where: str) -> None:
 def _plain(place: int, fault: Any) -> Any:
     if not isinstance(fault, Fault):
         return dict(fault) if isinstance(fault, Mapping) else fault
-    has_generated_part = isinstance(fault.target, GeneratedTarget) or isinstance(fault.other, GeneratedTarget) or (
-        fault.at_point is not None and fault.at_point.is_generated)
+    has_generated_part = (
+        isinstance(fault.target, GeneratedTarget)
+        or isinstance(fault.other, GeneratedTarget)
+        or (fault.at_point is not None and fault.at_point.is_generated)
+    )
     return (replace(fault, draws=place) if has_generated_part and fault.draws is None else fault).to_data()

@@ -69,8 +69,9 @@ def _by_machine(strategy: Callable[["ClusterMachine"], st.SearchStrategy[Any]]) 
 _PRODUCE = KINDS["produce"].fields
 _CLIENTS = _by_machine(lambda machine: st.integers(0, machine.clients - 1))
 _PARTITIONS = _by_machine(lambda machine: st.sampled_from(partition_names(machine.topics)))
-_FAULTS = _by_machine(lambda machine: fault_at(
-    st.just(0), machine.mode, read_duration(DURATION), machine.topics, machine.kinds))
+_FAULTS = _by_machine(
+    lambda machine: fault_at(st.just(0), machine.mode, read_duration(DURATION), machine.topics, machine.kinds)
+)
 
 
 class ClusterMachine(RuleBasedStateMachine):
@@ -116,17 +117,33 @@ class ClusterMachine(RuleBasedStateMachine):
 
     # --- steps ----------------------------------------------------------------------------------------------------
 
-    @rule(client=_CLIENTS, partition=_PARTITIONS, count=st.sampled_from(_PRODUCE["count"].examples),
-          acks=st.sampled_from((-1, *_PRODUCE["acks"].examples)), idempotent=st.booleans())
+    @rule(
+        client=_CLIENTS,
+        partition=_PARTITIONS,
+        count=st.sampled_from(_PRODUCE["count"].examples),
+        acks=st.sampled_from((-1, *_PRODUCE["acks"].examples)),
+        idempotent=st.booleans(),
+    )
     def produce(
-        self, client: int = 0, partition: str = TOPICS[0] + "-0", count: int = 1, acks: int | str = -1,
+        self,
+        client: int = 0,
+        partition: str = TOPICS[0] + "-0",
+        count: int = 1,
+        acks: int | str = -1,
         idempotent: bool = False,
     ) -> None:
         """A client writes `count` records to a partition. acks: "all" (or -1), 1 or 0."""
         topic, _, index = partition.rpartition("-")
-        self.operate("produce", client, topic=topic, partition=int(index), count=count, acks=acks,
-                     idempotent=idempotent and acks not in (0, 1),
-                     asked=partition not in partition_names(self.topics))
+        self.operate(
+            "produce",
+            client,
+            topic=topic,
+            partition=int(index),
+            count=count,
+            acks=acks,
+            idempotent=idempotent and acks not in (0, 1),
+            asked=partition not in partition_names(self.topics),
+        )
 
     @rule(client=_CLIENTS)
     def poll(self, client: int = 0) -> None:

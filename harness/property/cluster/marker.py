@@ -18,9 +18,18 @@ from fencepost.model.configuration.shape import Shape
 
 #: The marker's arguments and their defaults. `ClusterMachine` has them as attributes.
 OPTIONS: Mapping[str, Any] = {
-    "mode": "kraft", "seeds": 1, "brokers": SHAPE.brokers, "controllers": SHAPE.controllers,
-    "zookeepers": SHAPE.zookeepers, "clients": SHAPE.clients, "duration": DURATION, "bug": None, "properties": {},
-    "topic_config": {}, "profile": "campaign", "workload": "plain",
+    "mode": "kraft",
+    "seeds": 1,
+    "brokers": SHAPE.brokers,
+    "controllers": SHAPE.controllers,
+    "zookeepers": SHAPE.zookeepers,
+    "clients": SHAPE.clients,
+    "duration": DURATION,
+    "bug": None,
+    "properties": {},
+    "topic_config": {},
+    "profile": "campaign",
+    "workload": "plain",
 }
 
 
@@ -66,8 +75,10 @@ def _check(given: Mapping[str, Any], where: str) -> None:
         if not isinstance(given[name], Mapping):
             raise InputError(f"{where}: {name}={given[name]!r}: must be a dict of Kafka's names and their values")
     if not all(isinstance(bug, str) for bug in _bugs(given)):
-        raise InputError(f"{where}: bug={given['bug']!r}: must be the id of a known bug, or a list of "
-                         "ids (`fencepost bugs` lists them all)")
+        raise InputError(
+            f"{where}: bug={given['bug']!r}: must be the id of a known bug, or a list of "
+            "ids (`fencepost bugs` lists them all)"
+        )
 
 
 def _bugs(given: Mapping[str, Any]) -> tuple[Any, ...]:
@@ -80,12 +91,22 @@ def _spec(given: Mapping[str, Any], seed: int, where: str) -> RunSpec:
     shape = Shape(given["controllers"], given["brokers"], given["clients"], zookeepers=given["zookeepers"])
     duration_us = read_duration(str(given["duration"]))
     if duration_us < 2_000_000:
-        raise InputError(f"{where}: duration={given['duration']!r}: must be at least 2s; the cluster needs half "
-                         "of it to start")
+        raise InputError(
+            f"{where}: duration={given['duration']!r}: must be at least 2s; the cluster needs half of it to start"
+        )
     properties = read_properties(given["properties"], where)
     topic_config = _modelled(read_topic_properties(_named(given["topic_config"], where)), where)
-    spec = RunSpec(seed, mode, given["profile"], shape, duration_us, properties, topic_config, bugs=bugs,
-                   workload_kind=given["workload"])
+    spec = RunSpec(
+        seed,
+        mode,
+        given["profile"],
+        shape,
+        duration_us,
+        properties,
+        topic_config,
+        bugs=bugs,
+        workload_kind=given["workload"],
+    )
     check_spec(spec, where)
     composer_with(bugs, mode)
     return spec
@@ -94,8 +115,9 @@ def _spec(given: Mapping[str, Any], seed: int, where: str) -> RunSpec:
 def _seeds(seeds: int | Iterable[int], where: str) -> list[int]:
     found = list(range(seeds)) if type(seeds) is int else list(seeds) if isinstance(seeds, Iterable) else []
     if not found or not all(type(seed) is int and seed >= 0 for seed in found):
-        raise InputError(f"{where}: seeds={seeds!r}: must be the number of seeds, or a list of them: "
-                         "whole numbers from 0")
+        raise InputError(
+            f"{where}: seeds={seeds!r}: must be the number of seeds, or a list of them: whole numbers from 0"
+        )
     return found
 
 

@@ -55,15 +55,19 @@ def targets(mode: str = "kraft", topics: Sequence[str] = TOPICS) -> st.SearchStr
     """Generate a fault's target: a role, which is resolved to a node when the fault is injected."""
     partitions = (*partition_names(tuple(topics)), _OFFSETS_PARTITION)
     in_mode = ("zookeeper", "zookeeper-leader", "zookeeper-follower") if mode == "zk" else ("controller",)
-    return st.sampled_from((
-        *({"role": role, "partition": name} for role in ("leader", "leader", "follower") for name in partitions),
-        *({"role": role} for role in (*_ROLES, *in_mode)))).map(GeneratedTarget)
+    return st.sampled_from(
+        (
+            *({"role": role, "partition": name} for role in ("leader", "leader", "follower") for name in partitions),
+            *({"role": role} for role in (*_ROLES, *in_mode)),
+        )
+    ).map(GeneratedTarget)
 
 
 def triggers(mode: str = "kraft", from_us: int = BEGIN_US) -> st.SearchStrategy[Trigger]:
     """Generate a trigger: the n-th hit of a failpoint after `from_us`."""
-    return st.sampled_from([
-        Trigger(point, count, from_us, is_generated=True) for count in _COUNTS for point in _points(mode)])
+    return st.sampled_from(
+        [Trigger(point, count, from_us, is_generated=True) for count in _COUNTS for point in _points(mode)]
+    )
 
 
 def faults(
@@ -82,7 +86,11 @@ def faults(
 
 @st.composite
 def fault_at(
-    draw: st.DrawFn, times: st.SearchStrategy[int], mode: str, duration_us: int, topics: Sequence[str],
+    draw: st.DrawFn,
+    times: st.SearchStrategy[int],
+    mode: str,
+    duration_us: int,
+    topics: Sequence[str],
     kinds: Sequence[str] | None,
 ) -> Fault:
     """Generate one fault that starts at one of these times, or at a failpoint after it.
@@ -102,8 +110,11 @@ def fault_at(
 def mild_faults(at_us: int, mode: str, topics: Sequence[str], kinds: Sequence[str] | None) -> Iterator[Fault]:
     """Yield a few short faults of each kind, the mildest first, on the targets that most clusters have."""
     variants = _variants(mode, tuple(kinds or kinds_of(mode)), _points(mode))
-    roles = ({"role": "leader", "partition": f"{topics[0]}-0"}, {"role": "active-controller"},
-             {"role": "zookeeper" if mode == "zk" else "broker"})
+    roles = (
+        {"role": "leader", "partition": f"{topics[0]}-0"},
+        {"role": "active-controller"},
+        {"role": "zookeeper" if mode == "zk" else "broker"},
+    )
     firsts: dict[tuple[str, tuple[str, int] | None], dict[str, Any]] = {}
     for kind, fields, point in variants:
         if point is None or KINDS[kind].trigger_refusal(None):
@@ -125,8 +136,7 @@ def later(fault: Fault, by_us: int) -> Fault:
 def _variants(
     mode: str, kinds: tuple[str, ...], points: tuple[str, ...]
 ) -> list[tuple[str, dict[str, Any], tuple[str, int] | None]]:
-    """List the choices as (kind, fields, failpoint). A quarter of those with a failpoint target the node that hits it.
-    """
+    """List the choices as (kind, fields, failpoint). A quarter of those with a failpoint target the node that hits it."""
     for name in kinds:
         if name not in KINDS:
             raise InputError(f"kinds: {unknown_kind(name, KINDS)}")
@@ -134,16 +144,24 @@ def _variants(
     longest = max(len(variants) for variants in fields.values())
     at_messages = [
         (kind, {"target": {"role": "here"}}, (SENT + message, 1))
-        for kind in kinds if KINDS[kind].trigger_refusal(None) for message in MESSAGES[mode]]
+        for kind in kinds
+        if KINDS[kind].trigger_refusal(None)
+        for message in MESSAGES[mode]
+    ]
     kinds = tuple(kind for kind in kinds if not KINDS[kind].trigger_refusal(None))
     # Each kind has the same number of variants, and three faults in four have no failpoint.
     plain = [
-        (kind, variants[place % len(variants)], None) for place in range(longest) for kind in kinds
-        for variants in [fields.get(kind, [{}])]]
+        (kind, variants[place % len(variants)], None)
+        for place in range(longest)
+        for kind in kinds
+        for variants in [fields.get(kind, [{}])]
+    ]
     at_points = [
         (kind, {"target": {"role": "here"}} if place % 4 == 0 and KINDS[kind].has_target else {}, point)
-        for kind in kinds if kind not in fields
-        for place, point in enumerate((name, count) for count in _COUNTS for name in points)]
+        for kind in kinds
+        if kind not in fields
+        for place, point in enumerate((name, count) for count in _COUNTS for name in points)
+    ]
     often = 1 + 3 * len(at_points) // max(1, len(plain))
     return [*(variant for _ in range(often) for variant in (*plain, *at_messages[:longest])), *at_points, *at_messages]
 
@@ -168,7 +186,8 @@ def stories(
     duration_us = read_duration(duration)
     timing = replace(_fault_timing(mode, duration_us), partitions=(*partition_names(tuple(topics)), _OFFSETS_PARTITION))
     swarm = Swarm.of_all(
-        HypothesisRandomSource(draw), timing, (*registry.GENERAL, *registry.SEQUENCES), kinds_of(timing.side))
+        HypothesisRandomSource(draw), timing, (*registry.GENERAL, *registry.SEQUENCES), kinds_of(timing.side)
+    )
     at_us = draw(_grid(BEGIN_US, max(BEGIN_US, duration_us // 2), _AT_US))
     sequence = swarm.episode(at_us)[0]
     return numbered(without_dangling(fault for fault in sequence if draw(st.integers(0, _DROP_ONE_IN))))
@@ -176,8 +195,12 @@ def stories(
 
 @st.composite
 def schedules(
-    draw: st.DrawFn, mode: str = "kraft", duration: str = DURATION, topics: Sequence[str] = TOPICS,
-    kinds: Sequence[str] | None = None, max_size: int = 6,
+    draw: st.DrawFn,
+    mode: str = "kraft",
+    duration: str = DURATION,
+    topics: Sequence[str] = TOPICS,
+    kinds: Sequence[str] | None = None,
+    max_size: int = 6,
 ) -> list[Fault]:
     """Generate a schedule: up to `max_size` single faults and fault sequences, in time order.
 

@@ -39,8 +39,16 @@ _BURST, _BURST_GAP_US = 20, 20_000
 _TRANSACTION_BURST = 3
 #: The functions that can be generated, the simplest first.
 FUNCTIONS = (
-    "produce", "poll", "commit-offsets", "fetch-offsets", "subscribe", "describe-topics", "describe-config",
-    "alter-config", "elect-leader", "reassign",
+    "produce",
+    "poll",
+    "commit-offsets",
+    "fetch-offsets",
+    "subscribe",
+    "describe-topics",
+    "describe-config",
+    "alter-config",
+    "elect-leader",
+    "reassign",
 )
 #: The default mix. As in most applications, most operations are writes.
 USUAL = (*("produce",) * 15, *("poll",) * 4, *("commit-offsets",) * 3, *FUNCTIONS)
@@ -59,8 +67,12 @@ class ClientOperation(dict[str, Any]):
 
 @st.composite
 def operations(
-    draw: st.DrawFn, clients: int = SHAPE.clients, brokers: int = SHAPE.brokers, duration: str = DURATION,
-    topics: Sequence[str] = TOPICS, functions: Sequence[str] = USUAL,
+    draw: st.DrawFn,
+    clients: int = SHAPE.clients,
+    brokers: int = SHAPE.brokers,
+    duration: str = DURATION,
+    topics: Sequence[str] = TOPICS,
+    functions: Sequence[str] = USUAL,
 ) -> ClientOperation:
     """Generate one operation of one client.
 
@@ -103,8 +115,13 @@ def _examples(f: str, field: str) -> tuple[Any, ...]:
 
 @st.composite
 def workloads(
-    draw: st.DrawFn, clients: int = SHAPE.clients, brokers: int = SHAPE.brokers, duration: str = DURATION,
-    topics: Sequence[str] = TOPICS, functions: Sequence[str] = USUAL, max_size: int = 10,
+    draw: st.DrawFn,
+    clients: int = SHAPE.clients,
+    brokers: int = SHAPE.brokers,
+    duration: str = DURATION,
+    topics: Sequence[str] = TOPICS,
+    functions: Sequence[str] = USUAL,
+    max_size: int = 10,
 ) -> list[ClientOperation]:
     """Generate a workload: up to `max_size` bursts of one operation each, in time order.
 
@@ -116,7 +133,10 @@ def workloads(
 
 
 def transactions(
-    clients: int = SHAPE.clients, duration: str = DURATION, topics: Sequence[str] = TOPICS, max_size: int = 10,
+    clients: int = SHAPE.clients,
+    duration: str = DURATION,
+    topics: Sequence[str] = TOPICS,
+    max_size: int = 10,
 ) -> st.SearchStrategy[list[ClientOperation]]:
     """Generate a workload of transactions, workers of an exactly-once pipeline, and plain writes and reads.
 
@@ -148,8 +168,10 @@ def framed(workload: Iterable[dict[str, Any]], spec: RunSpec) -> Operations:
     times = phases(spec.mode, spec.duration_us, config_of(spec))
     for index, operation in enumerate(given):
         if _time(operation) > times.final_us:
-            raise InputError(f"operation {index} is due at {seconds(_time(operation))}, but the final reads begin at "
-                             f"{seconds(times.final_us)}; begin it earlier, or give the cluster a longer duration")
+            raise InputError(
+                f"operation {index} is due at {seconds(_time(operation))}, but the final reads begin at "
+                f"{seconds(times.final_us)}; begin it earlier, or give the cluster a longer duration"
+            )
     return framed_from(times.faults_us * 3 // 10, given, topics, spec)
 
 
@@ -199,29 +221,52 @@ def _variants(brokers: int, topics: tuple[str, ...]) -> dict[str, list[dict[str,
     writes = [
         {"topic": topic, "partition": index, "count": count, "acks": acks, "idempotent": idempotent}
         for acks, idempotent in (*durable * 4, *((acks, False) for acks in _examples("produce", "acks") if acks != -1))
-        for count in _examples("produce", "count") for topic in topics
-        for index in range(PARTITIONS)]
+        for count in _examples("produce", "count")
+        for topic in topics
+        for index in range(PARTITIONS)
+    ]
     # Avoid a single replica where possible, because its power loss would legitimately lose acknowledged records.
     replicas = [
         [(first + place) % brokers + 1 for place in range(size)]
-        for size in range(min(2, brokers), min(3, brokers) + 1) for first in range(brokers)]
+        for size in range(min(2, brokers), min(3, brokers) + 1)
+        for first in range(brokers)
+    ]
     consumer = [{"topics": list(topics)}]
     return {
-        "produce": writes, "poll": consumer, "commit-offsets": consumer, "subscribe": consumer,
-        "txn": _transactions(topics), "transform": [
-            {"steps": steps, "end": end, "group": PIPELINE, "topics": [topics[0]], "output": OUTPUT,
-             "isolation_level": READ_COMMITTED}
-            for end in _ENDS for steps in ([], [_PAUSE], [["offsets"], _PAUSE], [["lose-group", "leave"], _PAUSE])],
+        "produce": writes,
+        "poll": consumer,
+        "commit-offsets": consumer,
+        "subscribe": consumer,
+        "txn": _transactions(topics),
+        "transform": [
+            {
+                "steps": steps,
+                "end": end,
+                "group": PIPELINE,
+                "topics": [topics[0]],
+                "output": OUTPUT,
+                "isolation_level": READ_COMMITTED,
+            }
+            for end in _ENDS
+            for steps in ([], [_PAUSE], [["offsets"], _PAUSE], [["lose-group", "leave"], _PAUSE])
+        ],
         "fetch-offsets": [
             {"group": group, "partitions": partitions_of(topics), "require_stable": stable}
-            for stable in _examples("fetch-offsets", "require_stable") for group in GROUPS],
-        "describe-topics": [{}], "describe-config": [{"key": topic} for topic in topics],
+            for stable in _examples("fetch-offsets", "require_stable")
+            for group in GROUPS
+        ],
+        "describe-topics": [{}],
+        "describe-config": [{"key": topic} for topic in topics],
         "alter-config": [
-            {"key": topic, "name": "retention.ms", "value": str(days * 86_400_000)} for days in (1, 2, 3)
-            for topic in topics],
+            {"key": topic, "name": "retention.ms", "value": str(days * 86_400_000)}
+            for days in (1, 2, 3)
+            for topic in topics
+        ],
         "elect-leader": [
-            {"key": name, "election_type": kind} for kind in _examples("elect-leader", "election_type")
-            for name in names],
+            {"key": name, "election_type": kind}
+            for kind in _examples("elect-leader", "election_type")
+            for name in names
+        ],
         "reassign": [{"key": name, "replicas": order} for order in replicas for name in names],
     }
 
@@ -231,10 +276,16 @@ def _transactions(topics: tuple[str, ...]) -> list[dict[str, Any]]:
     first, last = ["send", topics[0], 0], ["send", topics[-1], 1]
     polls = {"topics": list(topics), "isolation_level": READ_COMMITTED}
     kinds: list[dict[str, Any]] = [
-        {"steps": [first]}, {"steps": [first, last]}, {"steps": [first, ["flush"], last]}, {"steps": []},
-        {"steps": [first, _PAUSE, last]}, {"steps": [first, ["poll"], last], **polls},
-        {"steps": [first, ["send-too-large", topics[0], 0]]}, {"steps": [first, _PAUSE, last], "key": PREFIX},
-        {"steps": [first, ["pause", 1_000_000], last], "timeout_us": 300_000, "key": f"{PREFIX}-slow"}]
+        {"steps": [first]},
+        {"steps": [first, last]},
+        {"steps": [first, ["flush"], last]},
+        {"steps": []},
+        {"steps": [first, _PAUSE, last]},
+        {"steps": [first, ["poll"], last], **polls},
+        {"steps": [first, ["send-too-large", topics[0], 0]]},
+        {"steps": [first, _PAUSE, last], "key": PREFIX},
+        {"steps": [first, ["pause", 1_000_000], last], "timeout_us": 300_000, "key": f"{PREFIX}-slow"},
+    ]
     return [{**kind, "end": end} for end in _ENDS for kind in kinds]
 
 

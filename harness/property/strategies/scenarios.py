@@ -28,9 +28,15 @@ class Scenario(NamedTuple):
 
 @st.composite
 def scenarios(
-    draw: st.DrawFn, mode: str = "kraft", clients: int = SHAPE.clients, brokers: int = SHAPE.brokers,
-    duration: str = DURATION, topics: Sequence[str] = TOPICS, kinds: Sequence[str] | None = None,
-    functions: Sequence[str] = USUAL, max_size: int = 10,
+    draw: st.DrawFn,
+    mode: str = "kraft",
+    clients: int = SHAPE.clients,
+    brokers: int = SHAPE.brokers,
+    duration: str = DURATION,
+    topics: Sequence[str] = TOPICS,
+    kinds: Sequence[str] | None = None,
+    functions: Sequence[str] = USUAL,
+    max_size: int = 10,
 ) -> Scenario:
     """Generate a sequence of up to `max_size` faults and bursts of operations. A fault can overlap later steps.
 
@@ -41,8 +47,7 @@ def scenarios(
     fault = fault_at(st.just(BEGIN_US), mode, duration_us, topics, kinds)
     burst = bursts(operation_at(BEGIN_US, clients, brokers, topics, functions))
     kinds_of_step: tuple[st.SearchStrategy[Fault | list[ClientOperation]], ...] = (burst, fault)
-    steps = st.sampled_from(_BEGINNINGS).flatmap(
-        lambda begins: st.tuples(st.just(begins[1]), kinds_of_step[begins[0]]))
+    steps = st.sampled_from(_BEGINNINGS).flatmap(lambda begins: st.tuples(st.just(begins[1]), kinds_of_step[begins[0]]))
     for pause_us, step in draw(st.lists(steps, max_size=max_size)):
         at_us += pause_us
         if at_us >= duration_us:
@@ -51,6 +56,7 @@ def scenarios(
             scenario.faults.append(later(step, at_us - BEGIN_US))
         else:
             scenario.workload.extend(
-                ClientOperation({**operation, "at_us": operation["at_us"] + at_us - BEGIN_US}) for operation in step)
+                ClientOperation({**operation, "at_us": operation["at_us"] + at_us - BEGIN_US}) for operation in step
+            )
             at_us = scenario.workload[-1]["at_us"]
     return Scenario(numbered(scenario.faults), scenario.workload)

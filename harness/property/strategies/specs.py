@@ -55,7 +55,10 @@ def configurations(draw: st.DrawFn, brokers: int = SHAPE.brokers) -> dict[str, s
 
 @st.composite
 def specs(
-    draw: st.DrawFn, mode: str = "kraft", duration: str = DURATION, topics: Sequence[str] = TOPICS,
+    draw: st.DrawFn,
+    mode: str = "kraft",
+    duration: str = DURATION,
+    topics: Sequence[str] = TOPICS,
     bugs: Sequence[str] = (),
 ) -> RunSpec:
     """Generate a complete spec for `fencepost.run`, with a small cluster of any shape and configuration.
@@ -65,13 +68,25 @@ def specs(
     """
     shape = draw(shapes(mode))
     spec = RunSpec(
-        seed=draw(st.integers(0, 1_000)), mode=mode, shape=shape, duration_us=read_duration(duration),
-        properties=draw(configurations(shape.brokers)), bugs=tuple(bugs))
+        seed=draw(st.integers(0, 1_000)),
+        mode=mode,
+        shape=shape,
+        duration_us=read_duration(duration),
+        properties=draw(configurations(shape.brokers)),
+        bugs=tuple(bugs),
+    )
     schedule = [fault.to_data() for fault in draw(schedules(mode, duration, topics))]
     operations = framed(draw(workloads(shape.clients, shape.brokers, duration, topics)), spec)
     spec = RunSpec(
-        spec.seed, mode, shape=shape, duration_us=spec.duration_us, properties=spec.properties, bugs=spec.bugs,
-        faults=schedule, workload=operations)
+        spec.seed,
+        mode,
+        shape=shape,
+        duration_us=spec.duration_us,
+        properties=spec.properties,
+        bugs=spec.bugs,
+        faults=schedule,
+        workload=operations,
+    )
     with untraced():
         is_idle = bool(schedule) and injects_no_fault(spec)
     assume(not is_idle)

@@ -37,8 +37,9 @@ def exercise(system: System, plan: Plan, timeout_s: float = DEFAULT_TIMEOUT_S) -
     steps = plan if isinstance(plan, Interleaving) else _rounds(plan)
     try:
         system.start()
-        recording = Turns(system, steps).run() if isinstance(steps, Interleaving) else _run_rounds(
-            system, steps, timeout_s)
+        recording = (
+            Turns(system, steps).run() if isinstance(steps, Interleaving) else _run_rounds(system, steps, timeout_s)
+        )
     finally:
         system.stop()
     recording.faults = dict.fromkeys(system.faults, False) | recording.faults
@@ -48,6 +49,7 @@ def exercise(system: System, plan: Plan, timeout_s: float = DEFAULT_TIMEOUT_S) -
 
 def _no_overlap(system: System, steps: Interleaving | list[list[Call]]) -> str:
     """Return `Recording.no_overlap`. Whether threads overlap is chance, so a single plan of rounds gets no note."""
+
     def are_concurrent(calls: Iterable[Call]) -> bool:
         return len({call[0] for call in calls if call[1] not in system.faults}) > 1
 
@@ -65,8 +67,10 @@ def _rounds(plan: Iterable[Iterable[Call | tuple[Any, ...]]]) -> list[list[Call]
         clients = [call.client for call in calls]
         for client in clients:
             if clients.count(client) > 1:
-                raise InputError(f"round {number} of the plan has several calls of client {client}; a client makes one "
-                                 "call at a time, so put them into separate rounds")
+                raise InputError(
+                    f"round {number} of the plan has several calls of client {client}; a client makes one "
+                    "call at a time, so put them into separate rounds"
+                )
     return rounds
 
 
@@ -75,8 +79,12 @@ def _run_rounds(system: System, rounds: list[list[Call]], timeout_s: float) -> R
     for calls in rounds:
         _round(system, [call for call in calls if call.client not in timed_out], timeout_s, recording, timed_out)
     recording.operations = sorted(
-        (operation._replace(call=operation.call - begin_ns, ret=operation.ret and operation.ret - begin_ns)
-         for operation in recording.operations), key=lambda operation: operation.call)
+        (
+            operation._replace(call=operation.call - begin_ns, ret=operation.ret and operation.ret - begin_ns)
+            for operation in recording.operations
+        ),
+        key=lambda operation: operation.call,
+    )
     return recording
 
 

@@ -102,7 +102,7 @@ class Turns:
 
     def __init__(self, system: System, interleaving: Interleaving) -> None:
         self._system = system
-        turns = zip_longest(interleaving.calls, interleaving.turns[:len(interleaving.calls)], fillvalue=())
+        turns = zip_longest(interleaving.calls, interleaving.turns[: len(interleaving.calls)], fillvalue=())
         self._pending = [_Task(Call(*call), iter(own)) for call, own in turns]
         self._open: list[_Task] = []
         self._current: _Task | None = None
@@ -112,7 +112,7 @@ class Turns:
         """Run all calls to their end. The operations are sorted by their start."""
         recording = Recording(unit="steps", system=type(self._system).__qualname__)
         try:
-            while (ready := self._ready()):
+            while ready := self._ready():
                 self._turn(self._choose(ready), recording)
         finally:
             for task in self._open:

@@ -160,8 +160,10 @@ class Recording:
                 return analysis
             evidence = self._evidence(made)
             evidence.gap(*self._fault_evidence().gaps)
-            undecided = [Undecided(None, len(self.operations), 0, 0, f"the plan, because {reason}")
-                         for reason in evidence.reasons]
+            undecided = [
+                Undecided(None, len(self.operations), 0, 0, f"the plan, because {reason}")
+                for reason in evidence.reasons
+            ]
             findings = Findings([], undecided, analysis.explored, analysis.engine)
             return Analysis(decide(False, evidence), len(self.operations), findings)
 
@@ -184,16 +186,21 @@ class Recording:
 
     def _note_untested(self) -> None:
         """Warn if calls never overlapped, or if no example of a Hypothesis test injects one of the faults."""
-        overlaps = any(second.call < (first.ret if first.ret is not None else first.call)
-                       for first, second in pairwise(self.operations))
+        overlaps = any(
+            second.call < (first.ret if first.ret is not None else first.call)
+            for first, second in pairwise(self.operations)
+        )
         if not currently_in_test_context():
             warn_of([self.no_overlap] if self.no_overlap and not overlaps else [])
             return
         if self.no_overlap:
             desire((self.system, "overlap"), overlaps, self.no_overlap)
         for f, was_injected in self.faults.items():
-            desire((self.system, "fault", f), was_injected,
-                   f"{self.system} declares the fault {f}, but no example injected it; add it to the plan's functions")
+            desire(
+                (self.system, "fault", f),
+                was_injected,
+                f"{self.system} declares the fault {f}, but no example injected it; add it to the plan's functions",
+            )
 
     def _untested(self, model: Model) -> str:
         """Return why this recording tests nothing. Empty if it tests something, or if other examples still can."""
@@ -217,8 +224,9 @@ class Recording:
         evidence = evidence_of(self.operations, model, [call.f for call in self.refused])
         if self.is_dead:
             why = f" ({self.unclear})" if self.unclear else ""
-            evidence.gaps = [f"the system never answered{why}, though no fault was invoked: nothing was tested. "
-                             "Did it start?"]
+            evidence.gaps = [
+                f"the system never answered{why}, though no fault was invoked: nothing was tested. Did it start?"
+            ]
         elif self.refused and not self.operations:
             evidence.gaps = [f"nothing was tested: the system refused every call ({self.refusal})"]
         elif not evidence.gaps and (functions := self._updates_without_effect(model)):
@@ -228,8 +236,10 @@ class Recording:
     def _updates_without_effect(self, model: Model) -> list[str]:
         """Return the updating functions that were called, if none of these calls is known to have taken effect."""
         returned = [one for one in self.operations if not one.crashed]
-        others = [*(one for one in self.operations if one.crashed),
-                  *(Operation(0, None, call.f, call.argument) for call in self.refused)]
+        others = [
+            *(one for one in self.operations if one.crashed),
+            *(Operation(0, None, call.f, call.argument) for call in self.refused),
+        ]
         functions = sorted({one.f for one in others if not model.readonly(one)})
         if not functions or not all(map(model.readonly, returned)):
             return []
@@ -279,11 +289,11 @@ def outcome_of(system: System, error: Exception) -> CallOutcome:
     if isinstance(error, Refused):
         return CallOutcome(True, False, why=str(error) or type(error).__name__)
     if isinstance(error, (Unclear, *system.unclear)):
-        return CallOutcome(False, True, why=str(error) or type(error).__name__,
-                           reached=not isinstance(error, _NOT_REACHED))
+        return CallOutcome(
+            False, True, why=str(error) or type(error).__name__, reached=not isinstance(error, _NOT_REACHED)
+        )
     raise error
 
 
 def operation_of(call: Call, called: int, returned: int, outcome: CallOutcome) -> Operation:
-    return Operation(
-        called, returned if outcome.known else None, call.f, call.argument, outcome.result, call.client)
+    return Operation(called, returned if outcome.known else None, call.f, call.argument, outcome.result, call.client)

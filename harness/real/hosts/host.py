@@ -64,8 +64,14 @@ class Host:
         variables = {**os.environ, **self.preload.environment(), **(environment or {})}
         with self.log.open("ab") as log, self._endpoint.entered():
             self._process = subprocess.Popen(
-                [*self._kill_with_parent(), *command], cwd=self.folder, env=variables, stdin=subprocess.DEVNULL,
-                stdout=log, stderr=log, start_new_session=True)
+                [*self._kill_with_parent(), *command],
+                cwd=self.folder,
+                env=variables,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                start_new_session=True,
+            )
 
     def _kill_with_parent(self) -> list[str]:
         """Return a prefix that kills the server when Fencepost dies. In namespaces, the kernel does that."""
@@ -129,6 +135,7 @@ class Host:
 
     def start_thread(self, target: Callable[..., None], *arguments: Any) -> threading.Thread:
         """Start a thread on this host. Its sockets, and those of the threads that it starts, belong to the host."""
+
         def on_host() -> None:
             with self._endpoint.entered():
                 target(*arguments)

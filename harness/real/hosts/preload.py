@@ -48,11 +48,18 @@ class PreloadFaults:
     def synced(self) -> dict[int, int]:
         """Return, by inode, how far each file had been written at its last fsync."""
         notes = self._synced.read_bytes()
-        return dict(_SYNCED.iter_unpack(notes[:len(notes) // _SYNCED.size * _SYNCED.size]))
+        return dict(_SYNCED.iter_unpack(notes[: len(notes) // _SYNCED.size * _SYNCED.size]))
 
     def environment(self) -> dict[str, str]:
         """Return the environment variables with which the server must be started."""
         path = library()
-        return {} if path is None else {
-            "LD_PRELOAD": path, "FENCEPOST_PRELOAD": str(self._file), "FENCEPOST_SYNCED": str(self._synced),
-            "FENCEPOST_PROXIED": self.proxied_address}
+        return (
+            {}
+            if path is None
+            else {
+                "LD_PRELOAD": path,
+                "FENCEPOST_PRELOAD": str(self._file),
+                "FENCEPOST_SYNCED": str(self._synced),
+                "FENCEPOST_PROXIED": self.proxied_address,
+            }
+        )

@@ -21,8 +21,17 @@ _FETCH_S = 1_800
 _JVM = ("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Djava.net.preferIPv4Stack=true")
 #: The jars that ZooKeeper needs. Debian keeps the jars of all programs in one folder.
 _DEBIAN_JARS = (
-    "zookeeper", "zookeeper-jute", "slf4j-api", "slf4j-simple", "metrics-core", "commons-io", "netty-handler",
-    "netty-common", "netty-buffer", "netty-transport", "snappy-java",
+    "zookeeper",
+    "zookeeper-jute",
+    "slf4j-api",
+    "slf4j-simple",
+    "metrics-core",
+    "commons-io",
+    "netty-handler",
+    "netty-common",
+    "netty-buffer",
+    "netty-transport",
+    "snappy-java",
 )
 
 
@@ -31,8 +40,9 @@ def cache() -> Path:
     return Path(os.environ.get("XDG_CACHE_HOME") or "~/.cache").expanduser() / "fencepost"
 
 
-def java_command(class_path: str, main: str, *arguments: str, heap_mb: int = 256, options: Sequence[str] = ()
-                 ) -> list[str]:
+def java_command(
+    class_path: str, main: str, *arguments: str, heap_mb: int = 256, options: Sequence[str] = ()
+) -> list[str]:
     """Return the command line that runs the class `main`. `options` are for the JVM."""
     heap = (f"-Xms{min(heap_mb, 64)}m", f"-Xmx{heap_mb}m")
     return [_java(), *heap, *_JVM, *options, "-cp", class_path, main, *arguments]
@@ -107,8 +117,10 @@ def _artifacts(name: str, version: str, variable: str) -> Path:
         return folder
     _java()
     if shutil.which("mvn") is None:
-        raise InputError(f"{name} {version} must be fetched, but Maven (mvn) was not found; install Maven, "
-                         f"or unpack a distribution and set {variable}")
+        raise InputError(
+            f"{name} {version} must be fetched, but Maven (mvn) was not found; install Maven, "
+            f"or unpack a distribution and set {variable}"
+        )
     try:
         folder.mkdir(parents=True, exist_ok=True)
         with locked(folder / "lock"):
@@ -132,13 +144,24 @@ def locked(file: Path) -> Iterator[None]:
 def _fetch(name: str, version: str, folder: Path) -> None:
     pom = Path(__file__).with_name(f"{name}-artifacts.xml")
     # Without --strict-checksums, Maven 3 only warns of a wrong checksum.
-    command = ["mvn", "-q", "-B", "--strict-checksums", "-f", str(pom), f"-D{name}.version={version}",
-               "-DincludeScope=runtime", f"-DoutputDirectory={folder}", "dependency:copy-dependencies"]
+    command = [
+        "mvn",
+        "-q",
+        "-B",
+        "--strict-checksums",
+        "-f",
+        str(pom),
+        f"-D{name}.version={version}",
+        "-DincludeScope=runtime",
+        f"-DoutputDirectory={folder}",
+        "dependency:copy-dependencies",
+    ]
     # Otherwise Java leaves a folder in the temporary directory.
     options = f"{os.environ.get('MAVEN_OPTS', '')} -XX:-UsePerfData".strip()
     try:
         done = subprocess.run(
-            command, capture_output=True, text=True, env={**os.environ, "MAVEN_OPTS": options}, timeout=_FETCH_S)
+            command, capture_output=True, text=True, env={**os.environ, "MAVEN_OPTS": options}, timeout=_FETCH_S
+        )
     except subprocess.TimeoutExpired:
         raise InputError(f"{name} {version} was not fetched within {_FETCH_S // 60} minutes; try again") from None
     if done.returncode:

@@ -41,7 +41,7 @@ class _HeldLink:
         """Keep the packet if it belongs to an older connection. Return whether it was kept."""
         if packet[_PROTOCOL] != _TCP:
             return False
-        segment = packet[(packet[0] & 0x0F) * 4:]
+        segment = packet[(packet[0] & 0x0F) * 4 :]
         ports = segment[:4]
         if segment[_FLAGS] & _SYN:
             self.new.add(ports)

@@ -22,8 +22,10 @@ from fencepost.histories.errors import InputError
 PORT_SHIFT = 10_000
 #: The ports on which servers listen for each other: ZooKeeper's three, a broker's and a controller's.
 PORTS = (2181, 2888, 3888, 9092, 9093)
-LIMITS = ("links between servers go through proxies: clients reach every server even if it is isolated, and a "
-          "connection over a cut link opens and then stays silent")
+LIMITS = (
+    "links between servers go through proxies: clients reach every server even if it is isolated, and a "
+    "connection over a cut link opens and then stays silent"
+)
 _POLL_INTERVAL_S, _LONG_S = 0.005, 1.0
 
 
@@ -91,7 +93,8 @@ class Proxies:
             _break(client)
             return
         await asyncio.gather(
-            self._relay(_Flow(link, client), reader, server), self._relay(_Flow(link[::-1], server), answers, client))
+            self._relay(_Flow(link, client), reader, server), self._relay(_Flow(link[::-1], server), answers, client)
+        )
         client.close()
         server.close()
 

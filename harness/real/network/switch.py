@@ -67,7 +67,8 @@ class Endpoint:
     def send_to(self, other: int, reaches: bool) -> None:
         """Make this host's packets to node `other` arrive or vanish."""
         attributes = _attribute(1, IPv4Address(address_of(other)).packed) + _attribute(
-            2, _hardware_address(other) if reaches else _UNUSED_HARDWARE_ADDRESS)
+            2, _hardware_address(other) if reaches else _UNUSED_HARDWARE_ADDRESS
+        )
         message = struct.pack("=BxxxiHBB", socket.AF_INET, self._device, _PERMANENT, 0, 0) + attributes
         header = struct.pack("=IHHII", 16 + len(message), _REPLACE_NEIGHBOUR, _ASK_FOR_ANSWER_AND_REPLACE, 1, 0)
         with self._lock:
@@ -87,8 +88,12 @@ class Network:
 
     def __init__(self) -> None:
         own = os.open("/proc/self/ns/net", os.O_RDONLY)
-        ip("link set lo up", f"link add switch address {_hardware_address(OBSERVER).hex(':')} type bridge",
-            "link set switch up", f"addr add {address_of(OBSERVER)}/8 dev switch")
+        ip(
+            "link set lo up",
+            f"link add switch address {_hardware_address(OBSERVER).hex(':')} type bridge",
+            "link set switch up",
+            f"addr add {address_of(OBSERVER)}/8 dev switch",
+        )
         self._observer = Endpoint(OBSERVER, own, "switch")
         self.endpoints: dict[int, Endpoint] = {}
 
@@ -99,8 +104,11 @@ class Network:
         maker.start()
         maker.join()
         namespace = made[0]
-        ip(f"link add host{node_id} type veth peer name eth0 address {_hardware_address(node_id).hex(':')} "
-            f"netns /proc/{os.getpid()}/fd/{namespace}", f"link set host{node_id} master switch up")
+        ip(
+            f"link add host{node_id} type veth peer name eth0 address {_hardware_address(node_id).hex(':')} "
+            f"netns /proc/{os.getpid()}/fd/{namespace}",
+            f"link set host{node_id} master switch up",
+        )
         with _inside(namespace):
             ip("link set lo up", "link set eth0 up", f"addr add {address_of(node_id)}/8 dev eth0")
         host = Endpoint(node_id, namespace, "eth0")
@@ -130,6 +138,7 @@ def _new_namespace() -> int:
 def ip(*commands: str) -> None:
     """Run iproute2 commands in the calling thread's namespace. Raises OSError."""
     done = subprocess.run(
-        [str(_program()), "-batch", "-"], input="\n".join(commands), capture_output=True, text=True, timeout=60)
+        [str(_program()), "-batch", "-"], input="\n".join(commands), capture_output=True, text=True, timeout=60
+    )
     if done.returncode:
         raise OSError(f"the network cannot be created: {' '.join(done.stderr.split())}")

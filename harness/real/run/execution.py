@@ -75,7 +75,11 @@ class Script(Protocol):
 
 
 def execute(
-    cluster: RealCluster, clients: Clients, spec: RealRunSpec, recovery_us: int, watch: ProgressListener,
+    cluster: RealCluster,
+    clients: Clients,
+    spec: RealRunSpec,
+    recovery_us: int,
+    watch: ProgressListener,
     interrupted: threading.Event,
 ) -> None:
     """Run the faults and the clients on started servers. The history goes to the cluster's recorder.
@@ -138,12 +142,16 @@ def _skip_missing_nodes(cluster: RealCluster, faults: Sequence[Fault], injector:
     """Skip faults that name an unknown node. They would hit an empty host and count as injected."""
     nodes = {*servers(cluster), *cluster.client_ids}
     for index, fault in enumerate(faults):
-        missing = [target["id"] for target in (fault.target, fault.other or {})
-                   if target.get("role") == "node" and target["id"] not in nodes]
+        missing = [
+            target["id"]
+            for target in (fault.target, fault.other or {})
+            if target.get("role") == "node" and target["id"] not in nodes
+        ]
         if missing:
             injector.leave_out(index)
             cluster.recorder.fault(
-                0, fault.kind, None, {"fault": index, "nodes": []}, f"the cluster has no node {missing[0]}")
+                0, fault.kind, None, {"fault": index, "nodes": []}, f"the cluster has no node {missing[0]}"
+            )
 
 
 def _stop(cluster: RealCluster, clients: Clients, observer: threading.Thread) -> None:
@@ -179,9 +187,16 @@ def check_run(
         heal = next((event for event in events if event.f == "heal"), events[-1])
         spec = replace(spec, duration_us=round(heal.time_us, -5))
     whole = {
-        "mode": spec.mode, "seed": spec.seed, "target": spec.target, "controllers": list(cluster.controllers),
-        "brokers": list(cluster.brokers), "zookeepers": list(cluster.zookeepers), "clients": list(cluster.client_ids),
-        **asked_in_header(spec.faults), **header}
+        "mode": spec.mode,
+        "seed": spec.seed,
+        "target": spec.target,
+        "controllers": list(cluster.controllers),
+        "brokers": list(cluster.brokers),
+        "zookeepers": list(cluster.zookeepers),
+        "clients": list(cluster.client_ids),
+        **asked_in_header(spec.faults),
+        **header,
+    }
     if cluster.gaps:
         whole |= {"gaps": list(dict.fromkeys(cluster.gaps)), "recovery_checked": cluster.recovery_checked}
     return finish(partial(RealRunResult, spec, end_us=round(events[-1].time_us, -5)), whole, events, watch=watch)

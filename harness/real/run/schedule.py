@@ -33,8 +33,12 @@ def kinds_for(cluster: RealCluster, selection: str, mode: str) -> tuple[str, ...
         return selected
     server = (*cluster.brokers, *cluster.zookeepers)[0]
     return tuple(
-        kind for kind in selected if cluster.cannot(kind, server) is None and not has_trait(kind, Trait.HOLDS_MESSAGES)
-        and not (has_trait(kind, Trait.WIPES_DISK) and cluster.last_copy_on(server, None)))
+        kind
+        for kind in selected
+        if cluster.cannot(kind, server) is None
+        and not has_trait(kind, Trait.HOLDS_MESSAGES)
+        and not (has_trait(kind, Trait.WIPES_DISK) and cluster.last_copy_on(server, None))
+    )
 
 
 def random_schedule(seed: int, timing: FaultTiming, kinds: Sequence[str]) -> list[Fault]:
@@ -45,6 +49,9 @@ def random_schedule(seed: int, timing: FaultTiming, kinds: Sequence[str]) -> lis
     for begin_us in range(timing.begin_us, timing.end_us, _EPISODE_US):
         faults += swarm.episode(rng.between(begin_us, min(begin_us + _EPISODE_US, timing.end_us) - 1))[0]
     longest_us = 2 * swarm.timing.replica_lag_us
-    return sorted_by_time([
-        replace(fault, duration_us=min(fault.duration_us, longest_us), draws=index)
-        for index, fault in enumerate(without_dangling(fault for fault in faults if fault.begin_us < timing.end_us))])
+    return sorted_by_time(
+        [
+            replace(fault, duration_us=min(fault.duration_us, longest_us), draws=index)
+            for index, fault in enumerate(without_dangling(fault for fault in faults if fault.begin_us < timing.end_us))
+        ]
+    )

@@ -28,8 +28,14 @@ class RealRunSpec:
     def to_data(self) -> dict[str, Any]:
         """Return the content of `spec.json`."""
         return {
-            "version": VERSION, "target": self.target, "mode": self.mode, "seed": self.seed,
-            "duration_us": self.duration_us, "setup": self.setup, "faults": self.faults}
+            "version": VERSION,
+            "target": self.target,
+            "mode": self.mode,
+            "seed": self.seed,
+            "duration_us": self.duration_us,
+            "setup": self.setup,
+            "faults": self.faults,
+        }
 
     @property
     def name(self) -> str:
@@ -49,7 +55,11 @@ class RealRunSpec:
 
         A scenario has its own faults, and takes no directory.
         """
-        options = [word for name, value in self.setup.items() if value is not None
-                   for one in (value if isinstance(value, list) else [value])
-                   for word in (f"--{name.replace('_', '-')}", *([] if one is True else [str(one)]))]
+        options = [
+            word
+            for name, value in self.setup.items()
+            if value is not None
+            for one in (value if isinstance(value, list) else [value])
+            for word in (f"--{name.replace('_', '-')}", *([] if one is True else [str(one)]))
+        ]
         return shlex.join(["fencepost", "real", self.target, *options, *(() if self.is_scenario else ("--schedule",))])

@@ -107,7 +107,13 @@ class WallRecorder(Recorder):
             self.events[index] = self.events[index]._replace(error=error)
 
     def observe(
-        self, time_us: int, f: str, node: int | None, key: str | None, value: Any, error: str | None,
+        self,
+        time_us: int,
+        f: str,
+        node: int | None,
+        key: str | None,
+        value: Any,
+        error: str | None,
         epochs: dict[str, int] | None,
     ) -> None:
         self._add(Event(0, time_us, OBSERVE, f, None, node, key, value, error, epochs))

@@ -1,5 +1,4 @@
-"""Waits with a time limit. Some calls of the client libraries have none, such as a TLS handshake with a paused broker.
-"""
+"""Waits with a time limit. Some calls of the client libraries have none, such as a TLS handshake with a paused broker."""
 
 import threading
 import time
@@ -45,5 +44,7 @@ def stop_clients(
     for number in range(len(threads)):
         if (failure := failure_of(number)) is not None:
             failed.setdefault(f"{type(failure).__name__}: {failure}", number)
-    return [*(f"client {number} failed: {words}" for words, number in failed.items()),
-            *(f"client {number} did not stop within {limit_s:g} s and was abandoned" for number in stuck)]
+    return [
+        *(f"client {number} failed: {words}" for words, number in failed.items()),
+        *(f"client {number} did not stop within {limit_s:g} s and was abandoned" for number in stuck),
+    ]

@@ -94,6 +94,7 @@ def _isolate() -> None:
 
 def _supervise(child: int, folder: Path, signals: Sequence[signal.Signals]) -> NoReturn:
     """Forward signals to the child, wait for it, remove the folder, and exit with its code."""
+
     def pass_on(_number: int, _frame: Any) -> None:
         with contextlib.suppress(ProcessLookupError):
             os.kill(child, signal.SIGINT)

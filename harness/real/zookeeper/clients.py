@@ -35,7 +35,8 @@ class ZooKeeperClients:
         self._periods = duration_us // _PERIOD_US + 1
         self._clients = [
             _Client(index, ensemble.host(node), ensemble, Stream(seed, f"client {index}"), self._periods)
-            for index, node in enumerate(ensemble.client_ids)]
+            for index, node in enumerate(ensemble.client_ids)
+        ]
         self._threads: list[threading.Thread] = []
 
     def prepare(self) -> None:
@@ -47,8 +48,10 @@ class ZooKeeperClients:
                 for path in _registers(period):
                     kazoo.create_async(path, b"0", makepath=True).get(timeout=_PREPARE_S)
         except (KazooException, kazoo.handler.timeout_exception) as error:
-            raise ServerError(f"the znodes of the run cannot be created ({type(error).__name__})",
-                              self._ensemble.host(self._ensemble.zookeepers[0])) from None
+            raise ServerError(
+                f"the znodes of the run cannot be created ({type(error).__name__})",
+                self._ensemble.host(self._ensemble.zookeepers[0]),
+            ) from None
         finally:
             kazoo.stop()
             kazoo.close()
@@ -60,7 +63,7 @@ class ZooKeeperClients:
         heal = next(event for event in reversed(self._ensemble.recorder.events) if event.f == "heal")
         servers = [node for node in self._ensemble.zookeepers if node not in heal.value.get("outside", ())]
         for index, client in enumerate(self._clients):
-            client.visit(servers[index::len(self._clients)] or [servers[index % len(servers)]])
+            client.visit(servers[index :: len(self._clients)] or [servers[index % len(servers)]])
 
     @property
     def have_ended(self) -> bool:

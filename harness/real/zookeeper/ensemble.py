@@ -20,16 +20,25 @@ CLIENT_PORT = 2181
 TICK_MS = 500
 #: Defaults for quick failover. The user's zoo.cfg overrides them.
 CONFIGURATION = {
-    "tickTime": str(TICK_MS), "initLimit": "10", "syncLimit": "4", "preAllocSize": "1024",
+    "tickTime": str(TICK_MS),
+    "initLimit": "10",
+    "syncLimit": "4",
+    "preAllocSize": "1024",
 }
 #: The settings that a run needs. They override the user's.
 _REQUIRED = {
-    "standaloneEnabled": "false", "reconfigEnabled": "false", "admin.enableServer": "false", "maxClientCnxns": "0",
-    "4lw.commands.whitelist": "*", "clientPort": str(CLIENT_PORT)}
+    "standaloneEnabled": "false",
+    "reconfigEnabled": "false",
+    "admin.enableServer": "false",
+    "maxClientCnxns": "0",
+    "4lw.commands.whitelist": "*",
+    "clientPort": str(CLIENT_PORT),
+}
 #: Settings that describe the user's own hosts: servers, folders, keys and passwords. They are ignored.
 _HOST_SPECIFIC = re.compile(
     r"(server|group|weight|ssl|quorum\.auth|authProvider)\..*|(data|dataLog)Dir|(secureC|c)lientPort(Address)?|"
-    r"dynamicConfigFile|sslQuorum|portUnification")
+    r"dynamicConfigFile|sslQuorum|portUnification"
+)
 _ANSWER_S = 0.5
 _STATES = {"leader": "leading", "follower": "following", "observer": "following"}
 
@@ -51,8 +60,12 @@ class Ensemble(RealCluster):
 
     UNSUPPORTED: ClassVar[dict[str, str]] = {
         **RealCluster.UNSUPPORTED,
-        **{name: RealCluster.NOT_APPLICABLE for name, kind in KINDS.items()
-           if kind.plane == "administration" or Trait.HITS_CONTROLLER in kind.traits}}
+        **{
+            name: RealCluster.NOT_APPLICABLE
+            for name, kind in KINDS.items()
+            if kind.plane == "administration" or Trait.HITS_CONTROLLER in kind.traits
+        },
+    }
 
     def __init__(self, sandbox: Sandbox, clock: WallClock, shape: Shape, class_path: str, own: dict[str, str]) -> None:
         super().__init__(sandbox, clock, WallRecorder(clock))
@@ -90,21 +103,30 @@ class Ensemble(RealCluster):
 
     def await_quorum(self) -> None:
         """Wait until every server serves. Raises ServerError."""
-        await_all([self.host(node) for node in self.zookeepers],
-                  lambda host: query_status(host) not in (None, _LOOKING))
+        await_all(
+            [self.host(node) for node in self.zookeepers], lambda host: query_status(host) not in (None, _LOOKING)
+        )
         self.version = next(status.version for status in self.statuses().values())
 
     def _write(self, host: Host, servers: dict[str, str]) -> None:
         settings = {**self._configuration, **servers, "dataDir": str(host.folder), "clientPortAddress": host.address}
         (host.folder / "myid").write_text(f"{host.node_id}\n", encoding="ascii")
         (host.folder / "zoo.cfg").write_text(
-            "".join(f"{name}={value}\n" for name, value in settings.items()), encoding="utf-8")
+            "".join(f"{name}={value}\n" for name, value in settings.items()), encoding="utf-8"
+        )
 
     def command(self, node_id: int) -> Sequence[str]:
         return java_command(
-            self._class_path, "org.apache.zookeeper.server.quorum.QuorumPeerMain", "zoo.cfg", heap_mb=128,
-            options=["-Dzookeeper.cnxTimeout=500", "-Dorg.slf4j.simpleLogger.showDateTime=true",
-                     "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS"])
+            self._class_path,
+            "org.apache.zookeeper.server.quorum.QuorumPeerMain",
+            "zoo.cfg",
+            heap_mb=128,
+            options=[
+                "-Dzookeeper.cnxTimeout=500",
+                "-Dorg.slf4j.simpleLogger.showDateTime=true",
+                "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS",
+            ],
+        )
 
     def cannot(self, kind: str, node_id: int | None) -> str | None:
         """Also allow `expire-session`, for the sessions of clients."""
@@ -132,12 +154,19 @@ class Ensemble(RealCluster):
             epoch = status.zxid >> 32 or before
             if self._states.get(node) != (status.state, epoch):
                 self._states[node] = status.state, epoch
-                self.observe("zk-state", node, {"state": status.state, "leader": None, "last_zxid": status.zxid},
-                             {"current_epoch": epoch})
+                self.observe(
+                    "zk-state",
+                    node,
+                    {"state": status.state, "leader": None, "last_zxid": status.zxid},
+                    {"current_epoch": epoch},
+                )
 
     def describe(self) -> dict[str, Any]:
-        return {"nodes": {str(node): {"state": status.state, "zxid": status.zxid}
-                          for node, status in self.statuses().items()}}
+        return {
+            "nodes": {
+                str(node): {"state": status.state, "zxid": status.zxid} for node, status in self.statuses().items()
+            }
+        }
 
 
 def query_status(host: Host) -> ServerStatus | None:
@@ -155,4 +184,5 @@ def query_status(host: Host) -> ServerStatus | None:
         return _LOOKING if answer else None
     version = re.match(r"[\d.]+", fields.get("Zookeeper version", ""))
     return ServerStatus(
-        _STATES.get(fields["Mode"], "leading"), int(fields["Zxid"], 16), version[0] if version else "unknown")
+        _STATES.get(fields["Mode"], "leading"), int(fields["Zxid"], 16), version[0] if version else "unknown"
+    )

@@ -78,8 +78,13 @@ class Session:
         self._recorder = recorder
         self.id: int | None = None
         self._kazoo = KazooClient(
-            servers, timeout=TIMEOUT_S, logger=QUIET, handler=_Threads(), command_retry=KazooRetry(max_tries=0),
-            connection_retry=KazooRetry(max_tries=-1, delay=0.05, backoff=1, max_jitter=0.5))
+            servers,
+            timeout=TIMEOUT_S,
+            logger=QUIET,
+            handler=_Threads(),
+            command_retry=KazooRetry(max_tries=0),
+            connection_retry=KazooRetry(max_tries=-1, delay=0.05, backoff=1, max_jitter=0.5),
+        )
         self._kazoo.add_listener(self._on_state)
 
     def __enter__(self) -> "Session":
@@ -116,8 +121,13 @@ class Session:
 
     def compare_and_set(self, path: str, value: int, version: int) -> int | None:
         """Write if the znode has that version. Return the new version."""
-        return self._update("cas", path, value, {"expected_version": version},
-                            lambda: self._kazoo.set_async(path, b"%d" % value, version))
+        return self._update(
+            "cas",
+            path,
+            value,
+            {"expected_version": version},
+            lambda: self._kazoo.set_async(path, b"%d" % value, version),
+        )
 
     def read(self, path: str) -> int | None:
         """Read from the connected server. Return the version."""
@@ -129,13 +139,15 @@ class Session:
 
     def acquire(self, path: str) -> int | None:
         """Take a lock by creating an ephemeral znode. Return its version."""
-        return self._update("acquire", path, None, {}, lambda: self._kazoo.create_async(
-            path, b"", ephemeral=True, include_data=True))
+        return self._update(
+            "acquire", path, None, {}, lambda: self._kazoo.create_async(path, b"", ephemeral=True, include_data=True)
+        )
 
     def renew(self, path: str, version: int) -> int | None:
         """Prove that the lock is still held, by changing its znode. Return the new version."""
-        return self._update("renew", path, None, {"expected_version": version},
-                            lambda: self._kazoo.set_async(path, b"", version))
+        return self._update(
+            "renew", path, None, {"expected_version": version}, lambda: self._kazoo.set_async(path, b"", version)
+        )
 
     def release(self, path: str) -> None:
         """Release a lock by deleting its znode."""
@@ -180,8 +192,16 @@ class Session:
             return None
         stat = _stat(answer)
         result = int(answer[0]) if f in ("read", "sync-read") else value
-        self._note(OK, f, path, result, epochs={**self._own(), **({} if stat is None else {
-            "version": stat.version, "zxid": stat.mzxid, "owner": stat.ephemeralOwner})})
+        self._note(
+            OK,
+            f,
+            path,
+            result,
+            epochs={
+                **self._own(),
+                **({} if stat is None else {"version": stat.version, "zxid": stat.mzxid, "owner": stat.ephemeralOwner}),
+            },
+        )
         return _Answer(stat)
 
     def _own(self) -> dict[str, int]:
@@ -189,7 +209,12 @@ class Session:
         return {} if self.id is None or self.lost.is_set() else {"session": self.id}
 
     def _note(
-        self, type_: str, f: str, path: str | None, value: Any = None, error: str | None = None,
+        self,
+        type_: str,
+        f: str,
+        path: str | None,
+        value: Any = None,
+        error: str | None = None,
         epochs: dict[str, int] | None = None,
     ) -> None:
         self._recorder.client(0, type_, f, self._process.number, path, value, error, epochs)

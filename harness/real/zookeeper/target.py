@@ -22,8 +22,13 @@ from fencepost.nemesis.core.faults import Fault
 
 #: The roles of Kafka in generated faults -> their counterparts in an ensemble.
 _ROLES = {
-    "active-controller": "zookeeper-leader", "leader": "zookeeper-leader", "standby-controller": "zookeeper-follower",
-    "follower": "zookeeper-follower", "controller": "zookeeper", "broker": "zookeeper"}
+    "active-controller": "zookeeper-leader",
+    "leader": "zookeeper-leader",
+    "standby-controller": "zookeeper-follower",
+    "follower": "zookeeper-follower",
+    "controller": "zookeeper",
+    "broker": "zookeeper",
+}
 
 
 class ZooKeeperTarget:
@@ -37,8 +42,9 @@ class ZooKeeperTarget:
     #: Long enough for a busy machine.
     recovery_us = 90_000_000
 
-    def __init__(self, servers: int, clients: int, class_path: str, own: Mapping[str, str], setup: dict[str, Any]
-                 ) -> None:
+    def __init__(
+        self, servers: int, clients: int, class_path: str, own: Mapping[str, str], setup: dict[str, Any]
+    ) -> None:
         self.setup = setup
         self.nodes = f"{count(servers, 'server')}, {count(clients, 'client')}"
         self._shape = Shape(zookeepers=servers, clients=clients)
@@ -55,8 +61,15 @@ class ZooKeeperTarget:
     def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
         tick_us, session_us = TICK_MS * 1_000, int(TIMEOUT_S * 1_000_000)
         timing = FaultTiming(
-            min(2_000_000, duration_us // 4), duration_us, 2 * tick_us, session_us, 2 * session_us, session_us,
-            ("any-0",), "zookeepers")
+            min(2_000_000, duration_us // 4),
+            duration_us,
+            2 * tick_us,
+            session_us,
+            2 * session_us,
+            session_us,
+            ("any-0",),
+            "zookeepers",
+        )
         return [_for_servers(fault) for fault in random_schedule(seed, timing, kinds)]
 
     def header(self, cluster: Ensemble) -> dict[str, Any]:
@@ -67,7 +80,8 @@ class ZooKeeperTarget:
         return {
             "release": [header["release"]],
             "leaders": [", ".join(f"{event.node} from {seconds(event.time_us)}" for event in leaders)],
-            "old": staleness(events)}
+            "old": staleness(events),
+        }
 
 
 def _for_servers(fault: Fault) -> Fault:

@@ -38,10 +38,10 @@ def _transactions(file: Path) -> Iterator[tuple[int, int, bytes]]:
         (size,) = struct.unpack_from(">i", content, at + 8)
         begin = at + _ENTRY_HEADER
         at = begin + size + 1
-        if size < _TXN_HEADER or at > len(content) or content[at - 1:at] != b"B":
+        if size < _TXN_HEADER or at > len(content) or content[at - 1 : at] != b"B":
             return
         zxid, kind = struct.unpack_from(">q8xi", content, begin + 12)
-        yield zxid, kind, content[begin + _TXN_HEADER:begin + size]
+        yield zxid, kind, content[begin + _TXN_HEADER : begin + size]
 
 
 def _changes(zxid: int, kind: int, reader: "_Reader") -> Iterator[ZnodeChange]:
@@ -76,7 +76,7 @@ class _Reader:
         """Read a byte string. Null becomes empty."""
         size = max(self.number(), 0)
         self._at += size
-        return self._data[self._at - size:self._at]
+        return self._data[self._at - size : self._at]
 
     def text(self) -> str:
         return self.buffer().decode()

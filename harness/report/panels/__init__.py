@@ -19,8 +19,12 @@ _COMMIT_US = 20_000
 def panels(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
     """Return the panels for a violation, the most important first. steps: as in `results.json`."""
     moments = _moments(past, subject, steps)
-    found = [panel(past, key, moments) for key in subject.keys if key not in subject.partitions
-             for panel in (group_panel, transaction_panel)]
+    found = [
+        panel(past, key, moments)
+        for key in subject.keys
+        if key not in subject.partitions
+        for panel in (group_panel, transaction_panel)
+    ]
     found += [log_panel(past, partition, moments, steps) for partition in shown_partitions(past, subject)[:_MAX_LOGS]]
     is_deposed = any("no longer the controller" in remark for step in steps for remark in step["remarks"])
     if is_deposed or not (any(found) or subject.has_coordinator or subject.partitions):
@@ -30,8 +34,12 @@ def panels(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> 
 
 def shown_partitions(past: Past, subject: Subject) -> list[str]:
     """Return the partitions to show. One that a group or a transaction merely uses matters only if it changed hands."""
-    return [one for one in subject.partitions if not (subject.has_coordinator and one in subject.further)
-            or len({start.node for start in past.earlier(subject.end, "leader-start", key=one)}) > 1]
+    return [
+        one
+        for one in subject.partitions
+        if not (subject.has_coordinator and one in subject.further)
+        or len({start.node for start in past.earlier(subject.end, "leader-start", key=one)}) > 1
+    ]
 
 
 def _moments(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> list[Moment]:
@@ -46,10 +54,19 @@ def _moments(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -
             index = past.events[bisect_right(past.events, step["time_us"], key=lambda one: one.time_us) - 1].index
         limit = steps[number]["position"] if number < len(steps) else subject.end
         for write in (one for one in past.all("metadata-write") if one.index in step["events"]):
-            index = max(index, next((
-                one.index for one in past.all("metadata-applied") if write.index < one.index < limit
-                and one.time_us - write.time_us <= _COMMIT_US
-                and one.value.get("end_offset") == write.value.get("end_offset")), index))
+            index = max(
+                index,
+                next(
+                    (
+                        one.index
+                        for one in past.all("metadata-applied")
+                        if write.index < one.index < limit
+                        and one.time_us - write.time_us <= _COMMIT_US
+                        and one.value.get("end_offset") == write.value.get("end_offset")
+                    ),
+                    index,
+                ),
+            )
         moments.append(Moment(str(number), step["time_us"], max([index, *(one.index for one in moments)])))
     shown = [event.index for event in subject.evidence if event.time_us == subject.time_us] or [subject.end - 1]
     return [*moments, Moment("!", subject.time_us, max([*shown, *(moment.index for moment in moments)]))]

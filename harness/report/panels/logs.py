@@ -28,21 +28,43 @@ def log_panel(
     if not brokers:
         return None
     shown = _decisive(past, partition, moments, steps)
-    states = [log for group in shown for index in (group[0].index,)
-              for log in (*logs.after(index).values(), logs.committed(index))]
-    columns = _columns(logs, states, [(log, logs.committed(group[0].index))
-                                      for group in shown for log in logs.after(group[0].index).values()])
+    states = [
+        log
+        for group in shown
+        for index in (group[0].index,)
+        for log in (*logs.after(index).values(), logs.committed(index))
+    ]
+    columns = _columns(
+        logs,
+        states,
+        [(log, logs.committed(group[0].index)) for group in shown for log in logs.after(group[0].index).values()],
+    )
     if not columns:
-        return table(f"The replicas of {partition}, all empty", moments, lambda index: {
-            "controller": (_metadata_words(past, partition, index).removeprefix("Controller: "), ""),
-            **{past.names(broker): (role, "leads" if role.startswith("leader") else "") for broker in brokers
-               for role in (_role(past, logs.after(index).get(broker, Log()), broker, index),)}})
+        return table(
+            f"The replicas of {partition}, all empty",
+            moments,
+            lambda index: {
+                "controller": (_metadata_words(past, partition, index).removeprefix("Controller: "), ""),
+                **{
+                    past.names(broker): (role, "leads" if role.startswith("leader") else "")
+                    for broker in brokers
+                    for role in (_role(past, logs.after(index).get(broker, Log()), broker, index),)
+                },
+            },
+        )
     return {
-        "kind": "logs", "title": f"The replicas of {partition}",
+        "kind": "logs",
+        "title": f"The replicas of {partition}",
         "columns": [str(low) if high == low + 1 else f"{low}\N{EN DASH}{high - 1}" for low, high in columns],
-        "cards": [{**heading(group), "note": _metadata_words(past, partition, group[0].index),
-                   "rows": [_row(past, partition, broker, group[0].index, columns) for broker in brokers]}
-                  for group in shown]}
+        "cards": [
+            {
+                **heading(group),
+                "note": _metadata_words(past, partition, group[0].index),
+                "rows": [_row(past, partition, broker, group[0].index, columns) for broker in brokers],
+            }
+            for group in shown
+        ],
+    }
 
 
 def _decisive(
@@ -57,19 +79,31 @@ def _decisive(
         before = Moment(f"before {moment.mark}", moment.time_us, min([*step["events"], step["position"] + 1]) - 1)
         wanted += [moment, before]
         moments = sorted([*moments, before], key=lambda one: (one.index, not one.mark.startswith("before")))
-    groups = [group for group, _ in distinct(moments, lambda index: (
-        {node: (*log[2:], past.stopped(node, index + 1)) for node, log in logs.after(index).items()},
-        _metadata_words(past, partition, index)))]
-    groups = [[one for one in group if not one.mark.startswith("before")] or group for group in groups
-              if logs.after(group[0].index)]
+    groups = [
+        group
+        for group, _ in distinct(
+            moments,
+            lambda index: (
+                {node: (*log[2:], past.stopped(node, index + 1)) for node, log in logs.after(index).items()},
+                _metadata_words(past, partition, index),
+            ),
+        )
+    ]
+    groups = [
+        [one for one in group if not one.mark.startswith("before")] or group
+        for group in groups
+        if logs.after(group[0].index)
+    ]
     ranked = sorted(groups, key=lambda group: (not any(one in wanted for one in group), -group[0].index))
     return sorted(ranked[:_MAX_MOMENTS], key=lambda group: group[0].index)
 
 
 def _columns(logs: PartitionLogs, states: Sequence[Log], pairs: Sequence[tuple[Log, Log]]) -> list[tuple[int, int]]:
     """Return the ranges of offsets: the last ones, or those from the first lost or diverging record on."""
+
     def kind(entry: Entry | None) -> Any:
         return entry and (entry.epoch, logs.transactions.get(entry))
+
     wrong = [offset for log, committed in pairs if (offset := log.differs_from(committed)) is not None]
     edges = {0, *wrong}
     for log in states:
@@ -79,7 +113,7 @@ def _columns(logs: PartitionLogs, states: Sequence[Log], pairs: Sequence[tuple[L
         edges.update(range(max(edges)))
     ranges = list(pairwise(sorted(edges)))
     first = next((place for place, (low, _) in enumerate(ranges) if low in wrong), len(ranges))
-    return ranges[max(0, min(first, len(ranges) - _MAX_COLUMNS)):][:_MAX_COLUMNS]
+    return ranges[max(0, min(first, len(ranges) - _MAX_COLUMNS)) :][:_MAX_COLUMNS]
 
 
 def _metadata_words(past: Past, partition: str, index: int) -> str:
@@ -88,8 +122,9 @@ def _metadata_words(past: Past, partition: str, index: int) -> str:
         return "" if change is None else "Controller: the topic is deleted"
     eligible = list(state.get("eligible_leader_replicas", ()))
     leader = "no leader" if state.get("leader", -1) < 0 else f"leader {state['leader']}"
-    return (f"Controller: {leader}, ISR {list(state.get('isr', ()))}, replicas {list(state.get('replicas', ()))}"
-            + (f", eligible {eligible}" if eligible else ""))
+    return f"Controller: {leader}, ISR {list(state.get('isr', ()))}, replicas {list(state.get('replicas', ()))}" + (
+        f", eligible {eligible}" if eligible else ""
+    )
 
 
 def _row(past: Past, partition: str, broker: int, index: int, columns: Sequence[tuple[int, int]]) -> dict[str, Any]:
@@ -105,20 +140,35 @@ def _row(past: Past, partition: str, broker: int, index: int, columns: Sequence[
             continue
         right = (committed.at(low) or leader.at(low)) if log.topic_id == committed.topic_id else None
         producer, kind = logs.transactions.get(entry, (None, "data")) if entry else (None, "data")
-        cells.append({
-            "state": "diverging" if entry and right and entry != right else
-            "committed" if low < log.high_watermark else "uncommitted",
-            "epoch": entry and entry.epoch, "aborted": kind == "data" and _ending(logs, log, low, producer) == "ABORT",
-            "text": kind if kind != "data" else entry.record if entry and high == low + 1 else f"{high - low} records"})
-    return {"name": past.names(broker), "role": _role(past, log, broker, index), "cells": cells,
-            "high_watermark": sum(high <= log.high_watermark for _, high in columns)}
+        cells.append(
+            {
+                "state": "diverging"
+                if entry and right and entry != right
+                else "committed"
+                if low < log.high_watermark
+                else "uncommitted",
+                "epoch": entry and entry.epoch,
+                "aborted": kind == "data" and _ending(logs, log, low, producer) == "ABORT",
+                "text": kind
+                if kind != "data"
+                else entry.record
+                if entry and high == low + 1
+                else f"{high - low} records",
+            }
+        )
+    return {
+        "name": past.names(broker),
+        "role": _role(past, log, broker, index),
+        "cells": cells,
+        "high_watermark": sum(high <= log.high_watermark for _, high in columns),
+    }
 
 
 def _ending(logs: PartitionLogs, log: Log, offset: int, producer: int | None) -> str | None:
     """Return the marker that ends the transaction of a record, if the log has it."""
     if producer is None:
         return None
-    later = (logs.transactions.get(entry) for entry in log.entries[offset:log.end] if entry)
+    later = (logs.transactions.get(entry) for entry in log.entries[offset : log.end] if entry)
     return next((one[1] for one in later if one is not None and one[0] == producer and one[1] != "data"), None)
 
 

@@ -19,7 +19,11 @@ from fencepost.histories.errors import FencepostError, InputError, StoreError
 
 
 def shrink_run(
-    run_directory: Path, store: Path, rule: str | None, budget_seconds: float, progress: Callable[[Shrinker], None],
+    run_directory: Path,
+    store: Path,
+    rule: str | None,
+    budget_seconds: float,
+    progress: Callable[[Shrinker], None],
     jobs: int = 1,
 ) -> Shrunk:
     """Shrink a stored failing run and store the result. On Ctrl-C the result is the smallest run so far.
@@ -29,12 +33,15 @@ def shrink_run(
     """
     results = stored_results(run_directory)
     if "application" in results:
-        raise InputError(f"{run_directory}: the run of a real application cannot be shrunk, because its requests would "
-                         "change; try it with fewer faults")
+        raise InputError(
+            f"{run_directory}: the run of a real application cannot be shrunk, because its requests would "
+            "change; try it with fewer faults"
+        )
     rule, name = _rule(run_directory, results, rule), run_directory.resolve().name.removesuffix(SHRUNK)
     try:
         shrunk = shrink_spec(
-            stored_spec(run_directory), rule, name, store, budget_seconds, progress, jobs, results.get("digest"))
+            stored_spec(run_directory), rule, name, store, budget_seconds, progress, jobs, results.get("digest")
+        )
     except FencepostError as error:
         model = model_of(results)
         if model == SAME:
@@ -47,8 +54,14 @@ def shrink_run(
 
 
 def shrink_spec(
-    spec: RunSpec, rule: str, name: str, store: Path, budget_seconds: float, progress: Callable[[Shrinker], None],
-    jobs: int = 1, digest: str | None = None,
+    spec: RunSpec,
+    rule: str,
+    name: str,
+    store: Path,
+    budget_seconds: float,
+    progress: Callable[[Shrinker], None],
+    jobs: int = 1,
+    digest: str | None = None,
 ) -> Shrunk:
     """Shrink the complete spec of a failing run, as `shrink_run` does.
 
@@ -73,8 +86,17 @@ def shrink_spec(
         unstored = report_failure(whole, {**report(whole), "shrunk_from": digest})
     except StoreError as error:
         unstored = str(error)
-    return Shrunk(shrinker.rule, whole, shrinker.before, shrinker.size, shrinker.runs,
-                  time.monotonic() - shrinker.began, finished, interrupted, unstored)
+    return Shrunk(
+        shrinker.rule,
+        whole,
+        shrinker.before,
+        shrinker.size,
+        shrinker.runs,
+        time.monotonic() - shrinker.began,
+        finished,
+        interrupted,
+        unstored,
+    )
 
 
 def shrink_failures(
@@ -97,8 +119,7 @@ def shrink_failures(
             if outcome.run_directory is not None:
                 shrunk[rule] = shrink_run(Path(outcome.run_directory), store, rule, budget_seconds, progress, jobs)
             elif outcome.spec is not None:
-                shrunk[rule] = shrink_spec(
-                    outcome.spec, rule, outcome.spec.name, store, budget_seconds, progress, jobs)
+                shrunk[rule] = shrink_spec(outcome.spec, rule, outcome.spec.name, store, budget_seconds, progress, jobs)
         except KeyboardInterrupt:
             continue
         except FencepostError as error:

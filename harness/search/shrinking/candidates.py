@@ -48,8 +48,10 @@ def attempt(candidate: Candidate) -> Failure | None:
 
 def _failure(result: RunResult) -> Failure:
     injected = {
-        event.value["fault"]: (event.time_us, event.node) for event in result.events
-        if event.type == FAULT and event.error is None and isinstance(event.value, dict) and "fault" in event.value}
+        event.value["fault"]: (event.time_us, event.node)
+        for event in result.events
+        if event.type == FAULT and event.error is None and isinstance(event.value, dict) and "fault" in event.value
+    }
     return Failure(result.spec, result.end_us, result.stopped_at is not None, injected)
 
 

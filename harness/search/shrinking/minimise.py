@@ -47,7 +47,7 @@ def _without_singles(kept: list[T], first_that_holds: FirstThatHolds[T]) -> list
     begin = len(kept) - 1
     while len(kept) > 1:
         places = [*range(begin, -1, -1), *range(len(kept) - 1, begin, -1)]
-        number = first_that_holds(kept[:place] + kept[place + 1:] for place in places)
+        number = first_that_holds(kept[:place] + kept[place + 1 :] for place in places)
         if number is None:
             break
         del kept[places[number]]
@@ -69,14 +69,14 @@ class _Guesses:
             yield [item for place, item in enumerate(items) if place not in gone]
             some_needed = 1 - prod(1 - self._needed[place] for place in gone)
             self._needed = [
-                min(1.0, belief / some_needed) if place in gone else belief
-                for place, belief in enumerate(self._needed)]
+                min(1.0, belief / some_needed) if place in gone else belief for place, belief in enumerate(self._needed)
+            ]
 
 
 def _best_group(needed: list[float]) -> set[int]:
     """Return the positions whose removal has the largest expected gain: never all, and none if all are needed."""
     unsure = [place for place, belief in enumerate(needed) if belief < 1]
-    order = sorted(unsure, key=lambda place: (needed[place], -place))[:len(needed) - 1]
+    order = sorted(unsure, key=lambda place: (needed[place], -place))[: len(needed) - 1]
     best, best_gain, chance = 0, 0.0, 1.0
     for size, place in enumerate(order, start=1):
         chance *= 1 - needed[place]

@@ -38,9 +38,21 @@ def shrink(shrinker: Shrinker) -> None:
         before = None
         while before != shrinker.spec and shrinker.seconds_left:
             before = shrinker.spec
-            for one in (drop_after_violation, fix_times, drop_the_beginning, make_steady, drop_generated_settings,
-                        drop_faults, drop_operations, close_gaps, drop_nodes, simplify_faults, simplify_transactions,
-                        simplify_operations, simplify_members):
+            for one in (
+                drop_after_violation,
+                fix_times,
+                drop_the_beginning,
+                make_steady,
+                drop_generated_settings,
+                drop_faults,
+                drop_operations,
+                close_gaps,
+                drop_nodes,
+                simplify_faults,
+                simplify_transactions,
+                simplify_operations,
+                simplify_members,
+            ):
                 one(shrinker)
 
 
@@ -61,8 +73,10 @@ def drop_after_violation(shrinker: Shrinker) -> None:
 def fix_times(shrinker: Shrinker) -> None:
     """Give each fault of a causal chain the time at which it was injected, so that it needs no other fault."""
     injected = shrinker.best.injected
-    faults = [_at_fixed_time(fault, *injected[place]) if place in injected else fault
-              for place, fault in enumerate(shrinker.spec.faults or ())]
+    faults = [
+        _at_fixed_time(fault, *injected[place]) if place in injected else fault
+        for place, fault in enumerate(shrinker.spec.faults or ())
+    ]
     if faults != shrinker.spec.faults:
         shrinker.accepts(faults=faults)
 
@@ -72,8 +86,11 @@ def _at_fixed_time(fault: Record, time_us: int, node: int | None) -> Record:
     if fault.get("at_point", {}).get("point") not in (FAULT_BEGAN, FAULT_ENDED):
         return fault
     is_relative = fault.get("target", {}).get("role") in ("here", "peer")
-    return {**{name: value for name, value in fault.items() if name != "at_point"}, "at_us": time_us,
-            **({"target": {"role": "node", "id": node}} if is_relative else {})}
+    return {
+        **{name: value for name, value in fault.items() if name != "at_point"},
+        "at_us": time_us,
+        **({"target": {"role": "node", "id": node}} if is_relative else {}),
+    }
 
 
 def drop_the_beginning(shrinker: Shrinker) -> None:
@@ -83,8 +100,9 @@ def drop_the_beginning(shrinker: Shrinker) -> None:
     for parts in range(_PARTS - 1, 0, -1):
         by_us = (shrinker.best.end_us - from_us) * parts // _PARTS
         if by_us > 0 and shrinker.accepts(
-                faults=_without(shrinker.spec.faults, from_us, by_us),
-                workload=_without(shrinker.spec.workload, from_us, by_us)):
+            faults=_without(shrinker.spec.faults, from_us, by_us),
+            workload=_without(shrinker.spec.workload, from_us, by_us),
+        ):
             return
 
 
@@ -114,19 +132,19 @@ def drop_generated_settings(shrinker: Shrinker) -> None:
     generated = [name for name, source in spec.sources.items() if source == GENERATED]
 
     def keeping(names: Sequence[str]) -> dict[str, Any]:
-        return {field: {name: value for name, value in getattr(spec, field).items()
-                        if name in names or name not in generated}
-                for field in ("properties", "consumer_properties", "producer_properties", "zookeeper_properties",
-                              "sources")}
+        return {
+            field: {
+                name: value for name, value in getattr(spec, field).items() if name in names or name not in generated
+            }
+            for field in ("properties", "consumer_properties", "producer_properties", "zookeeper_properties", "sources")
+        }
 
     minimise(generated, lambda lists: shrinker.first_accepted(map(keeping, lists)))
 
 
 def drop_faults(shrinker: Shrinker) -> None:
     """Remove as many faults as possible."""
-    minimise(
-        shrinker.spec.faults or (),
-        lambda lists: shrinker.first_accepted({"faults": faults} for faults in lists))
+    minimise(shrinker.spec.faults or (), lambda lists: shrinker.first_accepted({"faults": faults} for faults in lists))
 
 
 def drop_operations(shrinker: Shrinker) -> None:
@@ -139,9 +157,8 @@ def drop_operations(shrinker: Shrinker) -> None:
         shrinker.accepts(workload=[each for each in shrinker.spec.workload or () if each.get("key") != key])
     minimise(
         shrinker.spec.workload or (),
-        lambda lists: shrinker.first_accepted({"workload": workload} for workload in lists))
-
-
+        lambda lists: shrinker.first_accepted({"workload": workload} for workload in lists),
+    )
 
 
 def close_gaps(shrinker: Shrinker) -> None:
@@ -156,21 +173,27 @@ def close_gaps(shrinker: Shrinker) -> None:
 
 def _close(shrinker: Shrinker, gap_us: int, from_us: int) -> bool:
     """Try to move everything from `from_us` on earlier, by nearly the whole gap before it or by half of it."""
+
     def earlier(records: list[Record] | None, by_us: int) -> list[Record]:
-        return [{**record, "at_us": record["at_us"] - by_us} if record.get("at_us", 0) >= from_us else record
-                for record in records or ()]
+        return [
+            {**record, "at_us": record["at_us"] - by_us} if record.get("at_us", 0) >= from_us else record
+            for record in records or ()
+        ]
+
     return any(
-        shrinker.accepts(
-            faults=earlier(shrinker.spec.faults, by_us), workload=earlier(shrinker.spec.workload, by_us))
-        for by_us in (gap_us - _SHORT_GAP_US, gap_us // 2) if gap_us > 2 * _SHORT_GAP_US)
+        shrinker.accepts(faults=earlier(shrinker.spec.faults, by_us), workload=earlier(shrinker.spec.workload, by_us))
+        for by_us in (gap_us - _SHORT_GAP_US, gap_us // 2)
+        if gap_us > 2 * _SHORT_GAP_US
+    )
 
 
 def drop_nodes(shrinker: Shrinker) -> None:
     """Remove idle clients; then brokers, controllers and ZooKeeper servers, one at a time."""
     used = sorted({operation["client"] for operation in shrinker.spec.workload or ()})
     if len(used) < shrinker.spec.shape.clients:
-        workload = [{**operation, "client": used.index(operation["client"])}
-                    for operation in shrinker.spec.workload or ()]
+        workload = [
+            {**operation, "client": used.index(operation["client"])} for operation in shrinker.spec.workload or ()
+        ]
         shape = replace(shrinker.spec.shape, clients=max(1, len(used)))
         shrinker.accepts(shape=shape, workload=workload)
     if shrinker.spec.shape.node_racks() or shrinker.spec.assignments:
@@ -192,6 +215,7 @@ def simplify_faults(shrinker: Shrinker) -> None:
             faults = list(shrinker.spec.faults or ())
             faults[place] = changed
             return shrinker.accepts(faults=faults)
+
         _simplify_fault(lambda place=place: (shrinker.spec.faults or [])[place], change)  # type: ignore[misc]
 
 
@@ -228,7 +252,10 @@ def simplify_operations(shrinker: Shrinker) -> None:
     """Try fewer batches, single records and round times."""
     for place in range(len(shrinker.spec.workload or ())):
         for name, simpler in (
-            ("batches", lambda _: 2), ("batches", lambda _: 1), ("linger_us", _rounded), ("count", lambda _: 1),
+            ("batches", lambda _: 2),
+            ("batches", lambda _: 1),
+            ("linger_us", _rounded),
+            ("count", lambda _: 1),
             ("at_us", _rounded),
         ):
             workload = list(shrinker.spec.workload or ())
@@ -250,12 +277,14 @@ def _simplify_transaction(shrinker: Shrinker, place: int) -> None:
 
     def having(operation: Record) -> dict[str, Any]:
         workload = shrinker.spec.workload or []
-        return {"workload": [*workload[:place], operation, *workload[place + 1:]]}
+        return {"workload": [*workload[:place], operation, *workload[place + 1 :]]}
 
     if current()["f"] != "txn":
         return
-    minimise(current().get("steps", []),
-             lambda lists: shrinker.first_accepted(having({**current(), "steps": steps}) for steps in lists))
+    minimise(
+        current().get("steps", []),
+        lambda lists: shrinker.first_accepted(having({**current(), "steps": steps}) for steps in lists),
+    )
     before = current().get("steps", [])
     steps = [["pause", _to_one_digit(step[1])] if step[0] == "pause" else step[:3] for step in before]
     if steps != before:
@@ -273,7 +302,10 @@ def simplify_members(shrinker: Shrinker) -> None:
     for topic in sorted({topic for operation in shrinker.spec.workload or () for topic in operation.get("topics", ())}):
         workload = [
             {**one, "topics": [other for other in one["topics"] if other != topic] or one["topics"]}
-            if "topics" in one else one for one in shrinker.spec.workload or ()]
+            if "topics" in one
+            else one
+            for one in shrinker.spec.workload or ()
+        ]
         if workload != shrinker.spec.workload:
             shrinker.accepts(workload=workload)
     for name in (*SETTING_FIELDS, "restart", "busy_us"):

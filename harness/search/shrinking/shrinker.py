@@ -102,7 +102,7 @@ class Shrinker:
             if changed is None:
                 continue
             others = [seed for seed in range(self.first_seed, self.first_seed + self.seeds) if seed != best.spec.seed]
-            for seed in [best.spec.seed, *others][:self.seeds]:
+            for seed in [best.spec.seed, *others][: self.seeds]:
                 if not self.seconds_left:
                     return
                 candidate = Candidate(replace(changed, seed=seed), self.rule, until_us)
@@ -150,18 +150,23 @@ class Shrunk:
         """Return the object that `--json` prints."""
         directory = self.result.run_directory
         return {
-            "rule": self.rule, "run_directory": None if directory is None else str(directory),
-            "unstored": self.unstored, "runs": self.runs,
-            "elapsed_s": round(self.elapsed_s, 3), "finished": self.finished,
-            "interrupted": self.interrupted, "before": asdict(self.before), "after": asdict(self.after)}
+            "rule": self.rule,
+            "run_directory": None if directory is None else str(directory),
+            "unstored": self.unstored,
+            "runs": self.runs,
+            "elapsed_s": round(self.elapsed_s, 3),
+            "finished": self.finished,
+            "interrupted": self.interrupted,
+            "before": asdict(self.before),
+            "after": asdict(self.after),
+        }
 
 
 def begin(
     spec: RunSpec, rule: str, budget_seconds: float, progress: Callable[[Shrinker], None], runner: CandidateRunner
 ) -> Shrinker:
     """Create a shrinker for a complete spec. Raises FencepostError if the spec does not break the rule."""
-    numbered = [
-        {**fault, "draws": fault.get("draws", place)} for place, fault in enumerate(spec.faults or ())]
+    numbered = [{**fault, "draws": fault.get("draws", place)} for place, fault in enumerate(spec.faults or ())]
     failure = attempt(Candidate(replace(spec, faults=numbered), rule))
     if failure is None:
         raise FencepostError(f"{spec.name}: the replay does not break {rule}; `fencepost replay` shows what differs")

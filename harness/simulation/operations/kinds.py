@@ -56,8 +56,11 @@ COMMON = (
 )
 #: The fields with which generated workloads describe their recovery period.
 GENERATED = (
-    Field("quiet", one_of("load", "service"), "After the heal: load ends, and a service test starts, as soon as the "
-          "cluster has recovered."),
+    Field(
+        "quiet",
+        one_of("load", "service"),
+        "After the heal: load ends, and a service test starts, as soon as the cluster has recovered.",
+    ),
     Field("pause_us", time_from(0), "The longest wait before a service test that starts early."),
 )
 #: The fields with which a hand-written operation is repeated. They are not stored.
@@ -66,8 +69,11 @@ REPETITION = (
     Field("every_us", time_from(0), "The time between these runs; 0 by default."),
 )
 
-ASKED = Field("asked", FLAG, "Whether it [must test something](#operations-that-test-nothing). The default is true if "
-              "it is hand-written.")
+ASKED = Field(
+    "asked",
+    FLAG,
+    "Whether it [must test something](#operations-that-test-nothing). The default is true if it is hand-written.",
+)
 _TOPIC = Field("topic", values.TOPIC, "The topic.")
 _PARTITION = Field("partition", values.INDEX, "The partition.")
 _GROUP = Field("group", text("the name of a group"), "`group.id`.")
@@ -78,8 +84,11 @@ _SECOND = Field("second_consumer", FLAG, "Use the client's second consumer, so t
 _MEMBER = (
     Field("instance", or_null(text("a name")), "`group.instance.id`."),
     Field("protocol", one_of(CLASSIC, CONSUMER), "`group.protocol`."),
-    Field("assignor", text("a text such as cooperative-sticky"),
-          "`partition.assignment.strategy`, or `group.remote.assignor`."),
+    Field(
+        "assignor",
+        text("a text such as cooperative-sticky"),
+        "`partition.assignment.strategy`, or `group.remote.assignor`.",
+    ),
     Field("restart", one_of("leave", "crash"), "First replace the consumer with a new one."),
 )
 _AUTO_COMMIT = Field("auto_commit", FLAG, "`enable.auto.commit`.")
@@ -104,10 +113,28 @@ _RESOURCE_KEY = Field("key", values.resource("topic", "group", "cluster", "trans
 _VALUE = Field("value", or_null(values.SETTING), "The new value; null removes it.")
 _ACL = (
     _RESOURCE_KEY,
-    Field("principal", text("a principal such as User:client0", lambda name: name.startswith("User:")),
-          "Client n is `User:clientn`; `User:*` is everyone."),
-    Field("operation", one_of("READ", "WRITE", "CREATE", "DELETE", "ALTER", "DESCRIBE", "CLUSTER_ACTION",
-                              "DESCRIBE_CONFIGS", "ALTER_CONFIGS", "IDEMPOTENT_WRITE", "ALL"), "What it is about."),
+    Field(
+        "principal",
+        text("a principal such as User:client0", lambda name: name.startswith("User:")),
+        "Client n is `User:clientn`; `User:*` is everyone.",
+    ),
+    Field(
+        "operation",
+        one_of(
+            "READ",
+            "WRITE",
+            "CREATE",
+            "DELETE",
+            "ALTER",
+            "DESCRIBE",
+            "CLUSTER_ACTION",
+            "DESCRIBE_CONFIGS",
+            "ALTER_CONFIGS",
+            "IDEMPOTENT_WRITE",
+            "ALL",
+        ),
+        "What it is about.",
+    ),
     Field("permission", one_of("ALLOW", "DENY"), "Its effect."),
 )
 _VOTER = (_NODE_KEY, Field("directory", text("the id of a log directory"), "The voter's directory id."))
@@ -135,25 +162,48 @@ def _transaction_conflict(operation: Mapping[str, Any]) -> str | None:
 KINDS: dict[str, OperationKind] = {
     "produce": OperationKind(
         "Write new records to a partition.",
-        (_TOPIC, _PARTITION, Field("count", whole(1, MAX_RECORDS), "The records in a batch.", (1, 3)),
-         Field("acks", values.ACKS, "`acks`.", (-1, 1, 0)),
-         Field("idempotent", FLAG, "`enable.idempotence`. It needs `acks=all`.", (False, True))),
-        (Field("batches", whole(1, MAX_RECORDS), "If idempotent: send this many batches without waiting for answers."),
-         Field("linger_us", time_from(0), "The time between these batches."),
-         Field("retries", FLAG, "Retry without idempotence, which may write a batch twice."),
-         Field("restart", one_of("close", "bump"), "First get a new producer id, or a new epoch."), ASKED),
-        conflict=_produce_conflict),
+        (
+            _TOPIC,
+            _PARTITION,
+            Field("count", whole(1, MAX_RECORDS), "The records in a batch.", (1, 3)),
+            Field("acks", values.ACKS, "`acks`.", (-1, 1, 0)),
+            Field("idempotent", FLAG, "`enable.idempotence`. It needs `acks=all`.", (False, True)),
+        ),
+        (
+            Field(
+                "batches", whole(1, MAX_RECORDS), "If idempotent: send this many batches without waiting for answers."
+            ),
+            Field("linger_us", time_from(0), "The time between these batches."),
+            Field("retries", FLAG, "Retry without idempotence, which may write a batch twice."),
+            Field("restart", one_of("close", "bump"), "First get a new producer id, or a new epoch."),
+            ASKED,
+        ),
+        conflict=_produce_conflict,
+    ),
     "poll": OperationKind(
-        "Read records. The consumer joins its group first if necessary.", (_GROUP, _TOPICS),
-        (*_CONSUMER, _ISOLATION, Field("busy_us", time_from(0), "The client does nothing for this long afterwards."),
-         ASKED)),
+        "Read records. The consumer joins its group first if necessary.",
+        (_GROUP, _TOPICS),
+        (
+            *_CONSUMER,
+            _ISOLATION,
+            Field("busy_us", time_from(0), "The client does nothing for this long afterwards."),
+            ASKED,
+        ),
+    ),
     "subscribe": OperationKind("Join a group, or change the topics.", (_GROUP, _TOPICS), _CONSUMER, (_ISOLATION,)),
     "unsubscribe": OperationKind(
-        "Leave the group.", (_GROUP,), (Field("keep", FLAG, "Keep the consumer open."), _SECOND), _OF_CONSUMER),
+        "Leave the group.", (_GROUP,), (Field("keep", FLAG, "Keep the consumer open."), _SECOND), _OF_CONSUMER
+    ),
     "commit-offsets": OperationKind(
-        "Commit the consumer's position. It is skipped if there is nothing to commit.", (_GROUP,),
-        (Field("offsets", values.OFFSET_LIST, "Commit these instead, without being a member."),
-         Field("retention_us", time_from(0), "The offsets expire after this time."), _SECOND), _OF_CONSUMER),
+        "Commit the consumer's position. It is skipped if there is nothing to commit.",
+        (_GROUP,),
+        (
+            Field("offsets", values.OFFSET_LIST, "Commit these instead, without being a member."),
+            Field("retention_us", time_from(0), "The offsets expire after this time."),
+            _SECOND,
+        ),
+        _OF_CONSUMER,
+    ),
     "fetch-offsets": OperationKind("Read a group's committed offsets.", (_GROUP, _PARTITIONS), (_STABLE,)),
     "final-offsets": OperationKind("Read them after the heal.", (_GROUP, _PARTITIONS), (_STABLE,)),
     "delete-offsets": OperationKind("Delete committed offsets.", (_GROUP, _PARTITIONS)),
@@ -161,34 +211,55 @@ KINDS: dict[str, OperationKind] = {
     "list-offsets": OperationKind("Read a partition's latest offset.", (_TOPIC, _PARTITION), (_ISOLATION,)),
     "final-read": OperationKind("Read a whole partition after the heal.", (_TOPIC, _PARTITION), (_ISOLATION,)),
     "init-transactions": OperationKind(
-        "Start a new producer of a transactional id, which fences the others.", (_TRANSACTIONAL_ID,), _TRANSACTION),
+        "Start a new producer of a transactional id, which fences the others.", (_TRANSACTIONAL_ID,), _TRANSACTION
+    ),
     "txn": OperationKind(
-        "Run a transaction. The producer is initialised first if necessary.", (_TRANSACTIONAL_ID,),
-        (Field("steps", values.STEP_LIST, "See [below](#steps-of-a-transaction)."),
-         Field("end", one_of("commit", "abort", "crash"), "The default is commit."),
-         Field("output", values.TOPIC, "Be a pipeline's worker: poll, and write one record here for each input."),
-         _GROUP, _TOPICS, *_MEMBER, _ISOLATION, *_TRANSACTION, ASKED),
-        conflict=_transaction_conflict),
+        "Run a transaction. The producer is initialised first if necessary.",
+        (_TRANSACTIONAL_ID,),
+        (
+            Field("steps", values.STEP_LIST, "See [below](#steps-of-a-transaction)."),
+            Field("end", one_of("commit", "abort", "crash"), "The default is commit."),
+            Field("output", values.TOPIC, "Be a pipeline's worker: poll, and write one record here for each input."),
+            _GROUP,
+            _TOPICS,
+            *_MEMBER,
+            _ISOLATION,
+            *_TRANSACTION,
+            ASKED,
+        ),
+        conflict=_transaction_conflict,
+    ),
     "create-topic": OperationKind(
         "Create a topic.",
-        (Field("key", text("a name"), "The topic."),
-         Field("partitions", whole(-1, values.MAX_ITEMS), "-1 is the brokers' default."),
-         Field("replication_factor", whole(-1, values.MAX_ITEMS), "-1 is the brokers' default."),
-         Field("configs", values.CONFIGS, "The topic's settings.")),
-        (Field("assignments", values.list_of(values.BROKER_LIST, "a list of lists of broker ids"),
-               "The replicas of each partition, instead of Kafka's placement."), *_RETRY)),
+        (
+            Field("key", text("a name"), "The topic."),
+            Field("partitions", whole(-1, values.MAX_ITEMS), "-1 is the brokers' default."),
+            Field("replication_factor", whole(-1, values.MAX_ITEMS), "-1 is the brokers' default."),
+            Field("configs", values.CONFIGS, "The topic's settings."),
+        ),
+        (
+            Field(
+                "assignments",
+                values.list_of(values.BROKER_LIST, "a list of lists of broker ids"),
+                "The replicas of each partition, instead of Kafka's placement.",
+            ),
+            *_RETRY,
+        ),
+    ),
     "create-partitions": OperationKind(
-        "Add partitions to a topic.", (_TOPIC_KEY, Field("count", whole(1, values.MAX_ITEMS), "The new total.")),
-        _RETRY),
+        "Add partitions to a topic.", (_TOPIC_KEY, Field("count", whole(1, values.MAX_ITEMS), "The new total.")), _RETRY
+    ),
     "delete-topic": OperationKind("Delete a topic.", (_TOPIC_KEY,), _RETRY),
     "describe-topics": OperationKind("List the topics."),
     "alter-config": OperationKind(
-        "Change a topic's setting.",
-        (_TOPIC_KEY, Field("name", values.TOPIC_PROPERTY, "The setting."), _VALUE), _RETRY),
+        "Change a topic's setting.", (_TOPIC_KEY, Field("name", values.TOPIC_PROPERTY, "The setting."), _VALUE), _RETRY
+    ),
     "describe-config": OperationKind("Read a topic's settings.", (_TOPIC_KEY,)),
     "alter-client": OperationKind(
         "Change a quota or a SCRAM credential.",
-        (_ENTITY_KEY, Field("name", one_of(*QUOTAS, *SCRAM_MECHANISMS), "The quota or mechanism."), _VALUE), _RETRY),
+        (_ENTITY_KEY, Field("name", one_of(*QUOTAS, *SCRAM_MECHANISMS), "The quota or mechanism."), _VALUE),
+        _RETRY,
+    ),
     "describe-client": OperationKind("Read quotas and credentials.", (_ENTITY_KEY,)),
     "create-acl": OperationKind("Create an ACL.", _ACL, _RETRY),
     "delete-acl": OperationKind("Delete an ACL.", _ACL, _RETRY),
@@ -196,11 +267,13 @@ KINDS: dict[str, OperationKind] = {
     "elect-leader": OperationKind(
         "Request a leader election.",
         (_PARTITION_KEY, Field("election_type", one_of("preferred", "unclean"), "Who may win.", ("preferred",))),
-        _RETRY),
+        _RETRY,
+    ),
     "reassign": OperationKind(
         "Move a partition's replicas.",
         (_PARTITION_KEY, Field("replicas", or_null(values.BROKER_LIST), "The new replicas; null cancels a move.")),
-        _RETRY),
+        _RETRY,
+    ),
     "unregister-broker": OperationKind("Remove a broker's registration, in KRaft mode.", (_NODE_KEY,), _RETRY),
     "add-controller": OperationKind("Add a voter to a dynamic quorum.", _VOTER, _RETRY),
     "remove-controller": OperationKind("Remove a voter from a dynamic quorum.", _VOTER, _RETRY),

@@ -19,7 +19,8 @@ def purposes_in_header(workload: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
         "asked_operations": sorted({purpose for one in asked for purpose in _purposes(one)}),
         "service_operations": dict(added) if asked else {},
         "optional_writes": {one.get("asked") for one in workload if one["f"] == "produce"} == {False},
-        "asked_acks": sorted({one["acks"] for one in asked if one.get("acks", -1) != -1})}
+        "asked_acks": sorted({one["acks"] for one in asked if one.get("acks", -1) != -1}),
+    }
     return {name: value for name, value in fields.items() if value}
 
 

@@ -13,12 +13,23 @@ MAX_OPERATIONS = 1_000_000
 #: The stored name of each time field, by its short name.
 _TIMES = {
     field.name.removesuffix("_us"): field.name
-    for kind in KINDS.values() for field in (*kind.fields.values(), *REPETITION) if field.name.endswith("_us")}
+    for kind in KINDS.values()
+    for field in (*kind.fields.values(), *REPETITION)
+    if field.name.endswith("_us")
+}
 #: Kafka's names, and other common words, for fields.
 _OTHER_WORDS = {
-    "enable.idempotence": ("idempotent",), "group.id": ("group",), "group.instance.id": ("instance",),
-    "transactional.id": ("key",), "transactional-id": ("key",), "topic": ("topics", "key"), "time": ("at",),
-    "records": ("count",), "retry": ("retries", "attempts"), "retries": ("retry", "attempts")}
+    "enable.idempotence": ("idempotent",),
+    "group.id": ("group",),
+    "group.instance.id": ("instance",),
+    "transactional.id": ("key",),
+    "transactional-id": ("key",),
+    "topic": ("topics", "key"),
+    "time": ("at",),
+    "records": ("count",),
+    "retry": ("retries", "attempts"),
+    "retries": ("retry", "attempts"),
+}
 
 
 def read_operation(written: Any, where: str, clients: int | None = None) -> dict[str, Any]:
@@ -55,7 +66,8 @@ def read_written(written: Any, where: str, clients: int | None = None) -> list[d
         _kind_of(one, place)
         fields = stored_times(dict(one), {"every": "every_us"}, place)
         repetition = {
-            field.name: _read(field, fields.pop(field.name), place) for field in REPETITION if field.name in fields}
+            field.name: _read(field, fields.pop(field.name), place) for field in REPETITION if field.name in fields
+        }
         if "every_us" in repetition and "times" not in repetition:
             raise InputError(f"{place}: every needs times, the number of repetitions")
         times, every_us = repetition.get("times", 1), repetition.get("every_us", 0)

@@ -30,6 +30,7 @@ def _checked(allowed: str, is_allowed: Callable[[Any], object]) -> ValueType:
         if not is_allowed(value):
             raise WrongValueError
         return value
+
     return ValueType(allowed, read)
 
 
@@ -46,11 +47,13 @@ def time_from(low_us: int) -> ValueType:
 
 def spelt(allowed: str, spellings: Mapping[str, Any]) -> ValueType:
     """One of the values of `spellings`, or the text that is its key, in any letter case."""
+
     def read(value: Any) -> Any:
         text = str(value).lower() if isinstance(value, str | int) else ""
         if text not in spellings:
             raise WrongValueError
         return spellings[text]
+
     return ValueType(allowed, read)
 
 
@@ -61,15 +64,19 @@ def one_of(*names: str) -> ValueType:
 
 def text(allowed: str, is_allowed: Callable[[str], object] = bool) -> ValueType:
     """A text that Kafka's protocol can hold. By default it must not be empty."""
-    return _checked(allowed, lambda value: (
-        isinstance(value, str) and len(value) <= _MAX_TEXT and value.isprintable() and is_allowed(value)))
+    return _checked(
+        allowed,
+        lambda value: isinstance(value, str) and len(value) <= _MAX_TEXT and value.isprintable() and is_allowed(value),
+    )
 
 
 def resource(*types: str, needs_name: bool = True) -> ValueType:
     """A text of the form type:name."""
+
     def is_allowed(value: str) -> bool:
         kind, colon, name = value.partition(":")
         return kind in types and bool(name if needs_name else colon)
+
     return text(f"TYPE:NAME, where TYPE is {one_of(*types).allowed}", is_allowed)
 
 
@@ -80,10 +87,12 @@ def or_null(inner: ValueType) -> ValueType:
 
 def list_of(item: ValueType, allowed: str, fewest: int = 1, most: int = MAX_ITEMS) -> ValueType:
     """A list of values of one type. In Python it may be a tuple."""
+
     def read(value: Any) -> list[Any]:
         if not isinstance(value, list | tuple) or not fewest <= len(value) <= most:
             raise WrongValueError
         return [item.read(one) for one in value]
+
     return ValueType(allowed, read)
 
 
@@ -133,8 +142,9 @@ def _configs(value: Any) -> dict[str, str]:
 
 def _pause_us(value: Any) -> Any:
     try:
-        return time_from(0).read(stored_times({"pause": value}, {"pause": "us"}, "")["us"]
-                                 if isinstance(value, str) else value)
+        return time_from(0).read(
+            stored_times({"pause": value}, {"pause": "us"}, "")["us"] if isinstance(value, str) else value
+        )
     except InputError:
         raise WrongValueError from None
 
@@ -142,7 +152,8 @@ def _pause_us(value: Any) -> Any:
 _ANY_TEXT = text("a text", lambda _: True)
 PARTITION_LIST = list_of(ValueType("", _partition), 'a list of partitions, each "orders-0" or ["orders", 0]')
 OFFSET_LIST = list_of(
-    ValueType("", lambda value: _row(value, (TOPIC, INDEX, _OFFSET))), "a list of [topic, partition, offset]")
+    ValueType("", lambda value: _row(value, (TOPIC, INDEX, _OFFSET))), "a list of [topic, partition, offset]"
+)
 NODE_ID = ValueType("a node's id", _node_id)
 SETTING = ValueType("a text, a number, true or false", _setting)
 CONFIGS = ValueType('an object of topic properties, such as {"min.insync.replicas": 2}', _configs)
@@ -151,9 +162,13 @@ CONFIGS = ValueType('an object of topic properties, such as {"min.insync.replica
 STEP_FORMS: tuple[tuple[str, dict[str, ValueType]], ...] = (
     ("send", {"topic": TOPIC, "partition": INDEX}),
     ("send", {"topic": TOPIC, "partition": INDEX, "count": whole(1, MAX_STEPS)}),
-    ("send-too-large", {"topic": TOPIC, "partition": INDEX}), ("poll", {}), ("flush", {}), ("offsets", {}),
+    ("send-too-large", {"topic": TOPIC, "partition": INDEX}),
+    ("poll", {}),
+    ("flush", {}),
+    ("offsets", {}),
     ("offsets", {"topic": TOPIC, "partition": INDEX, "offset": _OFFSET}),
-    ("pause", {"time": ValueType("", _pause_us)}), ("lose-group", {'"leave" or "crash"': one_of("leave", "crash")}),
+    ("pause", {"time": ValueType("", _pause_us)}),
+    ("lose-group", {'"leave" or "crash"': one_of("leave", "crash")}),
 )
 
 
@@ -171,7 +186,8 @@ def _step(value: Any) -> list[Any]:
         except WrongValueError:
             continue
     raise WrongValueError(
-        f"the step {value!r:.60} must be {' or '.join(step_words(*form) for form in forms or STEP_FORMS)}")
+        f"the step {value!r:.60} must be {' or '.join(step_words(*form) for form in forms or STEP_FORMS)}"
+    )
 
 
 STEP_LIST = list_of(ValueType("", _step), f"a list of at most {MAX_STEPS} steps", 0, MAX_STEPS)

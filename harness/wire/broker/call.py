@@ -116,8 +116,13 @@ class Call:
         address = self.context.addresses.get((self.reply.peer, broker_id))
         host, port = address or ("", -1)
         node_id = -1 if address is None else broker_id
-        return {"node_id": node_id, "broker_id": node_id, "host": host, "port": port,
-                "rack": self.listener.racks.get(broker_id)}
+        return {
+            "node_id": node_id,
+            "broker_id": node_id,
+            "host": host,
+            "port": port,
+            "rack": self.listener.racks.get(broker_id),
+        }
 
 
 def _with_only_response(call: Call, responses: dict[int, Any], then: Callable[..., None], args: Any) -> None:

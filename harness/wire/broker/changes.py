@@ -36,7 +36,8 @@ class Changes:
         operation = self._open.pop(process)
         kind = GROUP_DELETION if operation.f in ("delete-group", "delete-offsets") else ADMINISTRATION
         self._processes.complete(
-            operation, outcome(kind, response.error, False), response.error, **getattr(response, "result", {}))
+            operation, outcome(kind, response.error, False), response.error, **getattr(response, "result", {})
+        )
 
     def abandon_all(self) -> None:
         """Record that the requests of brokers that have died are indeterminate."""
@@ -55,9 +56,16 @@ def _described(request: Any) -> tuple[str, str, dict[str, Any]] | None:
     f, given = request.operation, request.arguments
     if f == "create-topic" and not given.get("validate_only"):
         assignments = given.get("assignments")
-        return f, given["name"], {
-            "partitions": given.get("partitions", -1), "replication_factor": given.get("replication_factor", -1),
-            "configs": given.get("configs", {}), **({"assignments": assignments} if assignments else {})}
+        return (
+            f,
+            given["name"],
+            {
+                "partitions": given.get("partitions", -1),
+                "replication_factor": given.get("replication_factor", -1),
+                "configs": given.get("configs", {}),
+                **({"assignments": assignments} if assignments else {}),
+            },
+        )
     if f == "delete-topic":
         return f, given["name"], {}
     if f == "alter-config" and given["resource_type"] == "topic":

@@ -72,7 +72,8 @@ class WireListener:
         except Exception as error:
             self.context.note_gap(
                 f"the simulated broker failed to handle {type(call.frame).__name__} version {call.version}: "
-                f"{type(error).__name__}: {error!s:.200}")
+                f"{type(error).__name__}: {error!s:.200}"
+            )
             call.hang_up()
 
     def take_next(self, connection: Connection) -> None:

@@ -55,14 +55,24 @@ def report_response(node: Node, reply: Reply, response: ResponseFrame) -> None:
         return
     api, request, values = response.request.api, response.request.message, response.values
     if api == "produce":
-        topics = [topic["name"] for topic in values["responses"]
-                  if any(partition["error_code"] is None for partition in topic["partition_responses"])]
+        topics = [
+            topic["name"]
+            for topic in values["responses"]
+            if any(partition["error_code"] is None for partition in topic["partition_responses"])
+        ]
         report(node, reply, "acknowledged", topics)
         report(node, reply, "acknowledged-in-transaction", topics if request.transactional_id else ())
     elif api == "fetch":
-        report(node, reply, "fetched", [
-            topic["topic"] for topic in values.get("responses", ())
-            if any(partition.get("records") for partition in topic["partitions"])])
+        report(
+            node,
+            reply,
+            "fetched",
+            [
+                topic["topic"]
+                for topic in values.get("responses", ())
+                if any(partition.get("records") for partition in topic["partitions"])
+            ],
+        )
     elif api in _COMMITS:
         if any(partition["error_code"] is None for topic in values["topics"] for partition in topic["partitions"]):
             report(node, reply, "committed", [request.group_id])

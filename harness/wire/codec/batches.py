@@ -144,7 +144,7 @@ def read_bodies(batch: bytes, max_bytes: int) -> tuple[list[int], list[bytes]]:
             while data[position] > 0x7F:  # the offset within the batch
                 position += 1
             times_ms.append(header.base_timestamp_ms + delta_ms)
-            bodies.append(data[position + 1:end])
+            bodies.append(data[position + 1 : end])
     except IndexError:
         raise InvalidRecordsError("the batch has fewer records than its header says") from None
     return times_ms, bodies
@@ -166,7 +166,7 @@ def _read_headers(data: bytes, position: int) -> tuple[tuple[tuple[bytes, bytes 
 
 def _read_bytes(data: bytes, position: int) -> tuple[bytes | None, int]:
     length, position = _read_signed(data, position)
-    return (None, position) if length < 0 else (data[position:position + length], position + length)
+    return (None, position) if length < 0 else (data[position : position + length], position + length)
 
 
 def _read_signed(data: bytes, position: int) -> tuple[int, int]:

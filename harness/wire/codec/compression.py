@@ -60,7 +60,7 @@ def _xerial_blocks(data: bytes) -> list[bytes]:
     blocks, position = [], _XERIAL_HEADER_BYTES
     while position < len(data):
         end = position + 4 + struct.unpack_from(">I", data, position)[0]
-        blocks.append(data[position + 4:end])
+        blocks.append(data[position + 4 : end])
         position = end
     return blocks
 

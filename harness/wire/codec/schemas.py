@@ -70,8 +70,10 @@ def schema(api: str, version: int, direction: str) -> Schema:
     require_kio()
     module = importlib.import_module(f"kio.schema.{api}.v{version}.{direction}")
     message = next(
-        one for one in vars(module).values()
-        if getattr(one, "__module__", "") == module.__name__ and one.__type__.name == direction)
+        one
+        for one in vars(module).values()
+        if getattr(one, "__module__", "") == module.__name__ and one.__type__.name == direction
+    )
     return Schema(_fields(message), message.__flexible__, message.__header_schema__.__flexible__)
 
 

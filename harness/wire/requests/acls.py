@@ -16,9 +16,24 @@ _ANY, _MATCH, _LITERAL = 1, 2, 3
 _NOT_ASKED = -(1 << 31)
 _RESOURCE_TYPES = {2: "topic", 3: "group", 4: "cluster", 5: "transactional-id"}
 _PERMISSIONS = {2: "DENY", 3: "ALLOW"}
-_OPERATIONS = dict(enumerate((
-    "ALL", "READ", "WRITE", "CREATE", "DELETE", "ALTER", "DESCRIBE", "CLUSTER_ACTION", "DESCRIBE_CONFIGS",
-    "ALTER_CONFIGS", "IDEMPOTENT_WRITE"), 2))
+_OPERATIONS = dict(
+    enumerate(
+        (
+            "ALL",
+            "READ",
+            "WRITE",
+            "CREATE",
+            "DELETE",
+            "ALTER",
+            "DESCRIBE",
+            "CLUSTER_ACTION",
+            "DESCRIBE_CONFIGS",
+            "ALTER_CONFIGS",
+            "IDEMPOTENT_WRITE",
+        ),
+        2,
+    )
+)
 _CODES = {name: code for table in (_RESOURCE_TYPES, _PERMISSIONS, _OPERATIONS) for code, name in table.items()}
 #: The codes of the operations that apply to each type of resource (AclEntry.supportedOperations).
 _SUPPORTED = {"topic": (3, 4, 5, 6, 7, 8, 10, 11), "group": (3, 6, 8, 10, 11), "cluster": (5, 7, 8, 9, 10, 11, 12)}
@@ -41,19 +56,29 @@ def _matching(call: Call, wanted: Message) -> list[AccessControlEntryRecord]:
     if wanted.pattern_type_filter not in (_ANY, _MATCH, _LITERAL) or wanted.host_filter not in (None, "*"):
         return []
     return [
-        entry for entry in map(AccessControlEntryRecord._make, sorted(call.image.acls))
+        entry
+        for entry in map(AccessControlEntryRecord._make, sorted(call.image.acls))
         if wanted.resource_type_filter in (_ANY, _CODES[entry.resource_type])
-        and (wanted.resource_name_filter in (None, entry.resource_name)
-             or (wanted.pattern_type_filter == _MATCH and entry.resource_name == "*"))
-        and wanted.principal_filter in (None, entry.principal) and wanted.operation in (_ANY, _CODES[entry.operation])
-        and wanted.permission_type in (_ANY, _CODES[entry.permission])]
+        and (
+            wanted.resource_name_filter in (None, entry.resource_name)
+            or (wanted.pattern_type_filter == _MATCH and entry.resource_name == "*")
+        )
+        and wanted.principal_filter in (None, entry.principal)
+        and wanted.operation in (_ANY, _CODES[entry.operation])
+        and wanted.permission_type in (_ANY, _CODES[entry.permission])
+    ]
 
 
 def _values(entry: AccessControlEntryRecord) -> Values:
     return {
-        "resource_type": _CODES[entry.resource_type], "resource_name": entry.resource_name, "pattern_type": _LITERAL,
-        "principal": entry.principal, "host": "*", "operation": _CODES[entry.operation],
-        "permission_type": _CODES[entry.permission]}
+        "resource_type": _CODES[entry.resource_type],
+        "resource_name": entry.resource_name,
+        "pattern_type": _LITERAL,
+        "principal": entry.principal,
+        "host": "*",
+        "operation": _CODES[entry.operation],
+        "permission_type": _CODES[entry.permission],
+    }
 
 
 def handle_describe(call: Call) -> None:
@@ -75,9 +100,12 @@ def handle_create(call: Call) -> None:
 
 def _creation(one: Message) -> AdminRequest | Refusal:
     arguments = {
-        "principal": one.principal, "operation": _OPERATIONS.get(one.operation),
-        "permission": _PERMISSIONS.get(one.permission_type), "resource_type": _RESOURCE_TYPES.get(one.resource_type),
-        "resource_name": one.resource_name}
+        "principal": one.principal,
+        "operation": _OPERATIONS.get(one.operation),
+        "permission": _PERMISSIONS.get(one.permission_type),
+        "resource_type": _RESOURCE_TYPES.get(one.resource_type),
+        "resource_name": one.resource_name,
+    }
     if None in arguments.values() or ":" not in one.principal:
         return Refusal(errors.INVALID_REQUEST, "the principal, operation, permission or resource type is not valid")
     if one.resource_pattern_type != _LITERAL or one.host != "*":
@@ -86,15 +114,22 @@ def _creation(one: Message) -> AdminRequest | Refusal:
 
 
 def _respond_create(call: Call, responses: dict[int, Any]) -> None:
-    call.respond_after_metadata(responses, results=[
-        {"error_code": one.error, "error_message": getattr(one, "message", None)} for one in responses.values()])
+    call.respond_after_metadata(
+        responses,
+        results=[
+            {"error_code": one.error, "error_message": getattr(one, "message", None)} for one in responses.values()
+        ],
+    )
 
 
 def handle_delete(call: Call) -> None:
     """Delete the entries that match each filter in this broker's metadata."""
     if (refusal := _access_error(call, "ALTER")) is not None:
-        call.respond(filter_results=[
-            {"error_code": refusal.error, "error_message": refusal.message} for _ in call.request.filters])
+        call.respond(
+            filter_results=[
+                {"error_code": refusal.error, "error_message": refusal.message} for _ in call.request.filters
+            ]
+        )
         return
     matches = [_matching(call, wanted) for wanted in call.request.filters]
     requests = {entry: AdminRequest("delete-acl", entry._asdict(), PRINCIPAL) for found in matches for entry in found}
@@ -104,6 +139,10 @@ def handle_delete(call: Call) -> None:
 def _respond_delete(
     call: Call, responses: dict[AccessControlEntryRecord, Any], matches: list[list[AccessControlEntryRecord]]
 ) -> None:
-    call.respond_after_metadata(responses, filter_results=[
-        {"matching_acls": [{**_values(entry), "error_code": responses[entry].error} for entry in found]}
-        for found in matches])
+    call.respond_after_metadata(
+        responses,
+        filter_results=[
+            {"matching_acls": [{**_values(entry), "error_code": responses[entry].error} for entry in found]}
+            for found in matches
+        ],
+    )

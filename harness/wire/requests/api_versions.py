@@ -57,17 +57,29 @@ def handle(call: Call) -> None:
     if not all(map(_is_software_name, (call.request.get(f"client_software_{x}", "x") for x in ("name", "version")))):
         call.respond(error_code=errors.INVALID_REQUEST)
         return
-    levels = {} if call.context.mode != "kraft" else {
-        "metadata.version": (_METADATA_VERSION, _METADATA_VERSION, _METADATA_VERSION), "group.version": (0, 1, 1),
-        "transaction.version": (0, call.context.config.transaction_version, 2)}
+    levels = (
+        {}
+        if call.context.mode != "kraft"
+        else {
+            "metadata.version": (_METADATA_VERSION, _METADATA_VERSION, _METADATA_VERSION),
+            "group.version": (0, 1, 1),
+            "transaction.version": (0, call.context.config.transaction_version, 2),
+        }
+    )
     call.respond(
-        api_keys=list(map(_versions, apis.values())), finalized_features_epoch=max(0, call.broker.metadata_offset()),
+        api_keys=list(map(_versions, apis.values())),
+        finalized_features_epoch=max(0, call.broker.metadata_offset()),
         supported_features=tuple(
-            {"name": name, "min_version": low, "max_version": high} for name, (low, _, high) in levels.items()
-            if low or call.version >= _LEVEL_0_VERSION),
+            {"name": name, "min_version": low, "max_version": high}
+            for name, (low, _, high) in levels.items()
+            if low or call.version >= _LEVEL_0_VERSION
+        ),
         finalized_features=tuple(
             {"name": name, "min_version_level": level, "max_version_level": level}
-            for name, (_, level, _) in levels.items() if level))
+            for name, (_, level, _) in levels.items()
+            if level
+        ),
+    )
 
 
 def _is_software_name(text: str) -> bool:

@@ -39,24 +39,46 @@ def handle_join(call: Call) -> None:
     request = call.request
     is_consumer = request.protocol_type == CONSUMER_PROTOCOL_TYPE and request.protocols
     subscription = read_subscription(request.protocols[0].metadata) if is_consumer else Subscription()
-    _ask(call, JoinGroupRequest(
-        request.group_id, request.member_id, request.get("group_instance_id"), request.session_timeout * 1000,
-        max(0, request.get("rebalance_timeout", request.session_timeout)) * 1000, subscription.topics, PRINCIPAL,
-        protocol_type=request.protocol_type, protocols=tuple((one.name, one.metadata) for one in request.protocols),
-        owned=subscription.owned, requires_member_id=call.version >= _MEMBER_ID_VERSION,
-        can_skip_assignment=call.version >= _SKIP_ASSIGNMENT_VERSION, client_id=call.frame.header.client_id,
-    ), _respond_join)
+    _ask(
+        call,
+        JoinGroupRequest(
+            request.group_id,
+            request.member_id,
+            request.get("group_instance_id"),
+            request.session_timeout * 1000,
+            max(0, request.get("rebalance_timeout", request.session_timeout)) * 1000,
+            subscription.topics,
+            PRINCIPAL,
+            protocol_type=request.protocol_type,
+            protocols=tuple((one.name, one.metadata) for one in request.protocols),
+            owned=subscription.owned,
+            requires_member_id=call.version >= _MEMBER_ID_VERSION,
+            can_skip_assignment=call.version >= _SKIP_ASSIGNMENT_VERSION,
+            client_id=call.frame.header.client_id,
+        ),
+        _respond_join,
+    )
 
 
 def _respond_join(call: Call, response: JoinGroupResponse) -> None:
     topics = dict(response.members)
     call.respond(
-        error_code=response.error, generation_id=response.generation, protocol_type=response.protocol_type,
-        protocol_name=response.protocol_name, leader=response.leader_id, skip_assignment=response.skip_assignment,
-        member_id=response.member_id or call.request.member_id, members=[
-            {"member_id": member_id, "group_instance_id": instance_id,
-             "metadata": encoded_subscription(topics[member_id]) if metadata is None else metadata}
-            for member_id, instance_id, metadata in response.member_metadata])
+        error_code=response.error,
+        generation_id=response.generation,
+        protocol_type=response.protocol_type,
+        protocol_name=response.protocol_name,
+        leader=response.leader_id,
+        skip_assignment=response.skip_assignment,
+        member_id=response.member_id or call.request.member_id,
+        members=[
+            {
+                "member_id": member_id,
+                "group_instance_id": instance_id,
+                "metadata": encoded_subscription(topics[member_id]) if metadata is None else metadata,
+            }
+            for member_id, instance_id, metadata in response.member_metadata
+        ],
+    )
 
 
 def handle_sync(call: Call) -> None:
@@ -66,12 +88,22 @@ def handle_sync(call: Call) -> None:
     if "protocol_type" in vars(request) and None in (request.protocol_type, request.protocol_name):
         call.respond(error_code=errors.INCONSISTENT_GROUP_PROTOCOL)
         return
-    _ask(call, SyncGroupRequest(
-        request.group_id, request.member_id, request.get("group_instance_id"), request.generation_id,
-        tuple((member_id, one.partitions) for member_id, one in assignments.items()), PRINCIPAL,
-        opaque_assignments=tuple((one.member_id, one.assignment) for one in request.assignments),
-        has_user_data=any(one.has_user_data for one in assignments.values()),
-        protocol_type=request.get("protocol_type"), protocol_name=request.get("protocol_name")), _respond_sync)
+    _ask(
+        call,
+        SyncGroupRequest(
+            request.group_id,
+            request.member_id,
+            request.get("group_instance_id"),
+            request.generation_id,
+            tuple((member_id, one.partitions) for member_id, one in assignments.items()),
+            PRINCIPAL,
+            opaque_assignments=tuple((one.member_id, one.assignment) for one in request.assignments),
+            has_user_data=any(one.has_user_data for one in assignments.values()),
+            protocol_type=request.get("protocol_type"),
+            protocol_name=request.get("protocol_name"),
+        ),
+        _respond_sync,
+    )
 
 
 def _respond_sync(call: Call, response: SyncGroupResponse) -> None:
@@ -79,16 +111,28 @@ def _respond_sync(call: Call, response: SyncGroupResponse) -> None:
     if assignment is None and response.assignment:
         assignment = encoded_assignment(response.assignment)
     call.respond(
-        error_code=response.error, protocol_type=response.protocol_type, protocol_name=response.protocol_name,
-        assignment=assignment, assigned=None if response.error else response.assignment)
+        error_code=response.error,
+        protocol_type=response.protocol_type,
+        protocol_name=response.protocol_name,
+        assignment=assignment,
+        assigned=None if response.error else response.assignment,
+    )
 
 
 def handle_heartbeat(call: Call) -> None:
     """Renew a member's session."""
     request = call.request
-    _ask(call, GroupHeartbeatRequest(
-        request.group_id, request.member_id, request.get("group_instance_id"), request.generation_id, PRINCIPAL,
-    ), _respond_heartbeat)
+    _ask(
+        call,
+        GroupHeartbeatRequest(
+            request.group_id,
+            request.member_id,
+            request.get("group_instance_id"),
+            request.generation_id,
+            PRINCIPAL,
+        ),
+        _respond_heartbeat,
+    )
 
 
 def _respond_heartbeat(call: Call, response: GroupResponse) -> None:
@@ -101,15 +145,25 @@ def handle_leave(call: Call) -> None:
     if not request.group_id:
         call.respond(error_code=errors.INVALID_GROUP_ID)
         return
-    call.ask_all({
-        (position, member.member_id, member.get("group_instance_id")): LeaveGroupRequest(
-            request.group_id, member.member_id, member.get("group_instance_id"), PRINCIPAL)
-        for position, member in enumerate(request.get("members", (request,)))}, _respond_leave)
+    call.ask_all(
+        {
+            (position, member.member_id, member.get("group_instance_id")): LeaveGroupRequest(
+                request.group_id, member.member_id, member.get("group_instance_id"), PRINCIPAL
+            )
+            for position, member in enumerate(request.get("members", (request,)))
+        },
+        _respond_leave,
+    )
 
 
 def _respond_leave(call: Call, responses: dict[tuple[int, str, str | None], GroupResponse]) -> None:
     of_members = () if call.request.get("members") is None else (errors.UNKNOWN_MEMBER_ID, errors.FENCED_INSTANCE_ID)
     error = next((one.error for one in responses.values() if one.error and one.error not in of_members), None)
-    call.respond(error_code=error, members=[
-        {"member_id": member_id, "group_instance_id": instance_id, "error_code": response.error}
-        for (_, member_id, instance_id), response in responses.items() if error is None])
+    call.respond(
+        error_code=error,
+        members=[
+            {"member_id": member_id, "group_instance_id": instance_id, "error_code": response.error}
+            for (_, member_id, instance_id), response in responses.items()
+            if error is None
+        ],
+    )

@@ -34,20 +34,44 @@ _SET, _DELETE, _APPEND, _SUBTRACT = range(4)
 _TYPES = ("unknown", "boolean", "string", "int", "short", "long", "double", "list", "class", "password")
 #: topic config -> the broker property that is its default
 _BROKER_DEFAULTS = {
-    **TOPIC_PROPERTIES, "max.message.bytes": "message.max.bytes", "cleanup.policy": "log.cleanup.policy",
-    **{f"message.timestamp.{name}": f"log.message.timestamp.{name}"
-       for name in ("type", "before.max.ms", "after.max.ms")}}
+    **TOPIC_PROPERTIES,
+    "max.message.bytes": "message.max.bytes",
+    "cleanup.policy": "log.cleanup.policy",
+    **{
+        f"message.timestamp.{name}": f"log.message.timestamp.{name}"
+        for name in ("type", "before.max.ms", "after.max.ms")
+    },
+}
 #: The properties that describe a broker, from the fields of its endpoint.
-_OF_NODE = {"node.id": "{node_id}", "broker.id": "{node_id}",
-            **dict.fromkeys(("listeners", "advertised.listeners"), "PLAINTEXT://{host}:{port}")}
+_OF_NODE = {
+    "node.id": "{node_id}",
+    "broker.id": "{node_id}",
+    **dict.fromkeys(("listeners", "advertised.listeners"), "PLAINTEXT://{host}:{port}"),
+}
 #: The broker properties that can change while a broker runs, by their beginning (DynamicBrokerConfig).
 _DYNAMIC = (
-    "log.", "message.max.bytes", "min.insync.replicas", "unclean.leader.election.enable", "compression.", "num.io.",
-    "num.network.", "num.recovery.", "num.replica.fetchers", "background.threads", "max.connection", "ssl.", "sasl.",
-    "metric.reporters", "producer.id.expiration.ms", "transaction.partition.verification.enable")
+    "log.",
+    "message.max.bytes",
+    "min.insync.replicas",
+    "unclean.leader.election.enable",
+    "compression.",
+    "num.io.",
+    "num.network.",
+    "num.recovery.",
+    "num.replica.fetchers",
+    "background.threads",
+    "max.connection",
+    "ssl.",
+    "sasl.",
+    "metric.reporters",
+    "producer.id.expiration.ms",
+    "transaction.partition.verification.enable",
+)
 _THROTTLES = (
-    "leader.replication.throttled.rate", "follower.replication.throttled.rate",
-    "replica.alter.log.dirs.io.max.bytes.per.second")
+    "leader.replication.throttled.rate",
+    "follower.replication.throttled.rate",
+    "replica.alter.log.dirs.io.max.bytes.per.second",
+)
 
 #: (name, value, source) of each place that sets a config, from the one that takes precedence.
 _Synonyms = list[tuple[str, str | None, int]]
@@ -73,9 +97,12 @@ def _broker_synonyms(call: Call, name: str) -> _Synonyms:
     places = (
         (call.image.config("broker", str(call.node.node_id), name), _OF_BROKER),
         (call.image.config("broker", "", name), _OF_CLUSTER),
-        (context.properties.get(name) if name in context.given else static, _STATIC))
-    return [*((name, value, source) for value, source in places if value is not None),
-            (name, None if definition is None else _default(definition), _DEFAULT)]
+        (context.properties.get(name) if name in context.given else static, _STATIC),
+    )
+    return [
+        *((name, value, source) for value, source in places if value is not None),
+        (name, None if definition is None else _default(definition), _DEFAULT),
+    ]
 
 
 def _default(definition: Definition) -> str | None:
@@ -86,17 +113,27 @@ def _entry(scope: str, name: str, synonyms: _Synonyms, with_synonyms: bool) -> V
     definition = definitions(scope, _RELEASE).get(name)
     is_sensitive = definition is not None and definition.kind == "password"
     return {
-        "name": name, "value": None if is_sensitive else synonyms[0][1], "config_source": synonyms[0][2],
-        "read_only": scope == "broker" and not name.startswith((*_DYNAMIC, *_THROTTLES)), "is_sensitive": is_sensitive,
+        "name": name,
+        "value": None if is_sensitive else synonyms[0][1],
+        "config_source": synonyms[0][2],
+        "read_only": scope == "broker" and not name.startswith((*_DYNAMIC, *_THROTTLES)),
+        "is_sensitive": is_sensitive,
         "config_type": 0 if definition is None else _TYPES.index(definition.kind),
-        "synonyms": [{"name": other, "value": value, "source": source} for other, value, source in synonyms
-                     if with_synonyms and not is_sensitive]}
+        "synonyms": [
+            {"name": other, "value": value, "source": source}
+            for other, value, source in synonyms
+            if with_synonyms and not is_sensitive
+        ],
+    }
 
 
 def described_topic_configs(call: Call, own: Mapping[str, str], with_synonyms: bool = False) -> list[Values]:
     """Return all settings of a topic that sets `own`."""
-    return [_entry("topic", name, _topic_synonyms(call, name, own.get(name)), with_synonyms)
-            for name in definitions("topic", _RELEASE) if not name.startswith("internal.")]
+    return [
+        _entry("topic", name, _topic_synonyms(call, name, own.get(name)), with_synonyms)
+        for name in definitions("topic", _RELEASE)
+        if not name.startswith("internal.")
+    ]
 
 
 def _own_configs(call: Call, resource_type: str, name: str) -> dict[str, str]:
@@ -120,8 +157,12 @@ def _resource_error(call: Call, resource: Message, operation: str) -> Refusal | 
 
 
 def _result(resource: Message, response: Any) -> dict[str, Any]:
-    return {"resource_type": resource.resource_type, "resource_name": resource.resource_name,
-            "error_code": response.error, "error_message": getattr(response, "message", None)}
+    return {
+        "resource_type": resource.resource_type,
+        "resource_name": resource.resource_name,
+        "error_code": response.error,
+        "error_message": getattr(response, "message", None),
+    }
 
 
 def handle_describe(call: Call) -> None:
@@ -131,8 +172,12 @@ def handle_describe(call: Call) -> None:
         refusal = _resource_error(call, resource, "DESCRIBE_CONFIGS")
         keys = resource.configuration_keys
         entries = [] if refusal else _entries(call, resource, call.request.include_synonyms)
-        results.append({**_result(resource, refusal or Refusal(None)),
-                        "configs": [entry for entry in entries if not keys or entry["name"] in keys]})
+        results.append(
+            {
+                **_result(resource, refusal or Refusal(None)),
+                "configs": [entry for entry in entries if not keys or entry["name"] in keys],
+            }
+        )
     call.respond(results=results)
 
 
@@ -180,15 +225,29 @@ def handle_alter(call: Call) -> None:
     for position, resource in enumerate(resources):
         configs = resource.configs
         is_twice = times[resource.resource_type, resource.resource_name] > 1 or (
-            len({config.name for config in configs}) < len(configs))
-        changes = Refusal(errors.INVALID_REQUEST, "a resource or a config is named twice") if is_twice else (
-            _resource_error(call, resource, "ALTER_CONFIGS") or _changes(call, resource))
+            len({config.name for config in configs}) < len(configs)
+        )
+        changes = (
+            Refusal(errors.INVALID_REQUEST, "a resource or a config is named twice")
+            if is_twice
+            else (_resource_error(call, resource, "ALTER_CONFIGS") or _changes(call, resource))
+        )
         if isinstance(changes, Refusal):
             requests[position, None] = changes
         elif not call.request.validate_only:
-            requests |= {(position, name): AdminRequest("alter-config", {
-                "resource_type": _RESOURCE_TYPES[resource.resource_type], "resource_name": resource.resource_name,
-                "key": name, "value": value}, PRINCIPAL) for name, value in changes.items()}
+            requests |= {
+                (position, name): AdminRequest(
+                    "alter-config",
+                    {
+                        "resource_type": _RESOURCE_TYPES[resource.resource_type],
+                        "resource_name": resource.resource_name,
+                        "key": name,
+                        "value": value,
+                    },
+                    PRINCIPAL,
+                )
+                for name, value in changes.items()
+            }
     call.ask_all(requests, _respond_alter)
 
 
@@ -222,6 +281,10 @@ def _items(text: str) -> list[str]:
 
 def _respond_alter(call: Call, responses: dict[tuple[int, str | None], Any]) -> None:
     failed = {position: response for (position, _), response in responses.items() if response.error}
-    call.respond_after_metadata(responses, responses=[
-        _result(resource, failed.get(position, Refusal(None)))
-        for position, resource in enumerate(call.request.resources)])
+    call.respond_after_metadata(
+        responses,
+        responses=[
+            _result(resource, failed.get(position, Refusal(None)))
+            for position, resource in enumerate(call.request.resources)
+        ],
+    )

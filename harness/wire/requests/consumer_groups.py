@@ -22,48 +22,99 @@ def handle_heartbeat(call: Call) -> None:
     if (call.version >= 1 and not request.member_id) or request.rack_id == "":
         call.respond(error_code=errors.INVALID_REQUEST, error_message="the member id or the rack id is empty")
         return
-    owned = None if request.topic_partitions is None else tuple(
-        (call.context.topic_id_of(topic.topic_id), index)
-        for topic in request.topic_partitions for index in topic.partitions)
-    call.ask(ConsumerGroupHeartbeatRequest(
-        request.group_id, request.member_id, request.member_epoch, request.instance_id,
-        None if request.rebalance_timeout == -1 else max(0, request.rebalance_timeout) * 1000,
-        request.subscribed_topic_names, request.get("subscribed_topic_regex"), request.server_assignor, owned,
-        PRINCIPAL, client_id=call.frame.header.client_id), _respond_heartbeat)
+    owned = (
+        None
+        if request.topic_partitions is None
+        else tuple(
+            (call.context.topic_id_of(topic.topic_id), index)
+            for topic in request.topic_partitions
+            for index in topic.partitions
+        )
+    )
+    call.ask(
+        ConsumerGroupHeartbeatRequest(
+            request.group_id,
+            request.member_id,
+            request.member_epoch,
+            request.instance_id,
+            None if request.rebalance_timeout == -1 else max(0, request.rebalance_timeout) * 1000,
+            request.subscribed_topic_names,
+            request.get("subscribed_topic_regex"),
+            request.server_assignor,
+            owned,
+            PRINCIPAL,
+            client_id=call.frame.header.client_id,
+        ),
+        _respond_heartbeat,
+    )
 
 
 def _respond_heartbeat(call: Call, response: ConsumerGroupHeartbeatResponse) -> None:
     partitions = response.assignment
     call.respond(
-        error_code=response.error, member_id=response.member_id, member_epoch=response.member_epoch,
+        error_code=response.error,
+        member_id=response.member_id,
+        member_epoch=response.member_epoch,
         heartbeat_interval=response.heartbeat_interval_us // 1000,
         assignment=None if partitions is None else _assignment(call, partitions),
-        assigned=partitions and [(topic_id.rpartition("@")[0], index) for topic_id, index in partitions])
+        assigned=partitions and [(topic_id.rpartition("@")[0], index) for topic_id, index in partitions],
+    )
 
 
 def _assignment(call: Call, partitions: tuple[TopicIdPartition, ...]) -> Values:
-    return {"topic_partitions": [
-        {"topic_id": call.context.uuid_of(topic_id), "topic_name": topic_id.rpartition("@")[0], "partitions": indexes}
-        for topic_id, indexes in indexes_by_topic(partitions).items()]}
+    return {
+        "topic_partitions": [
+            {
+                "topic_id": call.context.uuid_of(topic_id),
+                "topic_name": topic_id.rpartition("@")[0],
+                "partitions": indexes,
+            }
+            for topic_id, indexes in indexes_by_topic(partitions).items()
+        ]
+    }
 
 
 def handle_describe(call: Call) -> None:
     """Respond with the members of each group, and their current and target assignments."""
-    call.ask_all({
-        group: DescribeGroupRequest(group, CONSUMER, PRINCIPAL) if group else Refusal(errors.INVALID_GROUP_ID)
-        for group in call.request.group_ids}, _respond_describe)
+    call.ask_all(
+        {
+            group: DescribeGroupRequest(group, CONSUMER, PRINCIPAL) if group else Refusal(errors.INVALID_GROUP_ID)
+            for group in call.request.group_ids
+        },
+        _respond_describe,
+    )
 
 
 def _respond_describe(call: Call, responses: dict[str, DescribeGroupResponse]) -> None:
-    call.respond(groups=[{"group_id": group, "error_code": response.error} if response.error else {
-        "group_id": group, "group_state": response.state, "group_epoch": response.epoch,
-        "assignment_epoch": response.assignment_epoch, "assignor_name": response.assignor,
-        "authorized_operations": authorized_operations(
-            call, call.request.include_authorized_operations, "group", group),
-        "members": [{
-            "member_id": member.member_id, "instance_id": member.instance_id, "member_epoch": member.member_epoch,
-            "client_id": member.client_id, "client_host": CLIENT_HOST, "subscribed_topic_names": member.topics,
-            "subscribed_topic_regex": member.regex, "member_type": int(member.protocol == CONSUMER),
-            "assignment": _assignment(call, member.assignment), "target_assignment": _assignment(call, member.target),
-        } for member in response.consumers],
-    } for group, response in responses.items()])
+    call.respond(
+        groups=[
+            {"group_id": group, "error_code": response.error}
+            if response.error
+            else {
+                "group_id": group,
+                "group_state": response.state,
+                "group_epoch": response.epoch,
+                "assignment_epoch": response.assignment_epoch,
+                "assignor_name": response.assignor,
+                "authorized_operations": authorized_operations(
+                    call, call.request.include_authorized_operations, "group", group
+                ),
+                "members": [
+                    {
+                        "member_id": member.member_id,
+                        "instance_id": member.instance_id,
+                        "member_epoch": member.member_epoch,
+                        "client_id": member.client_id,
+                        "client_host": CLIENT_HOST,
+                        "subscribed_topic_names": member.topics,
+                        "subscribed_topic_regex": member.regex,
+                        "member_type": int(member.protocol == CONSUMER),
+                        "assignment": _assignment(call, member.assignment),
+                        "target_assignment": _assignment(call, member.target),
+                    }
+                    for member in response.consumers
+                ],
+            }
+            for group, response in responses.items()
+        ]
+    )

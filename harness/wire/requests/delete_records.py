@@ -15,11 +15,18 @@ def handle(call: Call) -> None:
         for one in topic.partitions:
             partition = Named(topic.name, one.partition_index)
             requests[partition] = lookup_error(call, partition, "DELETE") or (
-                Refusal(errors.INVALID_TOPIC_EXCEPTION) if topic.name in INTERNAL_TOPICS else
-                DeleteRecordsRequest(*partition.key, one.offset, call.request.timeout * 1000, PRINCIPAL))
+                Refusal(errors.INVALID_TOPIC_EXCEPTION)
+                if topic.name in INTERNAL_TOPICS
+                else DeleteRecordsRequest(*partition.key, one.offset, call.request.timeout * 1000, PRINCIPAL)
+            )
     call.ask_all(requests, _respond)
 
 
 def _respond(call: Call, responses: dict[Named, Any]) -> None:
-    call.respond(topics=by_topic(responses, "partitions", lambda _, response: {
-        "error_code": response.error, "low_watermark": getattr(response, "low_watermark", -1)}))
+    call.respond(
+        topics=by_topic(
+            responses,
+            "partitions",
+            lambda _, response: {"error_code": response.error, "low_watermark": getattr(response, "low_watermark", -1)},
+        )
+    )

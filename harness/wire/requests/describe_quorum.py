@@ -26,6 +26,18 @@ def _respond(call: Call, response: AdminResponse) -> None:
         call.respond(error_code=response.error or errors.NOT_LEADER_OR_FOLLOWER)
         return
     voters = [{"replica_id": voter, "log_end_offset": offset} for voter, offset in raft.voter_end_offsets.items()]
-    call.respond(topics=[{"topic_name": METADATA_TOPIC, "partitions": [{
-        "leader_id": raft.node_id, "leader_epoch": raft.epoch, "current_voters": voters,
-        "high_watermark": -1 if raft.high_watermark is None else raft.high_watermark}]}])
+    call.respond(
+        topics=[
+            {
+                "topic_name": METADATA_TOPIC,
+                "partitions": [
+                    {
+                        "leader_id": raft.node_id,
+                        "leader_epoch": raft.epoch,
+                        "current_voters": voters,
+                        "high_watermark": -1 if raft.high_watermark is None else raft.high_watermark,
+                    }
+                ],
+            }
+        ]
+    )

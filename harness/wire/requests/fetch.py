@@ -42,7 +42,9 @@ class _Fetch:
         self._call = call
         self._wanted: dict[Named, Message] = {
             named(call, topic, partition.partition): partition
-            for topic in call.request.topics for partition in topic.partitions}
+            for topic in call.request.topics
+            for partition in topic.partitions
+        }
         self._deadline_us = call.node.now_us + call.request.max_wait * 1000
         self._timer: Timer | None = None
 
@@ -52,13 +54,18 @@ class _Fetch:
         left_bytes = max_bytes = min(call.request.max_bytes, int(call.context.properties["fetch.max.bytes"]))
         for partition, wanted in self._wanted.items():
             response = responses[partition] = lookup_error(call, partition, "READ") or self._read_partition(
-                partition, wanted, min(left_bytes, wanted.partition_max_bytes), left_bytes == max_bytes)
+                partition, wanted, min(left_bytes, wanted.partition_max_bytes), left_bytes == max_bytes
+            )
             if isinstance(response, FetchResponse):
                 left_bytes -= sum(batch.size_bytes for batch in response.batches)
         # A partition that the broker's metadata lacks does not end the wait for the others.
         served = [response for response in responses.values() if not isinstance(response, Refusal)]
-        if (not served or call.node.now_us >= self._deadline_us or max_bytes - left_bytes >= call.request.min_bytes
-                or any(response.error or response.diverging for response in served)):
+        if (
+            not served
+            or call.node.now_us >= self._deadline_us
+            or max_bytes - left_bytes >= call.request.min_bytes
+            or any(response.error or response.diverging for response in served)
+        ):
             self._respond(responses)
             return
         self._timer = call.node.schedule(self._deadline_us - call.node.now_us, call.listener.run, self.read, call)
@@ -71,10 +78,22 @@ class _Fetch:
         request = call.request
         if request.get("replica_id", getattr(request.get("replica_state"), "replica_id", -1)) >= 0:
             return FetchResponse(errors.NOT_LEADER_OR_FOLLOWER)
-        response: FetchResponse = call.ask_now(FetchRequest(
-            *partition.key, call.context.topic_id_of(partition.uuid) or None, -1, -1,
-            max(-1, wanted.get("current_leader_epoch", -1)), wanted.fetch_offset, wanted.get("last_fetched_epoch", -1),
-            0, 0, max(1, max_bytes), PRINCIPAL, bool(request.isolation_level)))
+        response: FetchResponse = call.ask_now(
+            FetchRequest(
+                *partition.key,
+                call.context.topic_id_of(partition.uuid) or None,
+                -1,
+                -1,
+                max(-1, wanted.get("current_leader_epoch", -1)),
+                wanted.fetch_offset,
+                wanted.get("last_fetched_epoch", -1),
+                0,
+                0,
+                max(1, max_bytes),
+                PRINCIPAL,
+                bool(request.isolation_level),
+            )
+        )
         if response.diverging and response.error is None:
             response.last_stable_offset = call.broker.replica_manager.partitions[partition.name].last_stable_offset
         if not is_first and response.batches and response.batches[0].size_bytes > max_bytes:
@@ -107,12 +126,15 @@ class _Fetch:
             diverging = response.diverging
             aborted = [{"producer_id": producer_id, "first_offset": offset} for producer_id, offset in response.aborted]
             return {
-                "high_watermark": response.high_watermark, "last_stable_offset": response.last_stable_offset,
+                "high_watermark": response.high_watermark,
+                "last_stable_offset": response.last_stable_offset,
                 "log_start_offset": response.log_start_offset,
                 "diverging_epoch": diverging and {"epoch": diverging[0], "end_offset": diverging[1]},
                 "aborted_transactions": aborted if call.request.isolation_level else None,
                 "records": b"".join([encoded_batch(call, batch) for batch in response.batches]),
-                "batches": response.batches, "fetch_offset": self._wanted[partition].fetch_offset}
+                "batches": response.batches,
+                "fetch_offset": self._wanted[partition].fetch_offset,
+            }
 
         topics = by_topic(responses, "partitions", values_of)
         call.respond(responses=topics, node_endpoints=tuple(endpoints.values()))
@@ -134,17 +156,32 @@ def encoded_batch(call: Call, batch: RecordBatch) -> bytes:
     time_ms = call.context.timestamp_ms(batch.max_timestamp_us)
     attributes = batches.TRANSACTIONAL * batch.is_transactional
     if batch.marker is None:
-        records = [ClientRecord(one.offset - batch.base_offset, time_ms, _text(one.key), _text(one.value))
-                   for one in batch.records]
+        records = [
+            ClientRecord(one.offset - batch.base_offset, time_ms, _text(one.key), _text(one.value))
+            for one in batch.records
+        ]
     else:
         attributes = batches.TRANSACTIONAL | batches.CONTROL
         key = struct.pack(">hh", 0, batch.marker.committed)
         value = struct.pack(">hi", 0, batch.marker.coordinator_epoch)
         records = [ClientRecord(0, time_ms, key, value) for _ in batch.records]
-    return batches.encoded(BatchHeader(
-        batch.base_offset, 0, batch.leader_epoch, batches.MAGIC, 0, attributes,
-        batch.end_offset - batch.base_offset - 1, time_ms, time_ms, batch.producer_id, batch.producer_epoch,
-        batch.base_sequence), records)
+    return batches.encoded(
+        BatchHeader(
+            batch.base_offset,
+            0,
+            batch.leader_epoch,
+            batches.MAGIC,
+            0,
+            attributes,
+            batch.end_offset - batch.base_offset - 1,
+            time_ms,
+            time_ms,
+            batch.producer_id,
+            batch.producer_epoch,
+            batch.base_sequence,
+        ),
+        records,
+    )
 
 
 def _text(value: object) -> bytes | None:

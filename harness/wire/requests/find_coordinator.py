@@ -13,10 +13,15 @@ def handle(call: Call) -> None:
     """Respond with the coordinator of each key. Before version 4 there is one key."""
     request, key_type = call.request, call.request.get("key_type", _GROUP)
     keys = request.get("coordinator_keys", (request.get("key"),))
-    call.ask_all({
-        (position, key): FindCoordinatorRequest(key, PRINCIPAL, key_type == _TRANSACTION)
-        if key_type in (_GROUP, _TRANSACTION) else Refusal(errors.INVALID_REQUEST)
-        for position, key in enumerate(keys)}, _respond)
+    call.ask_all(
+        {
+            (position, key): FindCoordinatorRequest(key, PRINCIPAL, key_type == _TRANSACTION)
+            if key_type in (_GROUP, _TRANSACTION)
+            else Refusal(errors.INVALID_REQUEST)
+            for position, key in enumerate(keys)
+        },
+        _respond,
+    )
 
 
 def _respond(call: Call, responses: dict[tuple[int, str], Any]) -> None:

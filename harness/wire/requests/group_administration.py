@@ -22,7 +22,8 @@ _NOT_FOUND_VERSION = 6
 def handle_describe(call: Call) -> None:
     """Respond with the state and the members of each classic group."""
     call.ask_all(
-        {group: DescribeGroupRequest(group, CLASSIC, PRINCIPAL) for group in call.request.groups}, _respond_describe)
+        {group: DescribeGroupRequest(group, CLASSIC, PRINCIPAL) for group in call.request.groups}, _respond_describe
+    )
 
 
 def _respond_describe(call: Call, responses: dict[str, DescribeGroupResponse]) -> None:
@@ -38,24 +39,43 @@ def _group(call: Call, group: str, response: DescribeGroupResponse) -> Values:
     if response.error is not None:
         return {"error_code": response.error}
     return {
-        "group_state": response.state, "protocol_type": response.protocol_type, "protocol_data": response.assignor,
-        "authorized_operations": operations, "members": [{
-            "member_id": member.member_id, "group_instance_id": member.instance_id, "client_id": member.client_id,
-            "client_host": CLIENT_HOST, "member_metadata": member.metadata,
-            "member_assignment": member.opaque_assignment,
-        } for member in response.members]}
+        "group_state": response.state,
+        "protocol_type": response.protocol_type,
+        "protocol_data": response.assignor,
+        "authorized_operations": operations,
+        "members": [
+            {
+                "member_id": member.member_id,
+                "group_instance_id": member.instance_id,
+                "client_id": member.client_id,
+                "client_host": CLIENT_HOST,
+                "member_metadata": member.metadata,
+                "member_assignment": member.opaque_assignment,
+            }
+            for member in response.members
+        ],
+    }
 
 
 def handle_list(call: Call) -> None:
     """Respond with this broker's groups that have one of the given states and types."""
     response: ListGroupsResponse = call.ask_now(ListGroupsRequest(PRINCIPAL))
     states, types = (
-        [word.strip().lower() for word in call.request.get(name, ())] for name in ("states_filter", "types_filter"))
-    call.respond(error_code=response.error, groups=[
-        {"group_id": one.group, "protocol_type": one.protocol_type, "group_state": one.state,
-         "group_type": one.protocol}
-        for one in response.groups
-        if (not states or one.state.lower() in states) and (not types or one.protocol in types)])
+        [word.strip().lower() for word in call.request.get(name, ())] for name in ("states_filter", "types_filter")
+    )
+    call.respond(
+        error_code=response.error,
+        groups=[
+            {
+                "group_id": one.group,
+                "protocol_type": one.protocol_type,
+                "group_state": one.state,
+                "group_type": one.protocol,
+            }
+            for one in response.groups
+            if (not states or one.state.lower() in states) and (not types or one.protocol in types)
+        ],
+    )
 
 
 def handle_delete(call: Call) -> None:

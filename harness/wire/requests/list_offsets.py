@@ -28,8 +28,9 @@ _NOT_AVAILABLE_VERSION = 5
 
 def handle(call: Call) -> None:
     """Respond with an offset for each partition. A partition that is named twice is refused."""
-    asked = [(named(call, topic, one.partition_index), one)
-             for topic in call.request.topics for one in topic.partitions]
+    asked = [
+        (named(call, topic, one.partition_index), one) for topic in call.request.topics for one in topic.partitions
+    ]
     times = Counter(partition for partition, _ in asked)
 
     def values_of(partition: Named, wanted: Message) -> Values:
@@ -45,8 +46,12 @@ def handle(call: Call) -> None:
 def _offset(call: Call, partition: Named, wanted: Message) -> Values:
     time = wanted.timestamp
     request = ListOffsetsRequest(
-        *partition.key, call.context.log_time_us(time) if time >= 0 else EARLIEST if time < MAX_TIMESTAMP else time,
-        max(-1, wanted.get("current_leader_epoch", -1)), PRINCIPAL, bool(call.request.get("isolation_level")))
+        *partition.key,
+        call.context.log_time_us(time) if time >= 0 else EARLIEST if time < MAX_TIMESTAMP else time,
+        max(-1, wanted.get("current_leader_epoch", -1)),
+        PRINCIPAL,
+        bool(call.request.get("isolation_level")),
+    )
     response: ListOffsetsResponse = call.ask_now(request)
     if response.error == errors.OFFSET_NOT_AVAILABLE and call.version < _NOT_AVAILABLE_VERSION:
         response = replace(response, error=errors.LEADER_NOT_AVAILABLE)
@@ -73,11 +78,20 @@ def handle_leader_epoch(call: Call) -> None:
         for one in topic.partitions:
             partition = named(call, topic, one.partition)
             requests[partition] = lookup_error(call, partition, "DESCRIBE") or OffsetsForLeaderEpochRequest(
-                *partition.key, -1, max(-1, one.current_leader_epoch), one.leader_epoch)
+                *partition.key, -1, max(-1, one.current_leader_epoch), one.leader_epoch
+            )
     call.ask_all(requests, _respond_leader_epoch)
 
 
 def _respond_leader_epoch(call: Call, responses: dict[Named, Any]) -> None:
-    call.respond(topics=by_topic(responses, "partitions", lambda _, response: (
-        {"error_code": response.error} if response.error else
-        {"leader_epoch": response.leader_epoch, "end_offset": response.end_offset})))
+    call.respond(
+        topics=by_topic(
+            responses,
+            "partitions",
+            lambda _, response: (
+                {"error_code": response.error}
+                if response.error
+                else {"leader_epoch": response.leader_epoch, "end_offset": response.end_offset}
+            ),
+        )
+    )

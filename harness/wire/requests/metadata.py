@@ -27,8 +27,11 @@ def handle(call: Call) -> None:
     if request.topics is None or (call.version == 0 and not request.topics):
         topics = [_topic(call, name, with_operations) for name in _visible_topics(call)]
     elif any(topic.get("topic_id") or topic.name is None for topic in request.topics):
-        topics = [_topic_by_id(call, topic, with_operations) for topic in request.topics
-                  if topic.topic_id or call.version < _TOPIC_ID_VERSION]
+        topics = [
+            _topic_by_id(call, topic, with_operations)
+            for topic in request.topics
+            if topic.topic_id or call.version < _TOPIC_ID_VERSION
+        ]
     else:
         topics = [_topic(call, name, with_operations) for name in dict.fromkeys(one.name for one in request.topics)]
         if request.get("allow_auto_topic_creation", True) and call.context.is_enabled("auto.create.topics.enable"):
@@ -44,16 +47,23 @@ def _visible_topics(call: Call) -> list[str]:
 
 def _cluster(call: Call, with_fenced: bool) -> Values:
     """As in Kafka, clients of a KRaft cluster get a broker as the controller, because every broker forwards."""
-    brokers = [{**call.endpoint(broker_id), "is_fenced": broker.fenced}
-               for broker_id, broker in sorted(call.image.brokers.items()) if with_fenced or not broker.fenced]
+    brokers = [
+        {**call.endpoint(broker_id), "is_fenced": broker.fenced}
+        for broker_id, broker in sorted(call.image.brokers.items())
+        if with_fenced or not broker.fenced
+    ]
     live = [broker["node_id"] for broker in brokers if broker["node_id"] >= 0 and not broker["is_fenced"]]
     controller_id = call.broker.controller_id()
     if call.context.mode != "zk" and controller_id not in live:
         controller_id = call.node.node_id if call.node.node_id in live else next(iter(live), -1)
     return {
-        "brokers": [broker for broker in brokers if broker["node_id"] >= 0], "cluster_id": CLUSTER_ID,
-        "controller_id": controller_id, "cluster_authorized_operations": authorized_operations(
-            call, call.request.get("include_cluster_authorized_operations", False), "cluster", CLUSTER_NAME)}
+        "brokers": [broker for broker in brokers if broker["node_id"] >= 0],
+        "cluster_id": CLUSTER_ID,
+        "controller_id": controller_id,
+        "cluster_authorized_operations": authorized_operations(
+            call, call.request.get("include_cluster_authorized_operations", False), "cluster", CLUSTER_NAME
+        ),
+    }
 
 
 def _topic_by_id(call: Call, topic: Message, with_operations: bool) -> dict[str, Any]:
@@ -70,26 +80,42 @@ def _topic(call: Call, name: str, with_operations: bool) -> dict[str, Any]:
         return {"name": name, "error_code": errors.TOPIC_AUTHORIZATION_FAILED}
     topic_id = call.image.topics.get(name)
     values = {
-        "name": name, "is_internal": name in INTERNAL_TOPICS,
-        "topic_authorized_operations": authorized_operations(call, with_operations, "topic", name)}
+        "name": name,
+        "is_internal": name in INTERNAL_TOPICS,
+        "topic_authorized_operations": authorized_operations(call, with_operations, "topic", name),
+    }
     if topic_id is None:
         error = errors.UNKNOWN_TOPIC_OR_PARTITION if is_legal_topic_name(name) else errors.INVALID_TOPIC_EXCEPTION
         return {**values, "error_code": error}
-    return {**values, "error_code": None, "topic_id": call.context.uuid_of(topic_id),
-            "partitions": _partitions(call, topic_id)}
+    return {
+        **values,
+        "error_code": None,
+        "topic_id": call.context.uuid_of(topic_id),
+        "partitions": _partitions(call, topic_id),
+    }
 
 
 def _partitions(call: Call, topic_id: str) -> list[Values]:
     image = call.image
     live = {broker_id for broker_id, broker in image.brokers.items() if not broker.fenced}
-    return [{
-        "partition_index": index, "error_code": None if state.leader in live else errors.LEADER_NOT_AVAILABLE,
-        "leader_id": state.leader if state.leader in live else -1, "leader_epoch": state.leader_epoch,
-        "replica_nodes": state.replicas, "isr_nodes": state.isr,
-        "eligible_leader_replicas": state.eligible_leader_replicas, "last_known_elr": state.last_known_elr,
-        "offline_replicas": [replica for replica in state.replicas
-                             if replica not in live or (topic_id, index) in image.offline_replicas.get(replica, ())],
-    } for index, state in enumerate(image.topic_partitions(topic_id))]
+    return [
+        {
+            "partition_index": index,
+            "error_code": None if state.leader in live else errors.LEADER_NOT_AVAILABLE,
+            "leader_id": state.leader if state.leader in live else -1,
+            "leader_epoch": state.leader_epoch,
+            "replica_nodes": state.replicas,
+            "isr_nodes": state.isr,
+            "eligible_leader_replicas": state.eligible_leader_replicas,
+            "last_known_elr": state.last_known_elr,
+            "offline_replicas": [
+                replica
+                for replica in state.replicas
+                if replica not in live or (topic_id, index) in image.offline_replicas.get(replica, ())
+            ],
+        }
+        for index, state in enumerate(image.topic_partitions(topic_id))
+    ]
 
 
 def handle_describe_cluster(call: Call) -> None:

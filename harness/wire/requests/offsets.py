@@ -41,7 +41,8 @@ class Commit:
                 refusal = lookup_error(call, partition, "READ")
                 is_too_large = len(one.committed_metadata or "") > max_length
                 self.results[partition] = (
-                    refusal.error if refusal else "OFFSET_METADATA_TOO_LARGE" if is_too_large else None)
+                    refusal.error if refusal else "OFFSET_METADATA_TOO_LARGE" if is_too_large else None
+                )
                 if self.results[partition] is None:
                     epoch = one.get("committed_leader_epoch", -1)
                     offsets[partition.key] = (partition.key, one.committed_offset, epoch)
@@ -66,30 +67,56 @@ def handle_commit(call: Call) -> None:
     """Commit the offsets of the partitions that exist."""
     request, commit = call.request, Commit(call)
     retention_ms = request.get("retention_time", -1)
-    commit.send(call, OffsetCommitRequest(
-        request.group_id, request.generation_id_or_member_epoch, request.member_id, request.get("group_instance_id"),
-        commit.offsets, PRINCIPAL, None if retention_ms == -1 else retention_ms * 1000, commit.metadata,
-        knows_member_epochs=call.version >= _MEMBER_EPOCH_VERSION))
+    commit.send(
+        call,
+        OffsetCommitRequest(
+            request.group_id,
+            request.generation_id_or_member_epoch,
+            request.member_id,
+            request.get("group_instance_id"),
+            commit.offsets,
+            PRINCIPAL,
+            None if retention_ms == -1 else retention_ms * 1000,
+            commit.metadata,
+            knows_member_epochs=call.version >= _MEMBER_EPOCH_VERSION,
+        ),
+    )
 
 
 def handle_fetch(call: Call) -> None:
     """Respond with the committed offsets of each group: those of the named partitions, or all."""
     groups = call.request.get("groups", (call.request,))
-    asked = [None if group.topics is None else [
-        named(call, topic, index) for topic in group.topics for index in topic.partition_indexes] for group in groups]
-    call.ask_all({
-        position: OffsetFetchRequest(
-            group.group_id,
-            None if partitions is None else tuple(one.key for one in partitions if not one.is_unknown_id),
-            call.request.get("require_stable", False), PRINCIPAL, group.get("member_id"), group.get("member_epoch", -1))
-        for position, (group, partitions) in enumerate(zip(groups, asked, strict=True))}, _respond_fetch, groups, asked)
+    asked = [
+        None
+        if group.topics is None
+        else [named(call, topic, index) for topic in group.topics for index in topic.partition_indexes]
+        for group in groups
+    ]
+    call.ask_all(
+        {
+            position: OffsetFetchRequest(
+                group.group_id,
+                None if partitions is None else tuple(one.key for one in partitions if not one.is_unknown_id),
+                call.request.get("require_stable", False),
+                PRINCIPAL,
+                group.get("member_id"),
+                group.get("member_epoch", -1),
+            )
+            for position, (group, partitions) in enumerate(zip(groups, asked, strict=True))
+        },
+        _respond_fetch,
+        groups,
+        asked,
+    )
 
 
 def _respond_fetch(
     call: Call, responses: dict[int, OffsetFetchResponse], groups: tuple[Message, ...], asked: list[list[Named] | None]
 ) -> None:
-    results = [{"group_id": groups[position].group_id, **_fetched(call, response, asked[position])}
-               for position, response in responses.items()]
+    results = [
+        {"group_id": groups[position].group_id, **_fetched(call, response, asked[position])}
+        for position, response in responses.items()
+    ]
     call.respond(groups=results, **(results[0] if results else {}))
 
 
@@ -104,12 +131,21 @@ def _fetched(call: Call, response: OffsetFetchResponse, asked: list[Named] | Non
 
     def values_of(partition: Named, _: None) -> Values:
         position = found.get(partition.key)
-        own_error = error or (errors.UNKNOWN_TOPIC_ID if partition.is_unknown_id else
-                              errors.UNSTABLE_OFFSET_COMMIT if partition.key in response.unstable else None)
+        own_error = error or (
+            errors.UNKNOWN_TOPIC_ID
+            if partition.is_unknown_id
+            else errors.UNSTABLE_OFFSET_COMMIT
+            if partition.key in response.unstable
+            else None
+        )
         if own_error is not None or position is None:
             return {"error_code": own_error, "committed_offset": -1, "metadata": ""}
-        return {"error_code": None, "committed_offset": response.offsets[position][1],
-                "committed_leader_epoch": response.leader_epochs[position], "metadata": response.metadata[position]}
+        return {
+            "error_code": None,
+            "committed_offset": response.offsets[position][1],
+            "committed_leader_epoch": response.leader_epochs[position],
+            "metadata": response.metadata[position],
+        }
 
     return {"error_code": error, "topics": by_topic(dict.fromkeys(asked), "partitions", values_of)}
 
@@ -137,5 +173,8 @@ def _respond_delete(call: Call, responses: dict[str, DeletionResponse], results:
         if response.error not in (None, errors.GROUP_SUBSCRIBED_TO_TOPIC):
             call.respond(error_code=response.error)
             return
-    call.respond(topics=by_topic(
-        {partition: error or responses[partition.topic].error for partition, error in results.items()}, "partitions"))
+    call.respond(
+        topics=by_topic(
+            {partition: error or responses[partition.topic].error for partition, error in results.items()}, "partitions"
+        )
+    )

@@ -59,7 +59,8 @@ def by_topic(
         values = {"error_code": result} if values_of is None else values_of(partition, result)
         number = partition.number
         topics.setdefault((partition.topic, partition.uuid), []).append(
-            {"partition_index": number, "partition": number, "index": number, **values})
+            {"partition_index": number, "partition": number, "index": number, **values}
+        )
     return [{"name": name, "topic": name, "topic_id": uuid, field: listed} for (name, uuid), listed in topics.items()]
 
 

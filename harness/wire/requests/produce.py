@@ -42,8 +42,11 @@ class _RefusedError(Exception):
 
 def handle(call: Call) -> None:
     """Append each partition's batch. Without acks there is no response, and an error closes the connection."""
-    sent = {named(call, topic, partition.index): partition
-            for topic in call.request.topic_data for partition in topic.partition_data}
+    sent = {
+        named(call, topic, partition.index): partition
+        for topic in call.request.topic_data
+        for partition in topic.partition_data
+    }
     requests: dict[Named, ProduceRequest | Refusal] = {}
     for partition, data in sent.items():
         try:
@@ -52,8 +55,14 @@ def handle(call: Call) -> None:
             requests[partition] = error.refusal
     if call.request.transactional_id is None and any(map(_is_transactional, sent.values())):
         requests = dict.fromkeys(requests, Refusal(errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED))
-    report(call.node, call.reply, "producing", [] if call.frame.is_own else [
-        partition.topic for partition, one in requests.items() if isinstance(one, ProduceRequest)])
+    report(
+        call.node,
+        call.reply,
+        "producing",
+        []
+        if call.frame.is_own
+        else [partition.topic for partition, one in requests.items() if isinstance(one, ProduceRequest)],
+    )
     call.ask_all(requests, _respond, sent, requests)
 
 
@@ -70,10 +79,17 @@ def _request(call: Call, partition: Named, data: Message) -> ProduceRequest:
         raise _RefusedError("UNSUPPORTED_COMPRESSION_TYPE")
     # With acks=0 the model would not respond, but we need its error. Acks=1 is the same in everything else.
     append = ProduceRequest(
-        *partition.key, (), request.acks or 1, max(0, request.timeout) * 1000, PRINCIPAL, max(-1, header.producer_id),
-        header.producer_epoch, header.base_sequence,
+        *partition.key,
+        (),
+        request.acks or 1,
+        max(0, request.timeout) * 1000,
+        PRINCIPAL,
+        max(-1, header.producer_id),
+        header.producer_epoch,
+        header.base_sequence,
         transactional_id=request.transactional_id if _is_transactional(data) else None,
-        transaction_version=2 if call.version >= _TRANSACTION_2_VERSION else 1)
+        transaction_version=2 if call.version >= _TRANSACTION_2_VERSION else 1,
+    )
     if request.acks not in (-1, 0, 1):
         raise _RefusedError("INVALID_REQUIRED_ACKS")
     if partition.topic in INTERNAL_TOPICS:
@@ -95,9 +111,10 @@ def _only_batch(data: bytes) -> bytes:
     """Return the one batch that a partition's data must have. An incomplete batch at the end is ignored."""
     found: list[bytes] = []
     while len(data) >= batches.LOG_OVERHEAD_BYTES and len(found) < 2:
-        size = batches.LOG_OVERHEAD_BYTES + int.from_bytes(data[8:batches.LOG_OVERHEAD_BYTES], signed=True)
+        size = batches.LOG_OVERHEAD_BYTES + int.from_bytes(data[8 : batches.LOG_OVERHEAD_BYTES], signed=True)
         if size < batches.MIN_OLD_BATCH_BYTES or (
-                len(data) > batches.MAGIC_POSITION and data[batches.MAGIC_POSITION] > batches.MAGIC):
+            len(data) > batches.MAGIC_POSITION and data[batches.MAGIC_POSITION] > batches.MAGIC
+        ):
             raise _RefusedError(errors.CORRUPT_MESSAGE)
         if size > len(data):
             break
@@ -155,19 +172,26 @@ def _with_timestamps(call: Call, topic: str, batch: bytes, records: list[ClientR
     """Check the records' times. Return the batch with the topic's timestamp type and its maximum timestamp."""
     header, now_ms = batches.read_header(batch), call.context.real_ms(call.node.wall_us)
     if topic_config(call, topic, "message.timestamp.type") == "LogAppendTime":
-        _check_records("INVALID_TIMESTAMP", "has the timestamp type LogAppendTime, which only a broker may set", [
-            bool(header.attributes & batches.LOG_APPEND_TIME)] * len(records))
+        _check_records(
+            "INVALID_TIMESTAMP",
+            "has the timestamp type LogAppendTime, which only a broker may set",
+            [bool(header.attributes & batches.LOG_APPEND_TIME)] * len(records),
+        )
         wanted = header._replace(attributes=header.attributes | batches.LOG_APPEND_TIME, max_timestamp_ms=now_ms)
     else:
         first_ms = max(-(1 << 63), now_ms - int(topic_config(call, topic, "message.timestamp.before.max.ms")))
         last_ms = min((1 << 63) - 1, now_ms + int(topic_config(call, topic, "message.timestamp.after.max.ms")))
         times_ms = [record.timestamp_ms for record in records]
-        _check_records("INVALID_TIMESTAMP", "has a timestamp outside the topic's range", [
-            not first_ms <= time_ms <= last_ms and time_ms != _NO_TIMESTAMP for time_ms in times_ms])
+        _check_records(
+            "INVALID_TIMESTAMP",
+            "has a timestamp outside the topic's range",
+            [not first_ms <= time_ms <= last_ms and time_ms != _NO_TIMESTAMP for time_ms in times_ms],
+        )
         wanted = header._replace(
-            attributes=header.attributes & ~batches.LOG_APPEND_TIME, max_timestamp_ms=max(_NO_TIMESTAMP, *times_ms))
+            attributes=header.attributes & ~batches.LOG_APPEND_TIME, max_timestamp_ms=max(_NO_TIMESTAMP, *times_ms)
+        )
     if wanted != header:
-        batch = batches.assembled(wanted, batch[batches.HEADER_BYTES:])
+        batch = batches.assembled(wanted, batch[batches.HEADER_BYTES :])
     return batch, wanted.max_timestamp_ms
 
 
@@ -176,10 +200,19 @@ def _respond(call: Call, responses: dict[Named, Any], sent: dict[Named, Message]
         call.hang_up() if any(response.error for response in responses.values()) else call.end()
         return
     endpoints: dict[int, Values] = {}
-    topics = by_topic(responses, "partition_responses", lambda partition, response: {
-        "batch": sent[partition].batch, "is_refused": isinstance(response, Refusal),
-        **(_error(call, partition, response, endpoints) if response.error else
-           _success(call, partition, requests[partition], response.base_offset))})
+    topics = by_topic(
+        responses,
+        "partition_responses",
+        lambda partition, response: {
+            "batch": sent[partition].batch,
+            "is_refused": isinstance(response, Refusal),
+            **(
+                _error(call, partition, response, endpoints)
+                if response.error
+                else _success(call, partition, requests[partition], response.base_offset)
+            ),
+        },
+    )
     call.respond(responses=topics, node_endpoints=tuple(endpoints.values()))
 
 
@@ -192,9 +225,12 @@ def _success(call: Call, partition: Named, request: ProduceRequest, base_offset:
     assert stored is not None
     header = batches.read_header(stored.data)
     has_time = stored is not request.payload or header.attributes & batches.LOG_APPEND_TIME
-    return {"error_code": None, "base_offset": base_offset,
-            "log_append_time": header.max_timestamp_ms if has_time else -1,
-            "log_start_offset": -1 if replica is None else replica.log.deleted_offset}
+    return {
+        "error_code": None,
+        "base_offset": base_offset,
+        "log_append_time": header.max_timestamp_ms if has_time else -1,
+        "log_start_offset": -1 if replica is None else replica.log.deleted_offset,
+    }
 
 
 def _error(call: Call, partition: Named, response: Any, endpoints: dict[int, Values]) -> Values:
@@ -205,6 +241,12 @@ def _error(call: Call, partition: Named, response: Any, endpoints: dict[int, Val
     if error == errors.NOT_LEADER_OR_FOLLOWER and call.version >= _LEADER_VERSION:
         return {**values, **current_leader(call, partition, endpoints)}
     if isinstance(response, Refusal):
-        return {**values, "error_message": response.message, "record_errors": [
-            {"batch_index": position, "batch_index_error_message": response.message} for position in response.records]}
+        return {
+            **values,
+            "error_message": response.message,
+            "record_errors": [
+                {"batch_index": position, "batch_index_error_message": response.message}
+                for position in response.records
+            ],
+        }
     return {**values, "log_start_offset": -1 if replica is None else replica.log.deleted_offset}

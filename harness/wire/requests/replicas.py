@@ -23,19 +23,36 @@ def _all_partitions(call: Call) -> list[Named]:
 def handle_elect_leaders(call: Call) -> None:
     """Elect a leader for each named partition, or for all."""
     request, election = call.request, _ELECTION_TYPES.get(call.request.get("election_type", 0))
-    partitions = _all_partitions(call) if request.topic_partitions is None else [
-        Named(topic.topic, index) for topic in request.topic_partitions for index in topic.partitions]
-    call.ask_all({
-        one: Refusal(errors.INVALID_REQUEST, "the election type is not known") if election is None else AdminRequest(
-            "elect-leader", {"topic": one.topic, "partition": one.number, "election_type": election}, PRINCIPAL)
-        for one in partitions}, _respond_elect_leaders)
+    partitions = (
+        _all_partitions(call)
+        if request.topic_partitions is None
+        else [Named(topic.topic, index) for topic in request.topic_partitions for index in topic.partitions]
+    )
+    call.ask_all(
+        {
+            one: Refusal(errors.INVALID_REQUEST, "the election type is not known")
+            if election is None
+            else AdminRequest(
+                "elect-leader", {"topic": one.topic, "partition": one.number, "election_type": election}, PRINCIPAL
+            )
+            for one in partitions
+        },
+        _respond_elect_leaders,
+    )
 
 
 def _respond_elect_leaders(call: Call, responses: dict[Named, Any]) -> None:
-    listed = {partition: response for partition, response in responses.items()
-              if call.request.topic_partitions is not None or response.error != errors.ELECTION_NOT_NEEDED}
-    call.respond_after_metadata(responses, replica_election_results=by_topic(
-        listed, "partition_result", lambda one, response: {"partition_id": one.number, **error_values(response)}))
+    listed = {
+        partition: response
+        for partition, response in responses.items()
+        if call.request.topic_partitions is not None or response.error != errors.ELECTION_NOT_NEEDED
+    }
+    call.respond_after_metadata(
+        responses,
+        replica_election_results=by_topic(
+            listed, "partition_result", lambda one, response: {"partition_id": one.number, **error_values(response)}
+        ),
+    )
 
 
 def handle_alter_reassignments(call: Call) -> None:
@@ -45,20 +62,32 @@ def handle_alter_reassignments(call: Call) -> None:
         for one in topic.partitions:
             partition = Named(topic.name, one.partition_index)
             state = call.partition_state(*partition.key)
-            if (state is not None and one.replicas and not call.request.get("allow_replication_factor_change", True)
-                    and len(one.replicas) != len(state.replicas) - len(state.removing_replicas)):
+            if (
+                state is not None
+                and one.replicas
+                and not call.request.get("allow_replication_factor_change", True)
+                and len(one.replicas) != len(state.replicas) - len(state.removing_replicas)
+            ):
                 requests[partition] = Refusal(errors.INVALID_REPLICATION_FACTOR)
             else:
-                requests[partition] = AdminRequest("reassign", {
-                    "topic": topic.name, "partition": one.partition_index,
-                    "replicas": None if one.replicas is None else list(one.replicas)}, PRINCIPAL)
+                requests[partition] = AdminRequest(
+                    "reassign",
+                    {
+                        "topic": topic.name,
+                        "partition": one.partition_index,
+                        "replicas": None if one.replicas is None else list(one.replicas),
+                    },
+                    PRINCIPAL,
+                )
     call.ask_all(requests, _respond_alter_reassignments)
 
 
 def _respond_alter_reassignments(call: Call, responses: dict[Named, Any]) -> None:
     call.respond_after_metadata(
-        responses, allow_replication_factor_change=call.request.get("allow_replication_factor_change", True),
-        responses=by_topic(responses, "partitions", lambda _, response: error_values(response)))
+        responses,
+        allow_replication_factor_change=call.request.get("allow_replication_factor_change", True),
+        responses=by_topic(responses, "partitions", lambda _, response: error_values(response)),
+    )
 
 
 def handle_list_reassignments(call: Call) -> None:
@@ -67,10 +96,16 @@ def handle_list_reassignments(call: Call) -> None:
         call.respond(error_code=errors.CLUSTER_AUTHORIZATION_FAILED)
         return
     topics = call.request.topics
-    partitions = _all_partitions(call) if topics is None else [
-        Named(topic.name, index) for topic in topics for index in topic.partition_indexes]
-    moving = {partition: state for partition in partitions
-              if (state := call.partition_state(*partition.key)) and (state.adding_replicas or state.removing_replicas)}
+    partitions = (
+        _all_partitions(call)
+        if topics is None
+        else [Named(topic.name, index) for topic in topics for index in topic.partition_indexes]
+    )
+    moving = {
+        partition: state
+        for partition in partitions
+        if (state := call.partition_state(*partition.key)) and (state.adding_replicas or state.removing_replicas)
+    }
     call.respond(topics=by_topic(moving, "partitions", lambda _, state: state._asdict()))
 
 
@@ -81,8 +116,9 @@ def handle_describe_log_dirs(call: Call) -> None:
         return
     topics = call.request.topics
     wanted = {Named(topic.topic, index) for topic in topics or () for index in topic.partitions}
-    hosted = {Named(replica.topic, replica.index): replica
-              for replica in call.broker.replica_manager.partitions.values()}
+    hosted = {
+        Named(replica.topic, replica.index): replica for replica in call.broker.replica_manager.partitions.values()
+    }
 
     def values_of(_: Named, replica: Any) -> Values:
         return {"partition_size": sum(batch.size_bytes for batch in replica.log.batches())}

@@ -58,14 +58,29 @@ def handle_create(call: Call) -> None:
     """Create each topic, or only validate it."""
     topics = _by_name(call.request.topics)
     added = sum(_partition_count(call, topic) for topic in topics.values() if topic is not None)
-    call.ask_all({
-        name: _TWICE if topic is None else _creation_error(call, topic) or _limit_error(call, added) or AdminRequest(
-            "create-topic", {
-                "name": name, "partitions": topic.num_partitions, "replication_factor": topic.replication_factor,
-                "configs": {config.name: config.value for config in topic.configs},
-                "assignments": [list(one.broker_ids) for one in sorted(topic.assignments, key=_partition_index)],
-                "validate_only": call.request.validate_only}, PRINCIPAL)
-        for name, topic in topics.items()}, _respond_create, topics)
+    call.ask_all(
+        {
+            name: _TWICE
+            if topic is None
+            else _creation_error(call, topic)
+            or _limit_error(call, added)
+            or AdminRequest(
+                "create-topic",
+                {
+                    "name": name,
+                    "partitions": topic.num_partitions,
+                    "replication_factor": topic.replication_factor,
+                    "configs": {config.name: config.value for config in topic.configs},
+                    "assignments": [list(one.broker_ids) for one in sorted(topic.assignments, key=_partition_index)],
+                    "validate_only": call.request.validate_only,
+                },
+                PRINCIPAL,
+            )
+            for name, topic in topics.items()
+        },
+        _respond_create,
+        topics,
+    )
 
 
 def _partition_index(assignment: Message) -> int:
@@ -103,16 +118,21 @@ def _respond_create(call: Call, responses: dict[str, Any], topics: dict[str, Mes
     for name, response in responses.items():
         if response.error is not None:
             exists = response.error == errors.TOPIC_ALREADY_EXISTS
-            results.append({"name": name, **error_values(response), **(
-                {"error_message": _EXISTS.format(name)} if exists else {})})
+            results.append(
+                {"name": name, **error_values(response), **({"error_message": _EXISTS.format(name)} if exists else {})}
+            )
             continue
         topic, topic_id = topics[name], response.result.get("topic_id")
         factor = len(topic.assignments[0].broker_ids) if topic.assignments else topic.replication_factor
-        results.append({
-            "name": name, "topic_id": topic_id and call.context.uuid_of(topic_id),
-            "num_partitions": _partition_count(call, topic),
-            "replication_factor": call.context.config.default_replication_factor if factor == -1 else factor,
-            "configs": described_topic_configs(call, {config.name: config.value for config in topic.configs})})
+        results.append(
+            {
+                "name": name,
+                "topic_id": topic_id and call.context.uuid_of(topic_id),
+                "num_partitions": _partition_count(call, topic),
+                "replication_factor": call.context.config.default_replication_factor if factor == -1 else factor,
+                "configs": described_topic_configs(call, {config.name: config.value for config in topic.configs}),
+            }
+        )
     call.respond_after_metadata(responses, topics=results)
 
 
@@ -125,7 +145,8 @@ def handle_delete(call: Call) -> None:
     """Delete each topic, by its name or its id."""
     request = call.request
     asked = [(name, None) for name in request.get("topic_names", ())] + [
-        (topic.name, topic.topic_id) for topic in request.get("topics", ())]
+        (topic.name, topic.topic_id) for topic in request.get("topics", ())
+    ]
     times = Counter(asked)
     requests: dict[tuple[str | None, bytes | None], AdminRequest | Refusal] = {}
     for name, uuid in times:
@@ -144,9 +165,17 @@ def handle_delete(call: Call) -> None:
 
 
 def _respond_delete(call: Call, responses: dict[tuple[str | None, bytes | None], Any]) -> None:
-    call.respond_after_metadata(responses, responses=[
-        {"name": name, "topic_id": uuid if response.error else call.context.uuid_of(response.result["topic_id"]),
-         **error_values(response)} for (name, uuid), response in responses.items()])
+    call.respond_after_metadata(
+        responses,
+        responses=[
+            {
+                "name": name,
+                "topic_id": uuid if response.error else call.context.uuid_of(response.result["topic_id"]),
+                **error_values(response),
+            }
+            for (name, uuid), response in responses.items()
+        ],
+    )
 
 
 def handle_create_partitions(call: Call) -> None:
@@ -163,12 +192,20 @@ def handle_create_partitions(call: Call) -> None:
             requests[name] = Refusal(errors.INVALID_REPLICA_ASSIGNMENT)
         else:
             added += max(0, topic.count - (present or 0))
-            requests[name] = _limit_error(call, added) or AdminRequest("create-partitions", {
-                "name": name, "count": topic.count, "validate_only": call.request.validate_only,
-                "assignments": [list(one.broker_ids) for one in topic.assignments or ()]}, PRINCIPAL)
+            requests[name] = _limit_error(call, added) or AdminRequest(
+                "create-partitions",
+                {
+                    "name": name,
+                    "count": topic.count,
+                    "validate_only": call.request.validate_only,
+                    "assignments": [list(one.broker_ids) for one in topic.assignments or ()],
+                },
+                PRINCIPAL,
+            )
     call.ask_all(requests, _respond_create_partitions)
 
 
 def _respond_create_partitions(call: Call, responses: dict[str, Any]) -> None:
     call.respond_after_metadata(
-        responses, results=[{"name": name, **error_values(response)} for name, response in responses.items()])
+        responses, results=[{"name": name, **error_values(response)} for name, response in responses.items()]
+    )

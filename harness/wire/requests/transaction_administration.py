@@ -24,19 +24,29 @@ def _producers(call: Call, partition: Named) -> Values:
     refusal, replica = lookup_error(call, partition, "READ"), call.broker.replica_manager.partitions.get(partition.name)
     if refusal is not None or replica is None:
         return {"error_code": refusal.error if refusal else errors.NOT_LEADER_OR_FOLLOWER}
-    return {"active_producers": [{
-        "producer_id": producer_id, "producer_epoch": entry.epoch, "coordinator_epoch": entry.coordinator_epoch,
-        "last_sequence": entry.batches[-1].last_sequence if entry.batches else -1,
-        "last_timestamp": call.context.timestamp_ms(entry.last_timestamp_us),
-        "current_txn_start_offset": replica.log.transactions.open.get(producer_id, -1),
-    } for producer_id, entry in replica.log.producers.entries.items()]}
+    return {
+        "active_producers": [
+            {
+                "producer_id": producer_id,
+                "producer_epoch": entry.epoch,
+                "coordinator_epoch": entry.coordinator_epoch,
+                "last_sequence": entry.batches[-1].last_sequence if entry.batches else -1,
+                "last_timestamp": call.context.timestamp_ms(entry.last_timestamp_us),
+                "current_txn_start_offset": replica.log.transactions.open.get(producer_id, -1),
+            }
+            for producer_id, entry in replica.log.producers.entries.items()
+        ]
+    }
 
 
 def handle_describe(call: Call) -> None:
     """Respond with the state of each transactional id."""
-    call.respond(transaction_states=[
-        {"transactional_id": name, "transaction_start_time": 0, **_transaction(call, name)}
-        for name in call.request.transactional_ids])
+    call.respond(
+        transaction_states=[
+            {"transactional_id": name, "transaction_start_time": 0, **_transaction(call, name)}
+            for name in call.request.transactional_ids
+        ]
+    )
 
 
 def _transaction(call: Call, name: str) -> Values:
@@ -47,10 +57,15 @@ def _transaction(call: Call, name: str) -> Values:
         return {"error_code": "TRANSACTIONAL_ID_NOT_FOUND" if found == errors.INVALID_PRODUCER_ID_MAPPING else found}
     value = found.value
     return {
-        "transaction_state": value.state, "transaction_timeout": value.timeout_us // 1000,
+        "transaction_state": value.state,
+        "transaction_timeout": value.timeout_us // 1000,
         "transaction_start_time": -1 if value.start_us < 0 else call.context.timestamp_ms(value.start_us),
-        "producer_id": value.producer_id, "producer_epoch": value.producer_epoch, "topics": [
-            {"topic": topic, "partitions": indexes} for topic, indexes in indexes_by_topic(value.partitions).items()]}
+        "producer_id": value.producer_id,
+        "producer_epoch": value.producer_epoch,
+        "topics": [
+            {"topic": topic, "partitions": indexes} for topic, indexes in indexes_by_topic(value.partitions).items()
+        ],
+    }
 
 
 def handle_list(call: Call) -> None:
@@ -63,10 +78,16 @@ def handle_list(call: Call) -> None:
     call.respond(
         unknown_state_filters=[name for name in request.state_filters if name not in _STATES],
         transaction_states=[
-            {"transactional_id": one.transactional_id, "producer_id": value.producer_id,
-             "transaction_state": value.state}
-            for one in coordinator.served() for value in (one.value,)
+            {
+                "transactional_id": one.transactional_id,
+                "producer_id": value.producer_id,
+                "transaction_state": value.state,
+            }
+            for one in coordinator.served()
+            for value in (one.value,)
             if value.state in (request.state_filters or _STATES)
             and value.producer_id in (request.producer_id_filters or (value.producer_id,))
             and (min_duration_us < 0 or value.start_us < 0 or call.node.wall_us - value.start_us > min_duration_us)
-            and call.may("DESCRIBE", TRANSACTIONAL_ID, one.transactional_id)])
+            and call.may("DESCRIBE", TRANSACTIONAL_ID, one.transactional_id)
+        ],
+    )

@@ -40,39 +40,63 @@ def handle_init_producer_id(call: Call) -> None:
     if (producer_id == -1) != (epoch == -1):
         _respond_producer(call, InitProducerIdResponse(errors.INVALID_REQUEST))
         return
-    call.ask(InitProducerIdRequest(
-        PRINCIPAL, request.transactional_id, request.transaction_timeout * 1000, producer_id, epoch), _respond_producer)
+    call.ask(
+        InitProducerIdRequest(
+            PRINCIPAL, request.transactional_id, request.transaction_timeout * 1000, producer_id, epoch
+        ),
+        _respond_producer,
+    )
 
 
 def _respond_producer(call: Call, response: Any) -> None:
     call.respond(
-        error_code=_error(call, response.error), producer_id=response.producer_id,
-        producer_epoch=response.producer_epoch)
+        error_code=_error(call, response.error),
+        producer_id=response.producer_id,
+        producer_epoch=response.producer_epoch,
+    )
 
 
 def handle_add_partitions(call: Call) -> None:
     """Add partitions to a transaction. Only brokers use the versions from 4."""
     request = call.request
     partitions = tuple((topic.name, index) for topic in request.v3_and_below_topics for index in topic.partitions)
-    call.ask(AddPartitionsToTxnRequest(
-        request.v3_and_below_transactional_id, request.v3_and_below_producer_id, request.v3_and_below_producer_epoch,
-        partitions, principal=PRINCIPAL), _respond_add_partitions, partitions)
+    call.ask(
+        AddPartitionsToTxnRequest(
+            request.v3_and_below_transactional_id,
+            request.v3_and_below_producer_id,
+            request.v3_and_below_producer_epoch,
+            partitions,
+            principal=PRINCIPAL,
+        ),
+        _respond_add_partitions,
+        partitions,
+    )
 
 
 def _respond_add_partitions(
     call: Call, response: AddPartitionsToTxnResponse, partitions: tuple[tuple[str, int], ...]
 ) -> None:
     results = {Named(*key): response.refused.get(key) if response.refused else response.error for key in partitions}
-    call.respond(results_by_topic_v3_and_below=by_topic(
-        results, "results_by_partition", lambda _, error: {"partition_error_code": _error(call, error)}))
+    call.respond(
+        results_by_topic_v3_and_below=by_topic(
+            results, "results_by_partition", lambda _, error: {"partition_error_code": _error(call, error)}
+        )
+    )
 
 
 def handle_add_offsets(call: Call) -> None:
     """Add a group's partition of __consumer_offsets to a transaction."""
     request = call.request
-    call.ask(AddOffsetsToTxnRequest(
-        request.transactional_id, request.producer_id, request.producer_epoch, request.group_id, PRINCIPAL,
-    ), _respond_add_offsets)
+    call.ask(
+        AddOffsetsToTxnRequest(
+            request.transactional_id,
+            request.producer_id,
+            request.producer_epoch,
+            request.group_id,
+            PRINCIPAL,
+        ),
+        _respond_add_offsets,
+    )
 
 
 def _respond_add_offsets(call: Call, response: Any) -> None:
@@ -82,15 +106,35 @@ def _respond_add_offsets(call: Call, response: Any) -> None:
 def handle_end(call: Call) -> None:
     """Commit or abort a transaction."""
     request = call.request
-    call.ask(EndTxnRequest(
-        request.transactional_id, request.producer_id, request.producer_epoch, request.committed,
-        _transaction_version(call), PRINCIPAL), _respond_producer)
+    call.ask(
+        EndTxnRequest(
+            request.transactional_id,
+            request.producer_id,
+            request.producer_epoch,
+            request.committed,
+            _transaction_version(call),
+            PRINCIPAL,
+        ),
+        _respond_producer,
+    )
 
 
 def handle_offset_commit(call: Call) -> None:
     """Commit offsets as a part of a transaction."""
     request, commit = call.request, Commit(call)
-    commit.send(call, TxnOffsetCommitRequest(
-        request.transactional_id, request.producer_id, request.producer_epoch, request.group_id, commit.offsets,
-        request.get("generation_id", -1), request.get("member_id", ""), request.get("group_instance_id"),
-        _transaction_version(call), PRINCIPAL, metadata=commit.metadata))
+    commit.send(
+        call,
+        TxnOffsetCommitRequest(
+            request.transactional_id,
+            request.producer_id,
+            request.producer_epoch,
+            request.group_id,
+            commit.offsets,
+            request.get("generation_id", -1),
+            request.get("member_id", ""),
+            request.get("group_instance_id"),
+            _transaction_version(call),
+            PRINCIPAL,
+            metadata=commit.metadata,
+        ),
+    )

@@ -24,8 +24,12 @@ _BINCODE = re.compile(rb"(?:.{5}\0{3}){5}..\0{6}", re.DOTALL)
 _LENGTH, _FLAG, _EVENT = struct.Struct("<Q"), struct.Struct("?"), struct.Struct("<?QQ?")
 _PARAMETERS, _STRINGS = 5, 3
 
-_RECORDS = {b"S": struct.Struct(">q"), b"C": struct.Struct(">q"), b"W": struct.Struct(">3q"),
-            b"R": struct.Struct(">4q")}
+_RECORDS = {
+    b"S": struct.Struct(">q"),
+    b"C": struct.Struct(">q"),
+    b"W": struct.Struct(">3q"),
+    b"R": struct.Struct(">4q"),
+}
 #: The writers that stand for the initial state and for a missing key.
 _NO_WRITER = (0xBEBEEBEE, 0xDEADBEEF)
 
@@ -44,7 +48,7 @@ class _Bytes:
         if self._place + size > len(self._content):
             raise self.error("truncated (its writer was killed or the disk was full)")
         self._place += size
-        return self._content[self._place - size:self._place]
+        return self._content[self._place - size : self._place]
 
     def unpack(self, layout: struct.Struct) -> tuple[int, ...]:
         return layout.unpack(self.take(layout.size))

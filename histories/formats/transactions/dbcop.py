@@ -21,8 +21,9 @@ from fencepost.histories.formats.json_values import read_values
 from fencepost.histories.formats.source import Lines, is_comment
 from fencepost.histories.formats.transactions.sessions import READ, WRITE, Step, Transaction, operations_of
 
-_JSON = re.compile(r'(?:\[|\{.*?"data"\s*:\s*\[)(?:\s*\[\s*\]\s*,)*\s*\[\s*\{\s*"(?:events|committed|success)"\s*:',
-                   re.DOTALL)
+_JSON = re.compile(
+    r'(?:\[|\{.*?"data"\s*:\s*\[)(?:\s*\[\s*\]\s*,)*\s*\[\s*\{\s*"(?:events|committed|success)"\s*:', re.DOTALL
+)
 _TEXT = re.compile(r"\s*\[\s*\w+\s*[:=]=")
 _TRANSACTION = re.compile(r"\s*\[([^\[\]]*)\](!?)\s*")
 _EVENT = re.compile(r"\s*(\w+)\s*(?::=\s*([0-9]{1,30})|==\s*([0-9]{1,30}|\?))(?:\s+|$)")
@@ -41,8 +42,9 @@ def read_dbcop(lines: Lines) -> Iterator[HistoryOp]:
     return operations_of([*(_from_text(lines) if is_text else _from_json(lines))], lines)
 
 
-def transactions_of(session: int, events: Iterable[tuple[Step, bool]], is_committed: bool,
-                    line: int = 1) -> Iterator[Transaction]:
+def transactions_of(
+    session: int, events: Iterable[tuple[Step, bool]], is_committed: bool, line: int = 1
+) -> Iterator[Transaction]:
     """Yield a transaction with the events that succeeded. Its other writes form a second one, which is aborted."""
     steps: list[Step] = []
     refused: list[Step] = []
@@ -78,7 +80,9 @@ def _transaction(data: Any) -> tuple[list[tuple[Step, bool]], bool]:
     """Return the events, and whether the transaction committed. Raises ValueError."""
     match data:
         case {"events": list(events), "committed": bool(is_committed)} | {
-                "events": list(events), "success": bool(is_committed)}:
+            "events": list(events),
+            "success": bool(is_committed),
+        }:
             return [*map(_event, events)], is_committed
     raise ValueError(f'it needs "events" (a list) and "committed" (true or false), but is {data!r:.60}')
 
@@ -113,7 +117,8 @@ def _from_text(lines: Lines) -> Iterator[Transaction]:
         for transaction in _all_of(_TRANSACTION, text, line, lines):
             steps: list[Step] = [
                 [WRITE, key, int(written)] if written else [READ, key, None if read == "?" else int(read)]
-                for key, written, read in _all_of(_EVENT, transaction[0].strip(), line, lines)]
+                for key, written, read in _all_of(_EVENT, transaction[0].strip(), line, lines)
+            ]
             yield Transaction(session, steps, not transaction[1], lines.number)
 
 

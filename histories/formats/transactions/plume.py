@@ -68,7 +68,8 @@ def _irregular_rows(lines: Lines, first: int, block: str) -> Iterator[tuple[int,
             lines.skip(line, number)
         elif line.strip():
             raise lines.line_error(
-                line, "not r(key,value,session,transaction) or w(...) with four whole numbers, as in Plume", number)
+                line, "not r(key,value,session,transaction) or w(...) with four whole numbers, as in Plume", number
+            )
 
 
 def _numbers(transactions: Sequence[Transaction], ids: Sequence[int], lines: Lines) -> list[int] | None:
@@ -81,8 +82,10 @@ def _numbers(transactions: Sequence[Transaction], ids: Sequence[int], lines: Lin
             is_usable = is_usable and id_ > latest.get(transaction.session, _ABORTED)
             latest[transaction.session] = id_
     if not is_usable:
-        lines.remark("transactions are numbered in file order from 0, because the file's numbers repeat in other "
-                     "sessions or do not grow")
+        lines.remark(
+            "transactions are numbered in file order from 0, because the file's numbers repeat in other "
+            "sessions or do not grow"
+        )
         return None
     free = count(max(committed, default=_ABORTED) + 1)
     return [next(free) if id_ == _ABORTED else id_ for id_ in ids]

@@ -23,7 +23,9 @@ class Transaction(NamedTuple):
 
 
 def operations_of(
-    transactions: Sequence[Transaction], lines: Lines, numbers: Iterable[int] | None = None,
+    transactions: Sequence[Transaction],
+    lines: Lines,
+    numbers: Iterable[int] | None = None,
     has_initial_zero: bool = True,
 ) -> Iterator[HistoryOp]:
     """Yield an invocation and a completion for each transaction. Raises HistoryError if there is none.
@@ -39,7 +41,8 @@ def operations_of(
     nothing: dict[str, Any] = {}
     new = tuple.__new__  # twice as fast as the constructor
     for number, (session, steps, is_committed, line) in zip(
-            range(len(transactions)) if numbers is None else numbers, transactions, strict=True):
+        range(len(transactions)) if numbers is None else numbers, transactions, strict=True
+    ):
         yield new(SessionOp, (number, None, INVOKE, session, UNNAMED, None, steps, None, nothing, line))
         type_ = OK if is_committed else FAIL
         yield new(SessionOp, (number, None, type_, session, UNNAMED, None, steps, None, nothing, line))

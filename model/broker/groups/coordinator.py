@@ -58,20 +58,27 @@ class GroupCoordinator(TransactionalOffsets):
         """The groups that are served here, as plain data."""
         return {
             group.group_id: {
-                "state": group.state, "members": list(group.members),
+                "state": group.state,
+                "members": list(group.members),
                 "generation": group.generation if isinstance(group, Group) else group.metadata.epoch,
                 "coordinator_epoch": shard.epoch,
                 "offsets": {
                     partition_name(partition): value.offset
-                    for (group_id, partition), value in shard.latest.items() if group_id == group.group_id},
+                    for (group_id, partition), value in shard.latest.items()
+                    if group_id == group.group_id
+                },
             }
             for shard, group in self.served()
         }
 
     def served(self) -> list[tuple[GroupPartition, AnyGroup]]:
         """Return (offsets partition, group) for every loaded group."""
-        return [(shard, shard.group(name)) for shard in self._shards.values() if shard.loaded
-                for name in (*shard.groups, *shard.consumer_groups)]
+        return [
+            (shard, shard.group(name))
+            for shard in self._shards.values()
+            if shard.loaded
+            for name in (*shard.groups, *shard.consumer_groups)
+        ]
 
     def handle_find_coordinator(self, request: FindCoordinatorRequest, reply: Reply) -> None:
         """Handle FindCoordinator: answer with the leader of the group's partition in this broker's image."""

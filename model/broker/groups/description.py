@@ -23,21 +23,45 @@ def described_group(group: Group) -> DescribeGroupResponse:
     is_stable = group.state == STABLE
     members = tuple(
         DescribedMember(
-            member.member_id, member.instance_id, member.client_id, member.topics,
-            *((member.metadata(group.protocol_name), member.assignment, member.opaque_assignment) if is_stable else ()))
-        for member in group.members.values())
+            member.member_id,
+            member.instance_id,
+            member.client_id,
+            member.topics,
+            *((member.metadata(group.protocol_name), member.assignment, member.opaque_assignment) if is_stable else ()),
+        )
+        for member in group.members.values()
+    )
     return DescribeGroupResponse(
-        None, group.state, group.protocol_type, group.protocol_name if is_stable else "", group.generation,
-        members=members)
+        None,
+        group.state,
+        group.protocol_type,
+        group.protocol_name if is_stable else "",
+        group.generation,
+        members=members,
+    )
 
 
 def described_consumer_group(group: ConsumerGroup, assignor: str) -> DescribeGroupResponse:
     consumers = tuple(
         DescribedConsumer(
-            member_id, member.instance_id, member.client_id, member.topics, member.regex,
-            CLASSIC if member.classic else CONSUMER, group.generation_of(member_id),
-            tuple(sorted(group.current[member_id].held)), group.target_of(member_id))
-        for member_id, member in sorted(group.members.items()))
+            member_id,
+            member.instance_id,
+            member.client_id,
+            member.topics,
+            member.regex,
+            CLASSIC if member.classic else CONSUMER,
+            group.generation_of(member_id),
+            tuple(sorted(group.current[member_id].held)),
+            group.target_of(member_id),
+        )
+        for member_id, member in sorted(group.members.items())
+    )
     return DescribeGroupResponse(
-        None, group.state, CONSUMER_PROTOCOL_TYPE, assignor, group.metadata.epoch, group.target_epoch.epoch,
-        consumers=consumers)
+        None,
+        group.state,
+        CONSUMER_PROTOCOL_TYPE,
+        assignor,
+        group.metadata.epoch,
+        group.target_epoch.epoch,
+        consumers=consumers,
+    )

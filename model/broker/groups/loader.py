@@ -44,9 +44,7 @@ _ROLE_LOST = (errors.NOT_LEADER_OR_FOLLOWER, errors.UNKNOWN_TOPIC_OR_PARTITION)
 class GroupLoader:
     """The partitions that one broker coordinates; a listener of the replica manager."""
 
-    def __init__(
-        self, node: Node, config: KafkaConfig, log: CoordinatorLog, image: MetadataImage
-    ) -> None:
+    def __init__(self, node: Node, config: KafkaConfig, log: CoordinatorLog, image: MetadataImage) -> None:
         self._node = node
         self._config = config
         self._log = log
@@ -153,8 +151,12 @@ class GroupLoader:
         if self._shards.get(shard.index) is not shard:
             return
         error, records, end_offset = self._log.read_log(
-            OFFSETS_TOPIC, shard.index, shard.end_offset, self._config.offsets_load_buffer_size,
-            required_leader_epoch=shard.epoch)
+            OFFSETS_TOPIC,
+            shard.index,
+            shard.end_offset,
+            self._config.offsets_load_buffer_size,
+            required_leader_epoch=shard.epoch,
+        )
         for record in records:
             if isinstance(record.key, ConsumerKey):
                 try:
@@ -209,8 +211,16 @@ class GroupLoader:
         """Append with acks=all in the coordinator's epoch; offsets take effect at once."""
         write = Write()
         write.base_offset = self._log.append_records(
-            OFFSETS_TOPIC, shard.index, records, shard.epoch, self._config.offsets_commit_timeout_us, self._on_appended,
-            shard, write, transaction=transaction)
+            OFFSETS_TOPIC,
+            shard.index,
+            records,
+            shard.epoch,
+            self._config.offsets_commit_timeout_us,
+            self._on_appended,
+            shard,
+            write,
+            transaction=transaction,
+        )
         if not write.refused:
             write.end_offset = shard.end_offset = write.base_offset + len(records)
             if not write.settled:
@@ -226,7 +236,8 @@ class GroupLoader:
         else:
             shard.writes.append(write)
             self._node.schedule(
-                self._config.offsets_commit_timeout_us, self._settle_write, shard, write, errors.REQUEST_TIMED_OUT)
+                self._config.offsets_commit_timeout_us, self._settle_write, shard, write, errors.REQUEST_TIMED_OUT
+            )
         return write
 
     def _on_appended(self, error: str | None, base_offset: int, shard: GroupPartition, write: Write) -> None:
@@ -281,9 +292,15 @@ class GroupLoader:
         """Record a partition's state, unless its log may have changed in a later epoch."""
         if not shard.loaded or shard.epoch != self._announced.get(shard.index):
             return
-        self._observe("derived-state", shard, {
-            "what": "loaded groups" if is_just_loaded else "groups", "offset": shard.high_watermark,
-            "rows": coordinator_rows(shard, is_just_loaded)})
+        self._observe(
+            "derived-state",
+            shard,
+            {
+                "what": "loaded groups" if is_just_loaded else "groups",
+                "offset": shard.high_watermark,
+                "rows": coordinator_rows(shard, is_just_loaded),
+            },
+        )
         if self._node.simulation.shared(ConsumerProtocolUse).is_used:
             self._observe("derived-state", shard, {"what": "consumer groups", "rows": consumer_group_rows(shard)})
         rows, source = instance_rows(shard)

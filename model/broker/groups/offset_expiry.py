@@ -43,8 +43,11 @@ class OffsetExpiry(GroupOffsets):
         if not expired or (write := self.append_tombstones(shard, expired)).refused:
             return
         for record_offset, key in enumerate(expired, write.base_offset):
-            value = {"of": partition_name(key.partition), "partition": f"{OFFSETS_TOPIC}-{shard.index}",
-                     "record_offset": record_offset}
+            value = {
+                "of": partition_name(key.partition),
+                "partition": f"{OFFSETS_TOPIC}-{shard.index}",
+                "record_offset": record_offset,
+            }
             self._node.observe("offset-expired", key=key.group, value=value, coordinator_epoch=shard.epoch)
 
     def _has_expired(self, shard: GroupPartition, key: OffsetKey) -> bool:

@@ -104,8 +104,7 @@ class GroupOffsets(GroupLoader):
     ) -> None:
         self.observe_refusal(shard, group, request, error)
         if isinstance(group, Group):
-            observe_unfenced(
-                self._node, group, "OffsetCommit", request.member_id, request.instance_id, error, reply)
+            observe_unfenced(self._node, group, "OffsetCommit", request.member_id, request.instance_id, error, reply)
         reply.send(OffsetCommitResponse(error, shard.epoch))
 
     def observe_refusal(
@@ -113,20 +112,34 @@ class GroupOffsets(GroupLoader):
     ) -> None:
         """Record that the group has refused a commit."""
         self._node.observe(
-            "offset-commit-refused", key=request.group, error=error,
-            value={"member": request.member_id, "instance": request.instance_id}, generation=request.generation,
+            "offset-commit-refused",
+            key=request.group,
+            error=error,
+            value={"member": request.member_id, "instance": request.instance_id},
+            generation=request.generation,
             current_generation=-1 if group is None else group.generation_of(request.member_id),
-            coordinator_epoch=shard.epoch)
+            coordinator_epoch=shard.epoch,
+        )
 
     def commit_records(self, request: OffsetCommitRequest) -> list[KeyValue]:
         """Return the records for the offsets of a commit."""
         now_us = self._node.wall_us
         expire_us = None if request.retention_us is None else now_us + request.retention_us
         return [
-            (OffsetKey(request.group, partition), OffsetValue(
-                offset, leader_epoch, request.member_id, request.generation, now_us, expire_us,
-                request.metadata.get(partition, "")))
-            for partition, offset, leader_epoch in request.offsets]
+            (
+                OffsetKey(request.group, partition),
+                OffsetValue(
+                    offset,
+                    leader_epoch,
+                    request.member_id,
+                    request.generation,
+                    now_us,
+                    expire_us,
+                    request.metadata.get(partition, ""),
+                ),
+            )
+            for partition, offset, leader_epoch in request.offsets
+        ]
 
     def _append_commit(
         self, shard: GroupPartition, group: AnyGroup, request: OffsetCommitRequest, reply: Reply
@@ -155,17 +168,25 @@ class GroupOffsets(GroupLoader):
         """Record the observation `f` for an appended commit, with `more` in its value."""
         instance = request.instance_id
         value = {
-            "member": request.member_id, "instance": instance,
+            "member": request.member_id,
+            "instance": instance,
             "current_member_of_instance": None if instance is None else group.static_members.get(instance),
             "offsets": {partition_name(partition): offset for partition, offset, _ in request.offsets},
             "record_offsets": {
-                partition_name(entry[0]): write.base_offset + index for index, entry in enumerate(request.offsets)},
-            "partition": f"{OFFSETS_TOPIC}-{shard.index}", **more,
+                partition_name(entry[0]): write.base_offset + index for index, entry in enumerate(request.offsets)
+            },
+            "partition": f"{OFFSETS_TOPIC}-{shard.index}",
+            **more,
             **({"protocol": CONSUMER} if isinstance(group, ConsumerGroup) else {}),
         }
         self._node.observe(
-            f, key=request.group, value=value, generation=request.generation,
-            current_generation=group.generation_of(request.member_id), coordinator_epoch=shard.epoch)
+            f,
+            key=request.group,
+            value=value,
+            generation=request.generation,
+            current_generation=group.generation_of(request.member_id),
+            coordinator_epoch=shard.epoch,
+        )
 
     @staticmethod
     def _answer_commit(error: str | None, shard: GroupPartition, epoch: int, write: Write, reply: Reply) -> None:
@@ -196,8 +217,13 @@ class GroupOffsets(GroupLoader):
             epochs.append(value.leader_epoch)
             metadata.append(value.metadata)
         response = OffsetFetchResponse(
-            errors.UNSTABLE_OFFSET_COMMIT if unstable else None, tuple(found), shard.epoch, tuple(epochs), unstable,
-            tuple(metadata))
+            errors.UNSTABLE_OFFSET_COMMIT if unstable else None,
+            tuple(found),
+            shard.epoch,
+            tuple(epochs),
+            unstable,
+            tuple(metadata),
+        )
         if request.confirm_leadership and not unstable and not self.begin_confirmation(shard):
             reply.send(OffsetFetchResponse(errors.COORDINATOR_NOT_AVAILABLE, (), shard.epoch))
             return
@@ -259,9 +285,15 @@ class GroupOffsets(GroupLoader):
             if isinstance(key, ConsumerKey) and key.table != GROUP:
                 continue
             value = {
-                "of": partition_name(key.partition) if isinstance(key, OffsetKey) else None, "why": why,
+                "of": partition_name(key.partition) if isinstance(key, OffsetKey) else None,
+                "why": why,
                 "partition": f"{OFFSETS_TOPIC}-{shard.index}",
-                "record_offset": -1 if write.refused else write.base_offset + index}
+                "record_offset": -1 if write.refused else write.base_offset + index,
+            }
             self._node.observe(
-                "offset-deleted", key=key.group, value=value, error=write.error if write.refused else None,
-                coordinator_epoch=shard.epoch)
+                "offset-deleted",
+                key=key.group,
+                value=value,
+                error=write.error if write.refused else None,
+                coordinator_epoch=shard.epoch,
+            )

@@ -82,8 +82,20 @@ class GroupPartition:
     """
 
     __slots__ = (
-        "consumer_groups", "end_offset", "epoch", "fetches", "groups", "high_watermark", "index", "latest", "loaded",
-        "pending", "record_offsets", "stable", "unsettled", "writes",
+        "consumer_groups",
+        "end_offset",
+        "epoch",
+        "fetches",
+        "groups",
+        "high_watermark",
+        "index",
+        "latest",
+        "loaded",
+        "pending",
+        "record_offsets",
+        "stable",
+        "unsettled",
+        "writes",
     )
 
     def __init__(self, index: int, epoch: int) -> None:

@@ -86,6 +86,6 @@ class GroupValue(NamedTuple):
 
     def __str__(self) -> str:
         members = ",".join(
-            f"{escaped(member.member_id)}:{'+'.join(map(partition_name, member.assignment))}"
-            for member in self.members)
+            f"{escaped(member.member_id)}:{'+'.join(map(partition_name, member.assignment))}" for member in self.members
+        )
         return f"g{self.generation}[{members}]"

@@ -26,7 +26,8 @@ _COMMIT_ERRORS = {errors.REBALANCE_IN_PROGRESS: None, errors.STALE_MEMBER_EPOCH:
 #: The same for the errors of the verification.
 _VERIFICATION_ERRORS = {
     errors.NOT_LEADER_OR_FOLLOWER: errors.NOT_COORDINATOR,
-    errors.UNKNOWN_TOPIC_OR_PARTITION: errors.COORDINATOR_NOT_AVAILABLE}
+    errors.UNKNOWN_TOPIC_OR_PARTITION: errors.COORDINATOR_NOT_AVAILABLE,
+}
 
 
 class TransactionalOffsets(GroupDeletion):
@@ -60,20 +61,40 @@ class TransactionalOffsets(GroupDeletion):
             then(error, *args)
             return
         self._log.verify(
-            OFFSETS_TOPIC, shard.index, request.transactional_id, request.producer_id, request.producer_epoch,
-            request.transaction_version, self._on_verified, request, then, args)
+            OFFSETS_TOPIC,
+            shard.index,
+            request.transactional_id,
+            request.producer_id,
+            request.producer_epoch,
+            request.transaction_version,
+            self._on_verified,
+            request,
+            then,
+            args,
+        )
 
     def _on_verified(
-        self, error: str | None, guard: VerificationGuard | None, request: TxnOffsetCommitRequest,
-        then: Callable[..., None], args: tuple[Any, ...],
+        self,
+        error: str | None,
+        guard: VerificationGuard | None,
+        request: TxnOffsetCommitRequest,
+        then: Callable[..., None],
+        args: tuple[Any, ...],
     ) -> None:
         shard, unserved = self.loaded_shard_of(request.group)
         if error is not None or shard is None:
             then(unserved if error is None else _VERIFICATION_ERRORS.get(error, error), *args)
             return
         commit = OffsetCommitRequest(
-            request.group, request.generation, request.member_id, request.instance_id, request.offsets,
-            metadata=request.metadata, knows_member_epochs=True, owned_only=request.owned_only)
+            request.group,
+            request.generation,
+            request.member_id,
+            request.instance_id,
+            request.offsets,
+            metadata=request.metadata,
+            knows_member_epochs=True,
+            owned_only=request.owned_only,
+        )
         error = self.transactional_commit_error(shard.find_group(request.group), commit)
         if error is not None:
             self.observe_refusal(shard, shard.find_group(request.group), commit, error)
@@ -85,8 +106,13 @@ class TransactionalOffsets(GroupDeletion):
             for record_offset, (key, value) in enumerate(records, write.base_offset):
                 self._take_pending(shard, record_offset, request.producer_id, key, value)
             self.observe_commit(
-                "txn-offsets-accepted", shard, shard.group(request.group), commit, write,
-                producer=[request.producer_id, request.producer_epoch])
+                "txn-offsets-accepted",
+                shard,
+                shard.group(request.group),
+                commit,
+                write,
+                producer=[request.producer_id, request.producer_epoch],
+            )
         write.then(then, *args)
 
     @staticmethod
@@ -99,8 +125,14 @@ class TransactionalOffsets(GroupDeletion):
     # --- markers --------------------------------------------------------------------------------------------------
 
     def write_marker(
-        self, partition: int, producer_id: int, producer_epoch: int, marker: Marker, transaction_version: int,
-        then: Callable[..., None], *args: Any,
+        self,
+        partition: int,
+        producer_id: int,
+        producer_epoch: int,
+        marker: Marker,
+        transaction_version: int,
+        then: Callable[..., None],
+        *args: Any,
     ) -> None:
         """Append and apply a marker. Call `then(error or None, *args)` when it is committed or has failed."""
         shard = self._shards.get(partition)
@@ -108,8 +140,18 @@ class TransactionalOffsets(GroupDeletion):
             then(errors.NOT_COORDINATOR, *args)
             return
         offset = self._log.append_marker(
-            OFFSETS_TOPIC, partition, producer_id, producer_epoch, marker, transaction_version, shard.epoch,
-            self._config.offsets_commit_timeout_us, self._on_marker_written, then, args)
+            OFFSETS_TOPIC,
+            partition,
+            producer_id,
+            producer_epoch,
+            marker,
+            transaction_version,
+            shard.epoch,
+            self._config.offsets_commit_timeout_us,
+            self._on_marker_written,
+            then,
+            args,
+        )
         if offset >= 0:
             shard.end_offset = offset + 1
             self.on_marker_appended(shard, offset, producer_id, marker.committed)

@@ -38,17 +38,17 @@ class BatchFile(LogFile[RecordBatch]):
 
     def truncate_to(self, end_offset: int) -> None:
         """Drop every batch that has an offset at or above `end_offset`."""
-        del self.entries[self.index_of(end_offset):]
+        del self.entries[self.index_of(end_offset) :]
         self._note_truncation(self.end_offset)
 
     def delete_before(self, start_offset: int) -> None:
         """Drop every batch that lies wholly below `start_offset`."""
-        del self.entries[:self.index_of(start_offset)]
+        del self.entries[: self.index_of(start_offset)]
         self._note_start(start_offset)
 
     def replace_start(self, end_offset: int, batches: list[RecordBatch]) -> None:
         """Replace the batches below `end_offset`, which must end one, atomically and durably."""
-        self.entries[:self.index_of(end_offset)] = batches
+        self.entries[: self.index_of(end_offset)] = batches
         self.synced_end_offset = max(self.synced_end_offset, end_offset)
 
     def damage(self, offset: int) -> None:

@@ -68,8 +68,10 @@ class Compaction:
             return _thinned(batch, ())
         has_expired = self._has_expired(batch)
         records = tuple(
-            record for record in batch.records
-            if record.key is None or (self.is_latest(record) and not (record.value is None and has_expired)))
+            record
+            for record in batch.records
+            if record.key is None or (self.is_latest(record) and not (record.value is None and has_expired))
+        )
         if len(records) < len(batch.records):
             batch = _thinned(batch, records)
         return self._with_horizon(batch) if any(record.value is None for record in records) else batch

@@ -69,5 +69,9 @@ class ProducerState:
         """Return each producer's epoch, its coordinator epoch, and the [base sequence, base offset] of its batches."""
         return {
             f"producer/{producer_id}": [
-                entry.epoch, entry.coordinator_epoch, [[one.base_sequence, one.base_offset] for one in entry.batches]]
-            for producer_id, entry in self.entries.items()}
+                entry.epoch,
+                entry.coordinator_epoch,
+                [[one.base_sequence, one.base_offset] for one in entry.batches],
+            ]
+            for producer_id, entry in self.entries.items()
+        }

@@ -27,8 +27,21 @@ class ReplicaLog:
     """
 
     __slots__ = (
-        "_checkpoint", "_checkpoint_name", "_file", "_node", "compacted_end", "deleted_offset", "end_offset", "epochs",
-        "fetch_request", "flushed_us", "latest_epoch", "name", "producers", "start_offset", "transactions",
+        "_checkpoint",
+        "_checkpoint_name",
+        "_file",
+        "_node",
+        "compacted_end",
+        "deleted_offset",
+        "end_offset",
+        "epochs",
+        "fetch_request",
+        "flushed_us",
+        "latest_epoch",
+        "name",
+        "producers",
+        "start_offset",
+        "transactions",
     )
 
     def __init__(self, node: Node, name: str) -> None:

@@ -42,14 +42,15 @@ class TransactionIndex:
         elif batch.producer_id in self.open:
             first_offset = self.open.pop(batch.producer_id)
             ended = EndedTransaction(
-                batch.producer_id, first_offset, batch.base_offset, min(self.open.values(), default=batch.end_offset))
+                batch.producer_id, first_offset, batch.base_offset, min(self.open.values(), default=batch.end_offset)
+            )
             self.ended.append(ended)
             if not batch.marker.committed:
                 self.aborted.append(ended)
 
     def last_stable_offset(self, high_watermark: int) -> int:
         """Return the offset below which every transaction has its marker below the high watermark (the LSO)."""
-        uncommitted = self.ended[bisect_left(self.ended, high_watermark, key=_MARKER_OFFSET):]
+        uncommitted = self.ended[bisect_left(self.ended, high_watermark, key=_MARKER_OFFSET) :]
         return min([high_watermark, *self.open.values(), *(each.first_offset for each in uncommitted)])
 
     def aborted_between(self, from_offset: int, end_offset: int) -> tuple[tuple[int, int], ...]:

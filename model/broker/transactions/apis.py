@@ -36,7 +36,10 @@ class TransactionApis:
     """The handlers of one broker for the requests of transactions."""
 
     def __init__(
-        self, authorizer: Authorizer, image: MetadataImage, transactions: TransactionCoordinator,
+        self,
+        authorizer: Authorizer,
+        image: MetadataImage,
+        transactions: TransactionCoordinator,
         groups: GroupCoordinator,
     ) -> None:
         self._authorizer = authorizer
@@ -47,8 +50,11 @@ class TransactionApis:
     def handlers(self) -> dict[type, Callable[[Any, Reply], None]]:
         """Return the handler of each type of request."""
         return {
-            AddPartitionsToTxnRequest: self._handle_add_partitions, AddOffsetsToTxnRequest: self._handle_add_offsets,
-            EndTxnRequest: self._handle_end_txn, TxnOffsetCommitRequest: self._handle_offset_commit}
+            AddPartitionsToTxnRequest: self._handle_add_partitions,
+            AddOffsetsToTxnRequest: self._handle_add_offsets,
+            EndTxnRequest: self._handle_end_txn,
+            TxnOffsetCommitRequest: self._handle_offset_commit,
+        }
 
     def may_write(self, principal: str, transactional_id: str) -> bool:
         """Return whether the principal may use the transactional id."""
@@ -92,8 +98,9 @@ class TransactionApis:
 
     def _add_error(self, request: AddPartitionsToTxnRequest, partition: TopicPartition) -> str | None:
         topic = partition[0]
-        if not request.from_broker and (topic in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC) or not self._authorizer.authorise(
-            request.principal, "WRITE", "topic", topic)
+        if not request.from_broker and (
+            topic in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)
+            or not self._authorizer.authorise(request.principal, "WRITE", "topic", topic)
         ):
             return errors.TOPIC_AUTHORIZATION_FAILED
         return self._existence_error(partition)
@@ -110,7 +117,8 @@ class TransactionApis:
         else:
             partitions = ((OFFSETS_TOPIC, self._groups.partition_of(request.group)),)
             addition = AddPartitionsToTxnRequest(
-                request.transactional_id, request.producer_id, request.producer_epoch, partitions)
+                request.transactional_id, request.producer_id, request.producer_epoch, partitions
+            )
             self._transactions.add_partitions(addition, AddOffsetsToTxnResponse, reply)
 
     def _handle_end_txn(self, request: EndTxnRequest, reply: Reply) -> None:
@@ -129,8 +137,11 @@ class TransactionApis:
             reply.send(TxnOffsetCommitResponse(errors.GROUP_AUTHORIZATION_FAILED))
             return
         found = {
-            partition: self._existence_error(partition) if authorise(principal, "READ", "topic", partition[0])
-            else errors.TOPIC_AUTHORIZATION_FAILED for partition, _, _ in request.offsets}
+            partition: self._existence_error(partition)
+            if authorise(principal, "READ", "topic", partition[0])
+            else errors.TOPIC_AUTHORIZATION_FAILED
+            for partition, _, _ in request.offsets
+        }
         refused = {partition: error for partition, error in found.items() if error is not None}
         offsets = tuple(offset for offset in request.offsets if offset[0] not in refused)
         if offsets:

@@ -25,10 +25,15 @@ class TransactionCoordinator(TransactionEndings):
         """The ids that are served here, as plain data."""
         return {
             one.transactional_id: {
-                "state": one.value.state, "pending": one.pending, "producer_id": one.value.producer_id,
-                "producer_epoch": one.value.producer_epoch, "coordinator_epoch": one.shard.epoch,
-                "partitions": [partition_name(partition) for partition in one.value.partitions]}
-            for one in self.served()}
+                "state": one.value.state,
+                "pending": one.pending,
+                "producer_id": one.value.producer_id,
+                "producer_epoch": one.value.producer_epoch,
+                "coordinator_epoch": one.shard.epoch,
+                "partitions": [partition_name(partition) for partition in one.value.partitions],
+            }
+            for one in self.served()
+        }
 
     # --- InitProducerId -------------------------------------------------------------------------------------------
 
@@ -134,7 +139,8 @@ class TransactionCoordinator(TransactionEndings):
             self.answer_from_memory(request.transactional_id, AddPartitionsToTxnResponse(error), reply)
             return
         missing = {
-            one: errors.TRANSACTION_ABORTABLE for one in request.partitions if one not in transaction.value.partitions}
+            one: errors.TRANSACTION_ABORTABLE for one in request.partitions if one not in transaction.value.partitions
+        }
         reply.send(AddPartitionsToTxnResponse(errors.TRANSACTION_ABORTABLE if missing else None, missing))
 
 

@@ -95,7 +95,8 @@ class TransactionEndings(MarkerChannel):
         response = check(transaction, request)
         if response is None:
             self._decide(
-                transaction, request.commit, request.transaction_version, "end", self._answer_end, request, reply)
+                transaction, request.commit, request.transaction_version, "end", self._answer_end, request, reply
+            )
         else:
             self.answer_from_memory(request.transactional_id, response, reply)
 
@@ -116,8 +117,11 @@ class TransactionEndings(MarkerChannel):
         value, epoch = transaction.value, request.producer_epoch
         if self.is_busy_before_epoch_check(transaction):
             return EndTxnResponse(errors.CONCURRENT_TRANSACTIONS)
-        has_rotated = (request.producer_id == value.previous_producer_id and value.producer_epoch == 0
-                       and epoch == self._config.max_producer_epoch - 1)
+        has_rotated = (
+            request.producer_id == value.previous_producer_id
+            and value.producer_epoch == 0
+            and epoch == self._config.max_producer_epoch - 1
+        )
         if value.producer_id != request.producer_id and not has_rotated:
             return EndTxnResponse(errors.INVALID_PRODUCER_ID_MAPPING)
         is_retry = value.state in (*PREPARED, *COMPLETED) and (has_rotated or epoch == value.producer_epoch - 1)
@@ -157,7 +161,11 @@ class TransactionEndings(MarkerChannel):
         self._node.at_point("transaction.prepare-appended")
 
     def _on_decided(
-        self, error: str | None, transaction: Transaction, is_old_fence: bool, then: Callable[..., None],
+        self,
+        error: str | None,
+        transaction: Transaction,
+        is_old_fence: bool,
+        then: Callable[..., None],
         args: tuple[Any, ...],
     ) -> None:
         if error is None:

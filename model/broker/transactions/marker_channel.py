@@ -40,8 +40,13 @@ class Completion:
         """Return the marker for some of the partitions."""
         value = self.prepared
         return TxnMarker(
-            value.producer_id, value.producer_epoch, value.state == PREPARE_COMMIT, self.transaction.shard.epoch,
-            tuple(partitions), value.transaction_version)
+            value.producer_id,
+            value.producer_epoch,
+            value.state == PREPARE_COMMIT,
+            self.transaction.shard.epoch,
+            tuple(partitions),
+            value.transaction_version,
+        )
 
 
 #: The markers for one leader.
@@ -88,8 +93,11 @@ class MarkerChannel(TransactionStateManager):
         return completion
 
     def is_in_progress(self, transaction: Transaction) -> bool:
-        return (super().is_in_progress(transaction) or transaction.is_marker_fenced
-                or transaction.transactional_id in self.completions)
+        return (
+            super().is_in_progress(transaction)
+            or transaction.is_marker_fenced
+            or transaction.transactional_id in self.completions
+        )
 
     def _is_current(self, completion: Completion) -> bool:
         return self.completions.get(completion.transaction.transactional_id) is completion
@@ -123,7 +131,8 @@ class MarkerChannel(TransactionStateManager):
         self._queues[leader] = []
         request = WriteTxnMarkersRequest(tuple(completion.marker(partitions) for completion, partitions in markers))
         self._node.request(
-            leader, "markers", request, self._config.request_timeout_us, self._on_response, leader, markers)
+            leader, "markers", request, self._config.request_timeout_us, self._on_response, leader, markers
+        )
 
     def _on_response(self, response: WriteTxnMarkersResponse | None, leader: int, markers: _Queue) -> None:
         for place, (completion, partitions) in enumerate(markers):

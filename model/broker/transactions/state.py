@@ -55,8 +55,10 @@ class TxnValue(NamedTuple):
 
     def __str__(self) -> str:
         optional = (
-            ("last epoch", self.last_epoch), ("previous id", self.previous_producer_id),
-            ("next id", self.next_producer_id))
+            ("last epoch", self.last_epoch),
+            ("previous id", self.previous_producer_id),
+            ("next id", self.next_producer_id),
+        )
         details = "".join(f", {name} {number}" for name, number in optional if number >= 0)
         partitions = "+".join(map(partition_name, self.partitions))
         return f"{self.state}[{partitions}]({self.producer_id}/{self.producer_epoch}{details} at {self.update_us})"
@@ -68,21 +70,30 @@ class TxnValue(NamedTuple):
         else:
             previous_id = self.previous_producer_id if epoch == self.producer_epoch else -1
         return TxnValue(
-            producer_id, epoch, timeout_us, EMPTY, (), -1, now_us, self.transaction_version, last_epoch, previous_id)
+            producer_id, epoch, timeout_us, EMPTY, (), -1, now_us, self.transaction_version, last_epoch, previous_id
+        )
 
     def with_partitions(self, partitions: tuple[TopicPartition, ...], version: int, now_us: int) -> "TxnValue":
         """Return the state after AddPartitionsToTxn. The first such request begins the transaction."""
         return self._replace(
-            state=ONGOING, partitions=tuple(sorted({*self.partitions, *partitions})), update_us=now_us,
-            start_us=self.start_us if self.state == ONGOING else now_us, transaction_version=version,
-            previous_producer_id=-1)
+            state=ONGOING,
+            partitions=tuple(sorted({*self.partitions, *partitions})),
+            update_us=now_us,
+            start_us=self.start_us if self.state == ONGOING else now_us,
+            transaction_version=version,
+            previous_producer_id=-1,
+        )
 
     def prepared(self, commit: bool, version: int, next_producer_id: int, now_us: int) -> "TxnValue":
         """Return the state with the decision. In protocol version 2 it has the next epoch."""
         value = self._replace(
-            state=PREPARE_COMMIT if commit else PREPARE_ABORT, update_us=now_us, transaction_version=version,
-            start_us=self.start_us if self.state == ONGOING else now_us, previous_producer_id=-1,
-            next_producer_id=next_producer_id)
+            state=PREPARE_COMMIT if commit else PREPARE_ABORT,
+            update_us=now_us,
+            transaction_version=version,
+            start_us=self.start_us if self.state == ONGOING else now_us,
+            previous_producer_id=-1,
+            next_producer_id=next_producer_id,
+        )
         if version < 2:
             return value
         return value._replace(producer_epoch=self.producer_epoch + 1, last_epoch=self.producer_epoch)
@@ -90,12 +101,16 @@ class TxnValue(NamedTuple):
     def completed(self, now_us: int) -> "TxnValue":
         """Return the state after all markers of a Prepare* are written."""
         value = self._replace(
-            state=COMPLETE_COMMIT if self.state == PREPARE_COMMIT else COMPLETE_ABORT, partitions=(), update_us=now_us)
+            state=COMPLETE_COMMIT if self.state == PREPARE_COMMIT else COMPLETE_ABORT, partitions=(), update_us=now_us
+        )
         if self.next_producer_id < 0:
             return value
         return value._replace(
-            producer_id=self.next_producer_id, producer_epoch=0, previous_producer_id=self.producer_id,
-            next_producer_id=-1)
+            producer_id=self.next_producer_id,
+            producer_epoch=0,
+            previous_producer_id=self.producer_id,
+            next_producer_id=-1,
+        )
 
 
 class Transaction:
@@ -109,8 +124,15 @@ class Transaction:
     """
 
     __slots__ = (
-        "has_failed_fence", "is_appending", "is_last_record", "is_marker_fenced", "pending", "shard",
-        "transactional_id", "value")
+        "has_failed_fence",
+        "is_appending",
+        "is_last_record",
+        "is_marker_fenced",
+        "pending",
+        "shard",
+        "transactional_id",
+        "value",
+    )
 
     def __init__(self, shard: "TransactionShard", transactional_id: str, value: TxnValue, is_last_record: bool) -> None:
         self.shard = shard

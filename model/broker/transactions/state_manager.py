@@ -104,8 +104,12 @@ class TransactionStateManager:
         if shard.is_dropped:
             return
         error, records, end_offset = self._log.read_log(
-            TRANSACTIONS_TOPIC, shard.index, shard.loaded_offset, self._config.transaction_state_log_load_buffer_size,
-            required_leader_epoch=shard.epoch)
+            TRANSACTIONS_TOPIC,
+            shard.index,
+            shard.loaded_offset,
+            self._config.transaction_state_log_load_buffer_size,
+            required_leader_epoch=shard.epoch,
+        )
         if error is not None:
             return
         for record in records:
@@ -129,8 +133,10 @@ class TransactionStateManager:
         if self.is_replicated(shard, committed):
             shard.is_loaded = True
             self._observe(
-                "txn-coordinator-loaded", shard,
-                {"loaded_to": shard.loaded_offset, "log_end_offset": shard.loaded_offset})
+                "txn-coordinator-loaded",
+                shard,
+                {"loaded_to": shard.loaded_offset, "log_end_offset": shard.loaded_offset},
+            )
             self._observe_state(shard)
             self.on_loaded(shard)
             self._node.at_point("transaction.loaded")
@@ -177,27 +183,47 @@ class TransactionStateManager:
         shard, is_tombstone = transaction.shard, value.state == DEAD
         transaction.pending, transaction.is_appending = value.state, True
         offset = self._log.append_records(
-            TRANSACTIONS_TOPIC, shard.index,
-            [(TxnKey(transaction.transactional_id), None if is_tombstone else self.stored(value))], shard.epoch,
-            self._config.request_timeout_us if is_tombstone else value.timeout_us, self._on_appended, transaction,
-            value, callback, context)
+            TRANSACTIONS_TOPIC,
+            shard.index,
+            [(TxnKey(transaction.transactional_id), None if is_tombstone else self.stored(value))],
+            shard.epoch,
+            self._config.request_timeout_us if is_tombstone else value.timeout_us,
+            self._on_appended,
+            transaction,
+            value,
+            callback,
+            context,
+        )
         if offset < 0:
             return
         transaction.is_last_record = False
         self._node.observe(
-            "txn-state-written", key=transaction.transactional_id, value={
-                "state": value.state, "partitions": [partition_name(one) for one in value.partitions], "why": why,
-                "timeout_us": value.timeout_us, "partition": f"{TRANSACTIONS_TOPIC}-{shard.index}",
-                "record_offset": offset},
-            producer_id=value.producer_id, producer_epoch=value.producer_epoch, coordinator_epoch=shard.epoch,
-            transaction_version=value.transaction_version)
+            "txn-state-written",
+            key=transaction.transactional_id,
+            value={
+                "state": value.state,
+                "partitions": [partition_name(one) for one in value.partitions],
+                "why": why,
+                "timeout_us": value.timeout_us,
+                "partition": f"{TRANSACTIONS_TOPIC}-{shard.index}",
+                "record_offset": offset,
+            },
+            producer_id=value.producer_id,
+            producer_epoch=value.producer_epoch,
+            coordinator_epoch=shard.epoch,
+            transaction_version=value.transaction_version,
+        )
 
     def _on_appended(self, error: str | None, base_offset: int, *change: Any) -> None:
         """Finish in an event of its own, because the log may call this before `append` has recorded the write."""
         self._node.schedule(0, self._finish, error, *change)
 
     def _finish(
-        self, error: str | None, transaction: Transaction, value: TxnValue, callback: Callable[..., None],
+        self,
+        error: str | None,
+        transaction: Transaction,
+        value: TxnValue,
+        callback: Callable[..., None],
         context: tuple[Any, ...],
     ) -> None:
         shard, transaction.is_appending = transaction.shard, False
@@ -221,8 +247,15 @@ class TransactionStateManager:
             reply.send(response)
         else:
             self._log.append_records(
-                TRANSACTIONS_TOPIC, shard.index, [(TxnKey(""), None)], shard.epoch, self._config.request_timeout_us,
-                self._on_confirmed, response, reply)
+                TRANSACTIONS_TOPIC,
+                shard.index,
+                [(TxnKey(""), None)],
+                shard.epoch,
+                self._config.request_timeout_us,
+                self._on_confirmed,
+                response,
+                reply,
+            )
 
     @staticmethod
     def _on_confirmed(error: str | None, base_offset: int, response: Any, reply: Reply) -> None:
@@ -239,13 +272,24 @@ class TransactionStateManager:
         """Record the state of each id. `unsettled` has the ids whose last append is pending or has failed."""
         if shard.is_loaded:
             ids = [(str(TxnKey(name)), one) for name, one in shard.transactions.items()]
-            self._observe("derived-state", shard, {
-                "what": "transactions", "unsettled": [name for name, one in ids if not one.is_last_record],
-                "rows": {f"transaction/{name}": str(one.value) for name, one in ids if one.is_last_record}})
-            self._observe("derived-state", shard, {
-                "what": "pending changes",
-                "rows": {f"pending/{name}": True for name, one in ids if one.pending is not None},
-                "source": {f"pending/{name}": True for name, one in ids if self.is_in_progress(one)}})
+            self._observe(
+                "derived-state",
+                shard,
+                {
+                    "what": "transactions",
+                    "unsettled": [name for name, one in ids if not one.is_last_record],
+                    "rows": {f"transaction/{name}": str(one.value) for name, one in ids if one.is_last_record},
+                },
+            )
+            self._observe(
+                "derived-state",
+                shard,
+                {
+                    "what": "pending changes",
+                    "rows": {f"pending/{name}": True for name, one in ids if one.pending is not None},
+                    "source": {f"pending/{name}": True for name, one in ids if self.is_in_progress(one)},
+                },
+            )
 
     def is_in_progress(self, transaction: Transaction) -> bool:
         """Return whether some work will end the id's pending change. Otherwise that would block the id."""

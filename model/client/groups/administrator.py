@@ -31,7 +31,8 @@ class GroupAdministrator:
         data = operation.data
         offsets = tuple(((topic, index), offset, -1) for topic, index, offset in data["offsets"])
         request = messages.OffsetCommitRequest(
-            data["group"], NO_GENERATION, "", None, offsets, self._client.principal, data.get("retention_us"))
+            data["group"], NO_GENERATION, "", None, offsets, self._client.principal, data.get("retention_us")
+        )
         names = {messages.partition_name(partition): offset for partition, offset, _ in offsets}
         self._begin(operation, {"offsets": names, "member": "", "generation": NO_GENERATION}, request)
 
@@ -54,12 +55,15 @@ class GroupAdministrator:
             return
         if coordinator is None:
             client.try_later(
-                operation, client.coordinators.find, request.group, operation, self._send, operation, request)
+                operation, client.coordinators.find, request.group, operation, self._send, operation, request
+            )
         else:
             client.attempt(operation, coordinator, "group", request, self._on_response, coordinator)
 
     def _on_response(
-        self, response: messages.OffsetCommitResponse | messages.DeletionResponse | None, operation: Operation,
+        self,
+        response: messages.OffsetCommitResponse | messages.DeletionResponse | None,
+        operation: Operation,
         coordinator: int,
     ) -> None:
         client = self._client
@@ -76,4 +80,5 @@ class GroupAdministrator:
         else:
             record = {"record_offset": response.record_offset, "partition": response.partition}
             client.complete(
-                operation, OK, record if response.partition else None, coordinator_epoch=response.coordinator_epoch)
+                operation, OK, record if response.partition else None, coordinator_epoch=response.coordinator_epoch
+            )

@@ -76,8 +76,16 @@ class AutoCommit:
         request, value = member.commit_of(offsets, self._read_epochs, client.principal)
         process = client.background.invoke("commit-offsets", member.group, {**value, "auto": commit.why})
         client.request(
-            coordinator, "group", request, client.config.request_timeout_us // 3, self._on_response, coordinator,
-            request, process, commit)
+            coordinator,
+            "group",
+            request,
+            client.config.request_timeout_us // 3,
+            self._on_response,
+            coordinator,
+            request,
+            process,
+            commit,
+        )
 
     def _retry(self, commit: _Commit) -> None:
         if self._client.now_us < commit.until_us:
@@ -87,7 +95,11 @@ class AutoCommit:
             commit.then(False)
 
     def _on_response(
-        self, response: OffsetCommitResponse | None, coordinator: int, request: OffsetCommitRequest, process: int,
+        self,
+        response: OffsetCommitResponse | None,
+        coordinator: int,
+        request: OffsetCommitRequest,
+        process: int,
         commit: _Commit,
     ) -> None:
         """A stale member epoch is retried if the member has got a newer one meanwhile."""
@@ -107,6 +119,10 @@ class AutoCommit:
         if not kept:
             self._client.background.complete(process, FAIL, {}, next(iter(response.refused.values())))
             return
-        result = {"offsets": kept, "record_offset": response.record_offset, "partition": response.partition,
-                  **({"refused": dict(response.refused)} if response.refused else {})}
+        result = {
+            "offsets": kept,
+            "record_offset": response.record_offset,
+            "partition": response.partition,
+            **({"refused": dict(response.refused)} if response.refused else {}),
+        }
         self._client.background.complete(process, OK, result, None, coordinator_epoch=response.coordinator_epoch)

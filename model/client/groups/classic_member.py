@@ -130,13 +130,20 @@ class ClassicMember(GroupMember):
         # The answer may take a whole rebalance, and a little more (JOIN_GROUP_TIMEOUT_LAPSE: 5 s).
         timeout_us = max(config.request_timeout_us, config.max_poll_interval_us + config.request_timeout_us // 6)
         client.request(
-            coordinator, "join", self._join_request(), timeout_us, self._on_joined, coordinator, operation, attempt)
+            coordinator, "join", self._join_request(), timeout_us, self._on_joined, coordinator, operation, attempt
+        )
 
     def _join_request(self) -> messages.JoinGroupRequest:
         config = self._client.config
         return messages.JoinGroupRequest(
-            self.group, self.member_id, self.instance_id, config.session_timeout_us, config.max_poll_interval_us,
-            self.topics, self._client.principal)
+            self.group,
+            self.member_id,
+            self.instance_id,
+            config.session_timeout_us,
+            config.max_poll_interval_us,
+            self.topics,
+            self._client.principal,
+        )
 
     def _on_joined(
         self, response: messages.JoinGroupResponse | None, coordinator: int, operation: Operation | None, attempt: int
@@ -156,12 +163,24 @@ class ClassicMember(GroupMember):
         assigns = response.leader_id == response.member_id and not response.skip_assignment
         assignments = self._assign(response) if assigns else {}
         request = messages.SyncGroupRequest(
-            self.group, response.member_id, self.instance_id, response.generation,
+            self.group,
+            response.member_id,
+            self.instance_id,
+            response.generation,
             tuple((member_id, tuple(partitions)) for member_id, partitions in assignments.items()),
-            self._client.principal)
+            self._client.principal,
+        )
         self._client.request(
-            coordinator, "join", request, self._client.config.request_timeout_us, self._on_synced, coordinator,
-            response.generation, operation, attempt)
+            coordinator,
+            "join",
+            request,
+            self._client.config.request_timeout_us,
+            self._on_synced,
+            coordinator,
+            response.generation,
+            operation,
+            attempt,
+        )
 
     def _on_refused(self, coordinator: int, error: str, operation: Operation | None) -> None:
         """Handle a failed JoinGroup or SyncGroup. A definite error fails the operation; others are retried."""
@@ -174,8 +193,12 @@ class ClassicMember(GroupMember):
             self._join_later()
 
     def _on_synced(
-        self, response: messages.SyncGroupResponse | None, coordinator: int, generation: int,
-        operation: Operation | None, attempt: int,
+        self,
+        response: messages.SyncGroupResponse | None,
+        coordinator: int,
+        generation: int,
+        operation: Operation | None,
+        attempt: int,
     ) -> None:
         if self.is_closed or attempt != self._attempt:
             return
@@ -226,10 +249,17 @@ class ClassicMember(GroupMember):
             return
         self._failed_lookups = 0
         request = messages.GroupHeartbeatRequest(
-            self.group, self.member_id, self.instance_id, generation, self._client.principal)
+            self.group, self.member_id, self.instance_id, generation, self._client.principal
+        )
         self._client.request(
-            coordinator, "heartbeat", request, self._client.config.request_timeout_us // 3, self._on_heartbeat,
-            coordinator, generation)
+            coordinator,
+            "heartbeat",
+            request,
+            self._client.config.request_timeout_us // 3,
+            self._on_heartbeat,
+            coordinator,
+            generation,
+        )
 
     def _on_heartbeat(self, response: messages.GroupResponse | None, coordinator: int, generation: int) -> None:
         if self.is_closed or self._joining or generation != self.generation:

@@ -40,8 +40,13 @@ class HeartbeatMember(ListeningMember):
     """epoch: the member epoch of its next request. target: the assignment of the last response that had one."""
 
     def __init__(
-        self, client: "ClientNode", group: str, topics: tuple[str, ...], instance_id: str | None,
-        settings: MemberSettings, read_epochs: ReadEpochs,
+        self,
+        client: "ClientNode",
+        group: str,
+        topics: tuple[str, ...],
+        instance_id: str | None,
+        settings: MemberSettings,
+        read_epochs: ReadEpochs,
     ) -> None:
         super().__init__(client, group, topics, instance_id, settings, read_epochs)
         self.member_id = f"member-{client.stream.bits(48):012x}"
@@ -86,16 +91,22 @@ class HeartbeatMember(ListeningMember):
 
     def _reconcile(self) -> None:
         before = self.assignment
-        while self._revoking or (revoked := [
-                (topic, index) for topic, index in self.assignment if (self._ids[topic], index) not in self.target]):
+        while self._revoking or (
+            revoked := [
+                (topic, index) for topic, index in self.assignment if (self._ids[topic], index) not in self.target
+            ]
+        ):
             if not self._revoking:
                 self._commit_for_revocation(revoked)
             if self._is_committed is None:
                 return
             self._revoke()
         owned, name_of = self._owned(), self._client.metadata.topic_name
-        gained = [(name, topic_id, index) for topic_id, index in self.target
-                  if (topic_id, index) not in owned and (name := name_of(topic_id)) is not None]
+        gained = [
+            (name, topic_id, index)
+            for topic_id, index in self.target
+            if (topic_id, index) not in owned and (name := name_of(topic_id)) is not None
+        ]
         if gained and self.can_take_partitions():
             self._ids.update((name, topic_id) for name, topic_id, _ in gained)
             self._take([(name, index) for name, _, index in gained])
@@ -158,16 +169,31 @@ class HeartbeatMember(ListeningMember):
         if operation is not None:
             operation.in_doubt += 1
         client.request(
-            coordinator, "heartbeat", request, client.config.request_timeout_us // 3, self._on_heartbeat, coordinator,
-            sequence, operation)
+            coordinator,
+            "heartbeat",
+            request,
+            client.config.request_timeout_us // 3,
+            self._on_heartbeat,
+            coordinator,
+            sequence,
+            operation,
+        )
 
     def _request(self, epoch: int) -> ConsumerGroupHeartbeatRequest:
         return ConsumerGroupHeartbeatRequest(
-            self.group, self.member_id, epoch, self.instance_id, principal=self._client.principal,
-            sequence=self._sequence)
+            self.group,
+            self.member_id,
+            epoch,
+            self.instance_id,
+            principal=self._client.principal,
+            sequence=self._sequence,
+        )
 
     def _on_heartbeat(
-        self, response: ConsumerGroupHeartbeatResponse | None, coordinator: int, sequence: int,
+        self,
+        response: ConsumerGroupHeartbeatResponse | None,
+        coordinator: int,
+        sequence: int,
         operation: Operation | None,
     ) -> None:
         error = errors.DISCONNECTED if response is None else response.error

@@ -41,14 +41,26 @@ class LeaderAssignment:
         if assignor == STICKY:
             return assigned
         return {
-            member: [partition for partition in partitions if partition in valid.get(member, ()) or not any(
-                partition in claim.partitions for claim in claims.values())]
-            for member, partitions in assigned.items()}
+            member: [
+                partition
+                for partition in partitions
+                if partition in valid.get(member, ())
+                or not any(partition in claim.partitions for claim in claims.values())
+            ]
+            for member, partitions in assigned.items()
+        }
 
     def valid_claims(self, claims: Mapping[str, Claim]) -> dict[str, list[TopicPartition]]:
         """Return what each member may keep. An older claim loses, and two of one generation do (KAFKA-12984)."""
         return {
-            member: [partition for partition in claim.partitions if not any(
-                partition in rival.partitions and rival.generation >= claim.generation
-                for other, rival in claims.items() if other != member)]
-            for member, claim in claims.items()}
+            member: [
+                partition
+                for partition in claim.partitions
+                if not any(
+                    partition in rival.partitions and rival.generation >= claim.generation
+                    for other, rival in claims.items()
+                    if other != member
+                )
+            ]
+            for member, claim in claims.items()
+        }

@@ -31,8 +31,13 @@ class ListeningMember(GroupMember):
     """
 
     def __init__(
-        self, client: "ClientNode", group: str, topics: tuple[str, ...], instance_id: str | None,
-        settings: MemberSettings, read_epochs: ReadEpochs,
+        self,
+        client: "ClientNode",
+        group: str,
+        topics: tuple[str, ...],
+        instance_id: str | None,
+        settings: MemberSettings,
+        read_epochs: ReadEpochs,
     ) -> None:
         super().__init__(client, group, topics, instance_id, settings)
         client.consumers_made += 1
@@ -219,8 +224,14 @@ class ListeningMember(GroupMember):
             self._on_left(None, None, request.member_id)
         else:
             self._client.request(
-                coordinator, "heartbeat", request, self._client.config.request_timeout_us // 3, self._on_left,
-                coordinator, request.member_id)
+                coordinator,
+                "heartbeat",
+                request,
+                self._client.config.request_timeout_us // 3,
+                self._on_left,
+                coordinator,
+                request.member_id,
+            )
 
     def _on_left(self, response: Any, coordinator: int | None, member_id: str) -> None:
         error = errors.DISCONNECTED if response is None else response.error
@@ -246,12 +257,21 @@ class ListeningMember(GroupMember):
 
     def _observe_state(self, state: str, error: str | None = None, member_id: str | None = None) -> None:
         self._state = state
-        value = {"consumer": self.name, "member": member_id or self.member_id, "protocol": self.settings.protocol,
-                 "topics": list(self.topics), "state": state}
+        value = {
+            "consumer": self.name,
+            "member": member_id or self.member_id,
+            "protocol": self.settings.protocol,
+            "topics": list(self.topics),
+            "state": state,
+        }
         self._client.observe("consumer-state", key=self.group, value=value, error=error)
 
     def _observe_change(self, how: str, partitions: Collection[TopicPartition], **facts: Any) -> None:
-        value = {"consumer": self.name, "member": self.member_id, "how": how,
-                 "partitions": [partition_name(partition) for partition in partitions],
-                 **{name: fact for name, fact in facts.items() if fact}}
+        value = {
+            "consumer": self.name,
+            "member": self.member_id,
+            "how": how,
+            "partitions": [partition_name(partition) for partition in partitions],
+            **{name: fact for name, fact in facts.items() if fact},
+        }
         self._client.observe("consumer-rebalanced", key=self.group, value=value, generation=self.generation)

@@ -23,7 +23,11 @@ class GroupMember(Membership):
     """
 
     def __init__(
-        self, client: "ClientNode", group: str, topics: tuple[str, ...], instance_id: str | None,
+        self,
+        client: "ClientNode",
+        group: str,
+        topics: tuple[str, ...],
+        instance_id: str | None,
         settings: MemberSettings,
     ) -> None:
         self._client = client

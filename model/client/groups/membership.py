@@ -45,9 +45,15 @@ class Membership:
     ) -> tuple[OffsetCommitRequest, dict[str, Any]]:
         """Return the request that commits the offsets, and the value of its invocation."""
         request = OffsetCommitRequest(
-            self.group, self.generation, self.member_id, self.instance_id,
+            self.group,
+            self.generation,
+            self.member_id,
+            self.instance_id,
             tuple((partition, offset, read_epochs.read_in(partition)) for partition, offset in offsets.items()),
-            principal, knows_member_epochs=self.settings.protocol == CONSUMER, owned_only=True)
+            principal,
+            knows_member_epochs=self.settings.protocol == CONSUMER,
+            owned_only=True,
+        )
         names = {partition_name(partition): offset for partition, offset in offsets.items()}
         return request, {"offsets": names, "member": self.member_id, "generation": self.generation}
 

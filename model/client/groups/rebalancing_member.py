@@ -25,16 +25,25 @@ if TYPE_CHECKING:
     from fencepost.model.client.client_node import ClientNode
 
 _FATAL = (
-    errors.FENCED_INSTANCE_ID, errors.GROUP_AUTHORIZATION_FAILED, errors.INCONSISTENT_GROUP_PROTOCOL,
-    errors.INVALID_SESSION_TIMEOUT, errors.GROUP_MAX_SIZE_REACHED)
+    errors.FENCED_INSTANCE_ID,
+    errors.GROUP_AUTHORIZATION_FAILED,
+    errors.INCONSISTENT_GROUP_PROTOCOL,
+    errors.INVALID_SESSION_TIMEOUT,
+    errors.GROUP_MAX_SIZE_REACHED,
+)
 
 
 class RebalancingMember(ListeningMember, ClassicMember):
     """`ClassicMember` sends the requests, and this class decides when."""
 
     def __init__(
-        self, client: "ClientNode", group: str, topics: tuple[str, ...], instance_id: str | None,
-        settings: MemberSettings, read_epochs: ReadEpochs,
+        self,
+        client: "ClientNode",
+        group: str,
+        topics: tuple[str, ...],
+        instance_id: str | None,
+        settings: MemberSettings,
+        read_epochs: ReadEpochs,
     ) -> None:
         super().__init__(client, group, topics, instance_id, settings, read_epochs)
         #: The commit for this rebalance has begun.
@@ -86,8 +95,9 @@ class RebalancingMember(ListeningMember, ClassicMember):
             return
         if not self._is_prepared:
             self._is_prepared = True
-            self._commit_for_revocation([
-                one for one in self.assignment if not self.settings.is_cooperative or one[0] not in self.topics])
+            self._commit_for_revocation(
+                [one for one in self.assignment if not self.settings.is_cooperative or one[0] not in self.topics]
+            )
         if self._is_committed is not None:
             self._revoke()
             self._joining = True
@@ -177,9 +187,11 @@ class RebalancingMember(ListeningMember, ClassicMember):
         order = sorted(response.member_metadata, key=lambda one: (one[1] is None, one[1] or one[0]))
         topics = dict(response.members)
         return self._client.composer(LeaderAssignment)().assign(
-            response.protocol_name or "", {member: topics[member] for member, _, _ in order},
+            response.protocol_name or "",
+            {member: topics[member] for member, _, _ in order},
             {topic: count for topic, count in self._assigned_counts.items() if count},
-            {member: claim for member, _, claim in order if isinstance(claim, Claim)})
+            {member: claim for member, _, claim in order if isinstance(claim, Claim)},
+        )
 
     def _heartbeat(self) -> None:
         client, counts = self._client, self._assigned_counts

@@ -58,8 +58,18 @@ class _Transaction:
     """
 
     __slots__ = (
-        "consumer", "did", "error", "inputs", "is_flushing", "membership", "offsets", "operation", "producer", "steps",
-        "waiting")
+        "consumer",
+        "did",
+        "error",
+        "inputs",
+        "is_flushing",
+        "membership",
+        "offsets",
+        "operation",
+        "producer",
+        "steps",
+        "waiting",
+    )
 
     def __init__(self, operation: Operation, producer: TransactionalProducer, consumer: Consumer) -> None:
         self.operation = operation
@@ -108,7 +118,8 @@ class TransactionalApplication:
         name = f"{client.index}.{client.transactional_producers}"
         operation.f = "init-transactions"
         client.invoke(
-            operation, key, {"producer": name, "timeout_us": api.timeout_us}, 2 * client.producer_config.max_block_us)
+            operation, key, {"producer": name, "timeout_us": api.timeout_us}, 2 * client.producer_config.max_block_us
+        )
         api.init_transactions(self._on_initialised, operation, _Producer(name, api), is_for_txn)
 
     def _on_initialised(
@@ -155,8 +166,10 @@ class TransactionalApplication:
         pauses_us = sum(step[1] for step in transaction.steps if step[0] == "pause")
         client.invoke(operation, data["key"], value, pauses_us + _CALLS * client.producer_config.max_block_us)
         transaction.did["epochs"] = {
-            "producer_id": producer.api.producer_id, "producer_epoch": producer.api.producer_epoch,
-            "transaction_version": producer.api.transaction_version}
+            "producer_id": producer.api.producer_id,
+            "producer_epoch": producer.api.producer_epoch,
+            "transaction_version": producer.api.transaction_version,
+        }
         self._continue(producer.api.begin(), transaction)
 
     def _continue(self, failure: Failure | None, transaction: _Transaction) -> None:
@@ -202,7 +215,8 @@ class TransactionalApplication:
             did["unsent"] = [*did.get("unsent", ()), *records]
         transaction.waiting += 1
         transaction.producer.send(
-            *to, tuple(records), self._on_sent, transaction, first, len(records), too_large=too_large)
+            *to, tuple(records), self._on_sent, transaction, first, len(records), too_large=too_large
+        )
 
     def _on_sent(self, error: str | None, base_offset: int, transaction: _Transaction, first: int, count: int) -> None:
         if transaction is not self._open:
@@ -221,8 +235,9 @@ class TransactionalApplication:
 
     def _poll(self, transaction: _Transaction) -> None:
         data = transaction.operation.data
-        poll = Operation({
-            "f": "poll", "transform": "output" in data, **{name: data[name] for name in _POLL_FIELDS if name in data}})
+        poll = Operation(
+            {"f": "poll", "transform": "output" in data, **{name: data[name] for name in _POLL_FIELDS if name in data}}
+        )
         poll.owner = self._on_polled
         transaction.consumer.poll(poll)
 
@@ -255,7 +270,8 @@ class TransactionalApplication:
             inputs = [offset for source, offset in transaction.inputs if source == tp]
             outputs = self._client.new_records(len(inputs))
             did.setdefault("inputs", {}).update(
-                (output, [partition_name(tp), offset]) for output, offset in zip(outputs, inputs, strict=True))
+                (output, [partition_name(tp), offset]) for output, offset in zip(outputs, inputs, strict=True)
+            )
             self._send(transaction, (data["output"], tp[1]), outputs)
         transaction.inputs = []
         return self._commit_offsets(transaction, offsets, self._group_metadata(transaction, set(offsets)))
@@ -268,8 +284,12 @@ class TransactionalApplication:
             return False
         transaction.did["offsets"] = {partition_name(tp): offset for tp, (offset, _) in offsets.items()}
         transaction.producer.send_offsets(
-            transaction.operation.data["group"], tuple((tp, *position) for tp, position in offsets.items()), *member,
-            self._continue, transaction)
+            transaction.operation.data["group"],
+            tuple((tp, *position) for tp, position in offsets.items()),
+            *member,
+            self._continue,
+            transaction,
+        )
         return True
 
     def _group_metadata(self, transaction: _Transaction, partitions: set[TopicPartition]) -> _Membership:

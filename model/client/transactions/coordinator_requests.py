@@ -29,7 +29,10 @@ class CoordinatorRequests:
     """
 
     def __init__(
-        self, client: "ClientNode", channel: str, on_end: Callable[[Any, str | None, Any], None],
+        self,
+        client: "ClientNode",
+        channel: str,
+        on_end: Callable[[Any, str | None, Any], None],
         on_idle: Callable[[], None],
     ) -> None:
         self._client = client

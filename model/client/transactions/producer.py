@@ -115,7 +115,12 @@ class TransactionalProducer:
         return self._failure
 
     def send(
-        self, topic: str, partition: int, values: tuple[object, ...], then: Callable[..., None], *args: Any,
+        self,
+        topic: str,
+        partition: int,
+        values: tuple[object, ...],
+        then: Callable[..., None],
+        *args: Any,
         too_large: bool = False,
     ) -> None:
         """Send one batch, then call `then(error or None, base offset, *args)`.
@@ -133,8 +138,14 @@ class TransactionalProducer:
             self._sender.add(batch)
 
     def send_offsets(
-        self, group: str, offsets: tuple[tuple[TopicPartition, int, int], ...], generation: int, member_id: str,
-        instance_id: str | None, then: Callable[..., None], *args: Any,
+        self,
+        group: str,
+        offsets: tuple[tuple[TopicPartition, int, int], ...],
+        generation: int,
+        member_id: str,
+        instance_id: str | None,
+        then: Callable[..., None],
+        *args: Any,
     ) -> None:
         """Commit offsets in the transaction, with the consumer's group metadata (KIP-447)."""
         if not self._begin_call("offsets", (IN_TRANSACTION,), then, args):
@@ -144,9 +155,19 @@ class TransactionalProducer:
             self._requests.add(AddOffsetsToTxnRequest(*producer, group, principal))
         else:
             self._has_started = True
-        self._requests.add(TxnOffsetCommitRequest(
-            *producer, group, offsets, generation, member_id, instance_id, self.transaction_version, principal,
-            owned_only=True))
+        self._requests.add(
+            TxnOffsetCommitRequest(
+                *producer,
+                group,
+                offsets,
+                generation,
+                member_id,
+                instance_id,
+                self.transaction_version,
+                principal,
+                owned_only=True,
+            )
+        )
 
     def commit(self, then: Callable[..., None], *args: Any) -> None:
         """Wait for all batches, then commit."""
@@ -229,9 +250,17 @@ class TransactionalProducer:
     def produce_request(self, batch: Batch) -> ProduceRequest:
         client = self._client
         return ProduceRequest(
-            *batch.partition, batch.values, -1, client.producer_config.request_timeout_us, client.principal,
-            self.producer_id, self.producer_epoch, batch.sequence, transactional_id=self.transactional_id,
-            transaction_version=self.transaction_version)
+            *batch.partition,
+            batch.values,
+            -1,
+            client.producer_config.request_timeout_us,
+            client.principal,
+            self.producer_id,
+            self.producer_epoch,
+            batch.sequence,
+            transactional_id=self.transactional_id,
+            transaction_version=self.transaction_version,
+        )
 
     def on_batch_end(self, batch: Batch, error: str | None, base_offset: int) -> None:
         """Report the outcome of a send. A failed send fails the transaction."""
@@ -248,8 +277,11 @@ class TransactionalProducer:
 
     def _ask_epoch(self) -> None:
         self.state = INITIALIZING
-        self._requests.add(InitProducerIdRequest(
-            self._client.principal, self.transactional_id, self.timeout_us, self.producer_id, self.producer_epoch))
+        self._requests.add(
+            InitProducerIdRequest(
+                self._client.principal, self.transactional_id, self.timeout_us, self.producer_id, self.producer_epoch
+            )
+        )
 
     def _advance(self) -> None:
         """Add new partitions, or end the transaction if nothing else is in progress."""
@@ -257,12 +289,14 @@ class TransactionalProducer:
             return
         producer = (self.transactional_id, self.producer_id, self.producer_epoch)
         if self._new_partitions:
-            self._requests.add(AddPartitionsToTxnRequest(
-                *producer, tuple(self._new_partitions), principal=self._client.principal))
+            self._requests.add(
+                AddPartitionsToTxnRequest(*producer, tuple(self._new_partitions), principal=self._client.principal)
+            )
         elif self.state in (COMMITTING, ABORTING) and not self._sender.batches:
             if self._has_started:
-                self._requests.add(EndTxnRequest(
-                    *producer, self.state == COMMITTING, self.transaction_version, self._client.principal))
+                self._requests.add(
+                    EndTxnRequest(*producer, self.state == COMMITTING, self.transaction_version, self._client.principal)
+                )
             else:
                 self._end_transaction()
 
@@ -271,11 +305,13 @@ class TransactionalProducer:
             return
         if error is not None:
             is_last_resort = isinstance(request, InitProducerIdRequest) or (
-                isinstance(request, EndTxnRequest) and not request.commit)
+                isinstance(request, EndTxnRequest) and not request.commit
+            )
             self._fail(Failure(error, FATAL) if is_last_resort else coordinator_failure(error))
         elif isinstance(request, InitProducerIdRequest):
             self.transaction_version = min(
-                response.transaction_version, self._client.producer_config.max_transaction_version)
+                response.transaction_version, self._client.producer_config.max_transaction_version
+            )
             self._take_epoch(response)
             self._end_transaction()
         elif isinstance(request, EndTxnRequest):

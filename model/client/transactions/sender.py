@@ -126,8 +126,13 @@ class Sender:
         batch.is_ready = False
         batch.attempts += 1
         self._client.request(
-            leader, self._channel, self._producer.produce_request(batch),
-            self._client.producer_config.request_timeout_us, self._on_response, batch)
+            leader,
+            self._channel,
+            self._producer.produce_request(batch),
+            self._client.producer_config.request_timeout_us,
+            self._on_response,
+            batch,
+        )
 
     def _on_response(self, response: ProduceResponse | None, batch: Batch) -> None:
         if batch not in self.batches:

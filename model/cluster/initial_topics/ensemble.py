@@ -46,5 +46,7 @@ def _persistent(topics: tuple[InitialTopic, ...]) -> Iterator[tuple[str, Any]]:
         yield znodes.partitions_path(topic.name), None
         for index, replicas in enumerate(topic.replicas):
             yield znodes.partition_path(topic.name, index), None
-            yield znodes.state_path(topic.name, index), znodes.PartitionStateZnode(
-                replicas[0], LEADER_EPOCH, _FORMER_EPOCH, replicas)
+            yield (
+                znodes.state_path(topic.name, index),
+                znodes.PartitionStateZnode(replicas[0], LEADER_EPOCH, _FORMER_EPOCH, replicas),
+            )

@@ -39,8 +39,7 @@ def _snapshot(topics: tuple[InitialTopic, ...]) -> Snapshot:
     for topic in topics:
         image.apply(TopicRecord(topic.name, topic.topic_id), image.next_offset)
         for index, replicas in enumerate(topic.replicas):
-            record = PartitionRecord(
-                topic.topic_id, index, replicas, replicas, (), (), replicas[0], LEADER_EPOCH, 0)
+            record = PartitionRecord(topic.topic_id, index, replicas, replicas, (), (), replicas[0], LEADER_EPOCH, 0)
             image.apply(record, image.next_offset)
     entries: ImageEntries = image.entries()
     return Snapshot(SnapshotId(image.next_offset, _EPOCH), entries)

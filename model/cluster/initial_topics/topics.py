@@ -27,7 +27,10 @@ class InitialTopic(NamedTuple):
 
 
 def striped_topics(
-    partitions: int, partitions_per_topic: int, broker_ids: tuple[int, ...], replication_factor: int,
+    partitions: int,
+    partitions_per_topic: int,
+    broker_ids: tuple[int, ...],
+    replication_factor: int,
     racks: Mapping[int, str] | None = None,
 ) -> tuple[InitialTopic, ...]:
     """Return topics with `partitions` partitions in total, striped over the brokers as in AdminUtils.
@@ -45,7 +48,7 @@ def striped_topics(
     topics = []
     for number, first in enumerate(range(0, partitions, partitions_per_topic)):
         name = f"standing-{number}"
-        replicas = tuple(placed[first:first + partitions_per_topic])
+        replicas = tuple(placed[first : first + partitions_per_topic])
         topics.append(InitialTopic(name, f"{name}@{number:016x}", replicas))
     return tuple(topics)
 

@@ -36,10 +36,19 @@ Node = tuple[str, GivenProperties, NodeShape]
 _LOWER_IS_WEAKER = (REPLICATION, MIN_ISR, OFFSETS_REPLICATION, TRANSACTIONS_REPLICATION, TRANSACTIONS_MIN_ISR)
 #: Rarer flushes lose more, and longer timeouts make outages longer.
 _HIGHER_IS_WEAKER = (
-    "log.flush.interval.messages", "log.flush.interval.ms", "log.flush.scheduler.interval.ms",
-    "replica.lag.time.max.ms", "broker.session.timeout.ms", "zookeeper.session.timeout.ms")
-_WEAK_FLAGS = {UNCLEAN: "true", ELR: "false", "controlled.shutdown.enable": "false",
-               "transaction.partition.verification.enable": "false"}
+    "log.flush.interval.messages",
+    "log.flush.interval.ms",
+    "log.flush.scheduler.interval.ms",
+    "replica.lag.time.max.ms",
+    "broker.session.timeout.ms",
+    "zookeeper.session.timeout.ms",
+)
+_WEAK_FLAGS = {
+    UNCLEAN: "true",
+    ELR: "false",
+    "controlled.shutdown.enable": "false",
+    "transaction.partition.verification.enable": "false",
+}
 _IN_THE_TABLE = frozenset(name for rule in RULES for name in rule.names)
 
 
@@ -70,12 +79,16 @@ def applied_properties(nodes: Sequence[Node], mode: str, release: str | None, ar
         chosen = _weakest(name, values)
         if chosen.item is not None:
             merged.items[name] = chosen.item
-            merged.modelled[name] = next(given.modelled[name] for source, given, _ in nodes
-                                         if given.items.get(name) is chosen.item)
+            merged.modelled[name] = next(
+                given.modelled[name] for source, given, _ in nodes if given.items.get(name) is chosen.item
+            )
         merged.remarks += chooser.remarks(name, values, chosen)
     if chooser.lacks_controllers and not are_reported and any(name in merged.modelled for name in _LOWER_IS_WEAKER):
-        merged.remarks.append(f"no controller's file is given, so they are assumed to have the brokers' {REPLICATION}"
-                              + (f" and {MIN_ISR}" if release is None else "") + "; add their files")
+        merged.remarks.append(
+            f"no controller's file is given, so they are assumed to have the brokers' {REPLICATION}"
+            + (f" and {MIN_ISR}" if release is None else "")
+            + "; add their files"
+        )
     return merged
 
 
@@ -88,20 +101,30 @@ class _Chooser:
         self._situations = list(situations(mode, version_of(release), stated == {"true"} if stated else None))
         self._by_role = {
             Holder.BROKER: [node for node in nodes if node[2].roles != {"controller"}],
-            Holder.CONTROLLER: [node for node in nodes if node[2].roles != {"broker"}]}
+            Holder.CONTROLLER: [node for node in nodes if node[2].roles != {"broker"}],
+        }
         self.lacks_controllers = not self._by_role[Holder.CONTROLLER]
         self._ignores_brokers_minimum = not are_reported and all(one.has_elr for one in self._situations)
         self._creates_on_first_use = not self._by_role[Holder.BROKER] or any(
-            item is None or item.value.lower() != "false" for _, given, _ in self._by_role[Holder.BROKER]
-            for item in [given.items.get("auto.create.topics.enable")])
+            item is None or item.value.lower() != "false"
+            for _, given, _ in self._by_role[Holder.BROKER]
+            for item in [given.items.get("auto.create.topics.enable")]
+        )
 
     def values(self, name: str) -> list[_Value]:
         """Return every value that Kafka can use for this setting."""
-        rules = dict.fromkeys(rule for situation in self._situations for rule in rules_for(name, situation)
-                              if rule.creation is not Creation.FIRST_USE or self._creates_on_first_use)
+        rules = dict.fromkeys(
+            rule
+            for situation in self._situations
+            for rule in rules_for(name, situation)
+            if rule.creation is not Creation.FIRST_USE or self._creates_on_first_use
+        )
         if name == ELR:  # a feature of the cluster, which any file may state
-            return [self._value(name, node, next(iter(rules)), Holder.BROKER) for node in self._nodes
-                    if name in node[1].modelled]
+            return [
+                self._value(name, node, next(iter(rules)), Holder.BROKER)
+                for node in self._nodes
+                if name in node[1].modelled
+            ]
         return [value for rule in rules for value in self._by_rule(name, rule)]
 
     def _by_rule(self, name: str, rule: Rule) -> list[_Value]:
@@ -129,17 +152,23 @@ class _Chooser:
 
     def remarks(self, name: str, values: Sequence[_Value], chosen: _Value) -> list[str]:
         """Say which value counts if the files have another one, and where the setting belongs."""
-        others = [(given.items[name], shape) for _, given, shape in self._nodes
-                  if name in given.modelled and given.modelled[name].lower() != chosen.text]
+        others = [
+            (given.items[name], shape)
+            for _, given, shape in self._nodes
+            if name in given.modelled and given.modelled[name].lower() != chosen.text
+        ]
         role = chosen.role
         misplaced = [item for item, shape in others if shape.roles and role.value not in shape.roles]
         used = shown(Property(name, chosen.text or "nothing", "")).partition("=")[2] or "another value"
         rivals = {value.text for value in values if value.rule == chosen.rule}
         if misplaced and len(rivals) == 1:
             whose = f"the {role.value}s' value" + (
-                f" (assumed: {used}; their files are not given)" if not self._by_role[role] else f", {used}")
-            line = (f"{shown(misplaced[0])} has no effect{self._when(chosen.rule)}: Kafka uses {whose}. "
-                    f"It belongs on the {role.value}s ({misplaced[0].origin})")
+                f" (assumed: {used}; their files are not given)" if not self._by_role[role] else f", {used}"
+            )
+            line = (
+                f"{shown(misplaced[0])} has no effect{self._when(chosen.rule)}: Kafka uses {whose}. "
+                f"It belongs on the {role.value}s ({misplaced[0].origin})"
+            )
             return [NoEffect(line) if name in _IN_THE_TABLE and name != "num.partitions" else line]
         sources: dict[str, dict[str, None]] = {}
         for value in values:
@@ -149,8 +178,12 @@ class _Chooser:
         listed = ", ".join(f"{text or 'nothing'} in {' and '.join(named)}" for text, named in sources.items())
         if not _has_order(name):
             return [f"{name} differs between nodes: {listed}; the model has one value for all nodes and uses {used}"]
-        return [NoEffect(f"{name} differs between nodes, and the weakest value counts: {used} in {chosen.source}. "
-                         "Set it alike on all nodes")]
+        return [
+            NoEffect(
+                f"{name} differs between nodes, and the weakest value counts: {used} in {chosen.source}. "
+                "Set it alike on all nodes"
+            )
+        ]
 
     def _when(self, rule: Rule) -> str:
         """Say when a rule holds, if not always."""

@@ -67,8 +67,11 @@ class Rule:
 
     def holds_in(self, situation: Situation) -> bool:
         """Return whether the rule is in force in such a cluster."""
-        return (self.mode in (None, situation.mode) and self.has_elr in (None, situation.has_elr)
-                and self.since <= situation.version < self.before)
+        return (
+            self.mode in (None, situation.mode)
+            and self.has_elr in (None, situation.has_elr)
+            and self.since <= situation.version < self.before
+        )
 
 
 _OF_NEW_TOPICS = (REPLICATION, "num.partitions")

@@ -107,11 +107,14 @@ def _with_node_counts(merged: GivenProperties, shapes: list[NodeShape], mode: st
     brokers = [shape for shape in shapes if shape.roles != {"controller"}]
     voters = max([len(both) + len(isolated), *(shape.controllers or 0 for shape in shapes)])
     if both and isolated:
-        merged.remarks.append(f"{len(isolated)} of {voters} controllers are not brokers; the model cannot mix isolated "
-                              "and combined controllers, so in the run all are brokers too")
+        merged.remarks.append(
+            f"{len(isolated)} of {voters} controllers are not brokers; the model cannot mix isolated "
+            "and combined controllers, so in the run all are brokers too"
+        )
         brokers, isolated = shapes, []
     cluster = _with_enough_brokers(
-        GivenCluster(merged, voters or None, max(len(brokers), voters if both else 0) or None, bool(both)))
+        GivenCluster(merged, voters or None, max(len(brokers), voters if both else 0) or None, bool(both))
+    )
     controller_ids = next((shape.voters for shape in shapes if len(shape.voters) == voters), _ids(isolated))
     return _with_ids(cluster, _ids(brokers), () if both else controller_ids, FIRST_CLIENT_ID)
 
@@ -124,12 +127,15 @@ def _with_racks(cluster: GivenCluster, shapes: list[NodeShape]) -> GivenCluster:
     brokers = [shape for shape in shapes if shape.roles != {"controller"} or cluster.combined]
     if len(brokers) != cluster.brokers:
         cluster.given.remarks.append(
-            "broker.rack is not known for every broker, so the run has no racks; give the files of all brokers")
+            "broker.rack is not known for every broker, so the run has no racks; give the files of all brokers"
+        )
         return cluster
     cluster.given.not_modelled.remove("broker.rack")
     if cluster.controllers and len({shape.rack is None for shape in brokers}) > 1:
-        cluster.given.remarks.append(f"broker.rack is set for {sum(bool(shape.rack) for shape in brokers)} of "
-                                     f"{len(brokers)} brokers; KRaft counts the others as one more rack")
+        cluster.given.remarks.append(
+            f"broker.rack is set for {sum(bool(shape.rack) for shape in brokers)} of "
+            f"{len(brokers)} brokers; KRaft counts the others as one more rack"
+        )
     controller_racks = _racks(isolated) if len(isolated) == cluster.controllers else ()
     return replace(cluster, racks=_racks(brokers), controller_racks=controller_racks)
 
@@ -145,11 +151,15 @@ def _with_ensemble(cluster: GivenCluster, nodes: list[Node]) -> GivenCluster:
     source, _, shape = max(nodes, key=lambda node: len(node[2].zookeepers))
     servers, remarks = shape.zookeepers, cluster.given.remarks
     if len(servers) == 1 and not servers[0].startswith(("localhost:", "127.", "[::1]")):
-        remarks.append(f"{source}: zookeeper.connect names one host, which counts as one ZooKeeper server; if it is a "
-                       "load balancer or a name for several servers, give their number with --zookeepers")
+        remarks.append(
+            f"{source}: zookeeper.connect names one host, which counts as one ZooKeeper server; if it is a "
+            "load balancer or a name for several servers, give their number with --zookeepers"
+        )
     if len(servers) > MAX_ZOOKEEPERS:
-        remarks.append(f"{source}: zookeeper.connect names {len(servers)} servers; the model has at most "
-                       f"{MAX_ZOOKEEPERS}, so the run has {MAX_ZOOKEEPERS}")
+        remarks.append(
+            f"{source}: zookeeper.connect names {len(servers)} servers; the model has at most "
+            f"{MAX_ZOOKEEPERS}, so the run has {MAX_ZOOKEEPERS}"
+        )
     if len({len(other.zookeepers) for _, _, other in nodes if other.zookeepers}) > 1:
         remarks.append(f"zookeeper.connect differs between nodes; the run uses the {len(servers)} servers in {source}")
     return replace(cluster, zookeepers=min(len(servers), MAX_ZOOKEEPERS) or None)
@@ -159,8 +169,10 @@ def _with_enough_brokers(cluster: GivenCluster) -> GivenCluster:
     """Return the cluster with at least one broker per replica. With fewer, topics could not be created."""
     if cluster.brokers is None or cluster.replicas <= cluster.brokers:
         return cluster
-    cluster.given.remarks.append(f"topics have {cluster.replicas} replicas, so the run has {cluster.replicas} brokers; "
-                                 f"the files describe only {cluster.brokers}")
+    cluster.given.remarks.append(
+        f"topics have {cluster.replicas} replicas, so the run has {cluster.replicas} brokers; "
+        f"the files describe only {cluster.brokers}"
+    )
     return replace(cluster, brokers=cluster.replicas)
 
 
@@ -170,9 +182,7 @@ def _ids(shapes: list[NodeShape]) -> tuple[int, ...]:
     return tuple(node_id for _, node_id in ranked)
 
 
-def _with_ids(
-    cluster: GivenCluster, brokers: tuple[int, ...], controllers: tuple[int, ...], end: int
-) -> GivenCluster:
+def _with_ids(cluster: GivenCluster, brokers: tuple[int, ...], controllers: tuple[int, ...], end: int) -> GivenCluster:
     """Return the cluster with the ids from the files, if all are known, distinct and below `end`.
 
     The model reserves the ids from `end` on for ZooKeeper servers or clients.
@@ -183,7 +193,8 @@ def _with_ids(
     taken = [*brokers, *(controllers or counted)]
     if len(brokers) != cluster.brokers or len(set(taken)) < len(taken) or not all(0 <= one < end for one in taken):
         cluster.given.remarks.append(
-            "some node ids are missing from the files or cannot be used in the model, so the run numbers the nodes")
+            "some node ids are missing from the files or cannot be used in the model, so the run numbers the nodes"
+        )
         return cluster
     return replace(cluster, broker_ids=brokers, controller_ids=controllers)
 
@@ -191,8 +202,10 @@ def _with_ids(
 def _missing_properties(source: str, given: GivenProperties, shape: NodeShape) -> list[str]:
     """Return warnings about missing properties that Kafka needs to start and the model does not need."""
     if not shape.roles and "zookeeper.connect" not in given.items:
-        return [f"{source}: the file has neither process.roles nor zookeeper.connect, so Kafka would not start with "
-                "it; the run still uses its settings"]
+        return [
+            f"{source}: the file has neither process.roles nor zookeeper.connect, so Kafka would not start with "
+            "it; the run still uses its settings"
+        ]
     if "controller" in shape.roles and "listeners" not in given.items:
         return [f"{source}: the file has no listeners, so Kafka would not start this controller with it"]
     return []
@@ -204,6 +217,7 @@ def _duplicate_ids(nodes: list[Node]) -> list[str]:
     errors = []
     for source, _, shape in nodes:
         if shape.node_id is not None and shape.node_id >= 0 and first.setdefault(shape.node_id, source) != source:
-            errors.append(f"{source}: node.id={shape.node_id}: {first[shape.node_id]} has the same id; "
-                         "each node needs its own")
+            errors.append(
+                f"{source}: node.id={shape.node_id}: {first[shape.node_id]} has the same id; each node needs its own"
+            )
     return errors

@@ -44,22 +44,33 @@ OF_BROKERS = {
     "group.max.size": Unmodelled("a group that is full refuses members", Reach.NOTHING, (str(2**31 - 1),)),
     "zookeeper.metadata.migration.enable": Unmodelled("the migration to KRaft", Reach.NOTHING),
     "offsets.commit.required.acks": Unmodelled(
-        "offsets are acknowledged before they are replicated", Reach.SURVIVAL, ("-1",)),
+        "offsets are acknowledged before they are replicated", Reach.SURVIVAL, ("-1",)
+    ),
     "cordoned.log.dirs": Unmodelled("new replicas avoid some log directories", Reach.SURVIVAL),
     **dict.fromkeys((TIERED_BROKERS, "confluent.tier.feature", "confluent.tier.enable"), _TIERED),
-    **dict.fromkeys(("confluent.log.placement.constraints", "confluent.offsets.topic.placement.constraints",
-                     PLACEMENT_OF_TRANSACTIONS), _PLACED),
+    **dict.fromkeys(
+        (
+            "confluent.log.placement.constraints",
+            "confluent.offsets.topic.placement.constraints",
+            PLACEMENT_OF_TRANSACTIONS,
+        ),
+        _PLACED,
+    ),
     **dict.fromkeys(("log.diskless.enable", "diskless.storage.system.enable", "elasticstream.enable"), _DISKLESS),
 }
 OF_TOPICS = {
     **dict.fromkeys(("remote.storage.enable", "confluent.tier.enable"), _TIERED),
-    PLACEMENT_OF_TOPIC: _PLACED, "diskless.enable": _DISKLESS}
+    PLACEMENT_OF_TOPIC: _PLACED,
+    "diskless.enable": _DISKLESS,
+}
 UNMODELLED = {
-    **OF_BROKERS, **OF_TOPICS,
+    **OF_BROKERS,
+    **OF_TOPICS,
     OBSERVERS: Unmodelled("writes do not wait for observers, which can be promoted", Reach.EVERYTHING),
     COMPUTED_OPTIONS: Unmodelled("a script computes its replicas or settings", Reach.EVERYTHING),
     MSK_EXPRESS: Unmodelled("the service manages their storage", Reach.DISKS),
-    "forceSync": Unmodelled("ZooKeeper acknowledges writes before they are on disk", Reach.SURVIVAL, ("yes",))}
+    "forceSync": Unmodelled("ZooKeeper acknowledges writes before they are on disk", Reach.SURVIVAL, ("yes",)),
+}
 
 
 def is_unmodelled(item: Property) -> bool:

@@ -73,10 +73,13 @@ def test_any_value_is_checked_or_refused(model: str) -> None:
     steps = valid(model, rounds=4)
     for odd in (None, True, 1.5, "text", [], [[]], [1, 2], [[1], {}], {}, {"a": [1]}):
         for at, step in enumerate(steps[:7]):
-            for changed in (step._replace(result=odd), step._replace(argument=odd, result=odd),
-                            step._replace(extra={"version": odd})):
+            for changed in (
+                step._replace(result=odd),
+                step._replace(argument=odd, result=odd),
+                step._replace(extra={"version": odd}),
+            ):
                 try:
-                    analysed(model, [*steps[:at], changed, *steps[at + 1:]]).to_json()
+                    analysed(model, [*steps[:at], changed, *steps[at + 1 :]]).to_json()
                 except HistoryError as error:
                     assert str(error).startswith(f"line {at + 1}")  # noqa: PT017
 
@@ -137,8 +140,11 @@ def _skipping_polls(size: int) -> list[Step]:
 
 
 def _stale_keys(size: int) -> list[Step]:
-    return [Step(0, f, value, value, key=key) for key in range(size)
-            for f, value in (("write", 1), ("write", 2), ("read", 1))]
+    return [
+        Step(0, f, value, value, key=key)
+        for key in range(size)
+        for f, value in (("write", 1), ("write", 2), ("read", 1))
+    ]
 
 
 def _reads_of_the_last(size: int) -> list[Step]:
@@ -149,10 +155,16 @@ def _indeterminate_adds(size: int) -> list[Step]:
     return [*(Step(process, "add", 1, 1, INFO) for process in range(size)), Step("r", "read", None, 1)]
 
 
-@pytest.mark.parametrize(("model", "history", "options"), [
-    ("kafka", _skipping_polls, {}), ("bounded-staleness", _stale_keys, {"staleness": None}),
-    ("bounded-staleness", _stale_keys, {}), ("causal-reverse", _reads_of_the_last, {}),
-    ("pn-counter", _indeterminate_adds, {})])
+@pytest.mark.parametrize(
+    ("model", "history", "options"),
+    [
+        ("kafka", _skipping_polls, {}),
+        ("bounded-staleness", _stale_keys, {"staleness": None}),
+        ("bounded-staleness", _stale_keys, {}),
+        ("causal-reverse", _reads_of_the_last, {}),
+        ("pn-counter", _indeterminate_adds, {}),
+    ],
+)
 def test_work_grows_linearly_in_bad_cases(model: str, history: Any, options: dict[str, Any]) -> None:
     assert _growth(model, history, 50, **options) < 14
 

@@ -347,7 +347,8 @@ def injected(kind: str, history: LogHistory) -> LogHistory:
         "torn-transaction": lambda: history.send(90, type_="info", u=["p"], v=["q"]).poll(91, {"u": [(0, "p")]}),
         "poll-skip": lambda: three(history).poll(91, {"u": [(0, "p")]}).poll(91, {"u": [(2, "r")]}),
         "nonmonotonic-poll": lambda: (
-            three(history).poll(91, {"u": [(0, "p"), (1, "q")]}).poll(91, {"u": [(1, "q"), (2, "r")]})),
+            three(history).poll(91, {"u": [(0, "p"), (1, "q")]}).poll(91, {"u": [(1, "q"), (2, "r")]})
+        ),
         "nonmonotonic-send": lambda: history.send(90, u=[(3, "p"), (4, "q")]).send(90, u=[(1, "r")]),
         "int-poll-skip": lambda: three(history).poll(91, {"u": [(0, "p"), (2, "r")]}),
         "int-nonmonotonic-poll": lambda: three(history).poll(91, {"u": [(2, "r"), (0, "p")]}),
@@ -405,11 +406,14 @@ def test_indeterminate_calls_without_a_completion_are_read_from_their_invocation
 
 def renamed(history: LogHistory, **names: str) -> list[Call]:
     """The calls with other names for functions and micro-operations."""
+
     def parts(value: Any) -> Any:
         return [[names.get(part[0], part[0]), *part[1:]] for part in value]
 
-    return [call._replace(f=names.get(call.f, call.f), argument=parts(call.argument), result=parts(call.result))
-            for call in history.calls()]
+    return [
+        call._replace(f=names.get(call.f, call.f), argument=parts(call.argument), result=parts(call.result))
+        for call in history.calls()
+    ]
 
 
 class TestInput:
@@ -431,10 +435,17 @@ class TestInput:
         assert (report.verdict, report.evidence.left_out) == ("valid", {"crash operations": 1})
         assert report.evidence.checked == {"committed records": 3, "polled records": 3}
 
-    @pytest.mark.parametrize(("f", "argument", "result"), [
-        ("send", None, None), ("send", [["send", "u", "s"]], {"offset": 3}), ("poll", [["poll"]], "records"),
-        ("poll", [["poll"]], [["poll", {"u": [{"offset": 0, "value": "p"}]}]]), ("poll", None, [["poll", {}, 1]]),
-        ("assign", {"u": 0}, {"u": 0})])
+    @pytest.mark.parametrize(
+        ("f", "argument", "result"),
+        [
+            ("send", None, None),
+            ("send", [["send", "u", "s"]], {"offset": 3}),
+            ("poll", [["poll"]], "records"),
+            ("poll", [["poll"]], [["poll", {"u": [{"offset": 0, "value": "p"}]}]]),
+            ("poll", None, [["poll", {}, 1]]),
+            ("assign", {"u": 0}, {"u": 0}),
+        ],
+    )
     def test_a_value_of_another_shape_is_refused(self, f: str, argument: Any, result: Any) -> None:
         with pytest.raises(HistoryError, match="line 5"):
             analyse(three(LogHistory()).run(5, f, argument, result).calls())

@@ -28,47 +28,96 @@ def calls(scripts: dict[str, Script], key: Any = None) -> list[Call]:
             kind = rest[0] if rest else OK
             argument, result = (None, value) if f == "read" else (value, value)
             index = len(made)
-            made.append(Call(10 * index, None if kind == INFO else 10 * index + 5, kind, process, f, key, argument,
-                             result, None, {}, {}, index, index + 1))
+            made.append(
+                Call(
+                    10 * index,
+                    None if kind == INFO else 10 * index + 5,
+                    kind,
+                    process,
+                    f,
+                    key,
+                    argument,
+                    result,
+                    None,
+                    {},
+                    {},
+                    index,
+                    index + 1,
+                )
+            )
     return made
 
 
 def broken(scripts: dict[str, Script]) -> list[str]:
     """Return the session guarantees that the history violates, with initial value 0 and without write times."""
-    return [name for name in SESSIONS if WEAK_MODELS[name].analyse(
-        calls(scripts), initial=0, **{option: False for option in WEAK_MODELS[name].options if option == "write_times"}
-    ).verdict == "invalid"]
+    return [
+        name
+        for name in SESSIONS
+        if WEAK_MODELS[name]
+        .analyse(
+            calls(scripts),
+            initial=0,
+            **{option: False for option in WEAK_MODELS[name].options if option == "write_times"},
+        )
+        .verdict
+        == "invalid"
+    ]
 
 
-@pytest.mark.parametrize(("scripts", "expected"), [
-    ({"p": [("read", 0), ("write", 1), ("read", 1)], "q": [("read", 0), ("read", 0), ("read", 1)]}, []),
-    ({"p": [("write", 1), ("write", 2)], "q": [("read", 1), ("read", 2), ("read", 1)]},
-     ["sequential", "monotonic-reads", "monotonic-writes"]),
-    ({"p": [("write", 1), ("read", 2)], "q": [("write", 2), ("read", 1)]}, ["sequential", "read-your-writes"]),
-    ({"p": [("write", 1), ("read", 0)]}, ["sequential", "read-your-writes"]),
-    ({"p": [("write", 1), ("write", 2)], "q": [("read", 2), ("read", 1)]}, ["sequential", "monotonic-writes"]),
-    ({"p": [("read", 1), ("write", 2)], "q": [("read", 2), ("read", 1)], "r": [("write", 1)]},
-     ["sequential", "writes-follow-reads"]),
-    ({"p": [("read", 1), ("read", 2)], "q": [("read", 2), ("read", 1)], "r": [("write", 1)], "s": [("write", 2)]},
-     ["sequential", "monotonic-reads"]),
-    # A compare-and-set orders its two values, with nothing between them.
-    ({"p": [("write", 1), ("cas", (1, 2))], "q": [("read", 2), ("read", 1)]},
-     ["sequential", "monotonic-reads", "monotonic-writes", "writes-follow-reads"]),
-    ({"p": [("write", 1)], "q": [("cas", (1, 2))], "r": [("write", 3)], "s": [("read", 1), ("read", 3), ("read", 2)]},
-     ["sequential"]),
-    ({"p": [("cas", (0, 1))], "q": [("cas", (0, 2))]}, ["sequential"]),
-    ({"p": [("cas", (1, 2))], "q": [("cas", (2, 1))]}, ["sequential", "writes-follow-reads"]),
-    ({"p": [("read", 1), ("write", 1)]}, ["sequential"]),
-    # An indeterminate write counts if it was seen. A failed write does not.
-    ({"p": [("write", 1, INFO)], "q": [("read", 1), ("read", 0)]}, ["sequential", "monotonic-reads"]),
-    ({"p": [("read", 1), ("write", 2, FAIL), ("read", 0, FAIL)], "q": [("write", 1)]}, []),
-])
+@pytest.mark.parametrize(
+    ("scripts", "expected"),
+    [
+        ({"p": [("read", 0), ("write", 1), ("read", 1)], "q": [("read", 0), ("read", 0), ("read", 1)]}, []),
+        (
+            {"p": [("write", 1), ("write", 2)], "q": [("read", 1), ("read", 2), ("read", 1)]},
+            ["sequential", "monotonic-reads", "monotonic-writes"],
+        ),
+        ({"p": [("write", 1), ("read", 2)], "q": [("write", 2), ("read", 1)]}, ["sequential", "read-your-writes"]),
+        ({"p": [("write", 1), ("read", 0)]}, ["sequential", "read-your-writes"]),
+        ({"p": [("write", 1), ("write", 2)], "q": [("read", 2), ("read", 1)]}, ["sequential", "monotonic-writes"]),
+        (
+            {"p": [("read", 1), ("write", 2)], "q": [("read", 2), ("read", 1)], "r": [("write", 1)]},
+            ["sequential", "writes-follow-reads"],
+        ),
+        (
+            {
+                "p": [("read", 1), ("read", 2)],
+                "q": [("read", 2), ("read", 1)],
+                "r": [("write", 1)],
+                "s": [("write", 2)],
+            },
+            ["sequential", "monotonic-reads"],
+        ),
+        # A compare-and-set orders its two values, with nothing between them.
+        (
+            {"p": [("write", 1), ("cas", (1, 2))], "q": [("read", 2), ("read", 1)]},
+            ["sequential", "monotonic-reads", "monotonic-writes", "writes-follow-reads"],
+        ),
+        (
+            {
+                "p": [("write", 1)],
+                "q": [("cas", (1, 2))],
+                "r": [("write", 3)],
+                "s": [("read", 1), ("read", 3), ("read", 2)],
+            },
+            ["sequential"],
+        ),
+        ({"p": [("cas", (0, 1))], "q": [("cas", (0, 2))]}, ["sequential"]),
+        ({"p": [("cas", (1, 2))], "q": [("cas", (2, 1))]}, ["sequential", "writes-follow-reads"]),
+        ({"p": [("read", 1), ("write", 1)]}, ["sequential"]),
+        # An indeterminate write counts if it was seen. A failed write does not.
+        ({"p": [("write", 1, INFO)], "q": [("read", 1), ("read", 0)]}, ["sequential", "monotonic-reads"]),
+        ({"p": [("read", 1), ("write", 2, FAIL), ("read", 0, FAIL)], "q": [("write", 1)]}, []),
+    ],
+)
 def test_each_contract_is_broken_by_its_own_kind_of_history(scripts: dict[str, Script], expected: list[str]) -> None:
     assert broken(scripts) == expected
 
 
-@pytest.mark.parametrize(("name", "script"), [
-    ("monotonic-reads", [("read", 2), ("read", 1)]), ("read-your-writes", [("write", 3), ("read", 2)])])
+@pytest.mark.parametrize(
+    ("name", "script"),
+    [("monotonic-reads", [("read", 2), ("read", 1)]), ("read-your-writes", [("write", 3), ("read", 2)])],
+)
 def test_writes_that_follow_each_other_are_ordered_by_default(name: str, script: Script) -> None:
     history = calls({"p": [("write", 1)], "q": [("write", 2)], "r": script})
     analyse = WEAK_MODELS[name].analyse
@@ -76,8 +125,9 @@ def test_writes_that_follow_each_other_are_ordered_by_default(name: str, script:
     report = analyse(history, initial=0)
     assert report.verdict == "invalid"
     assert f"had written {script[-1][1]} before process" in report.words()
-    at_once = [call._replace(call=call.call % 10, ret=10 + (call.ret or 0)) if call.f == "write" else call
-               for call in history]
+    at_once = [
+        call._replace(call=call.call % 10, ret=10 + (call.ret or 0)) if call.f == "write" else call for call in history
+    ]
     assert analyse(at_once, initial=0).verdict == "valid"
     unacknowledged = [call._replace(ret=None, type=INFO) if call.argument in (1, 2) else call for call in history]
     assert analyse(unacknowledged, initial=0).verdict == "valid"
@@ -91,32 +141,55 @@ def test_write_times_order_every_pair_of_consecutive_writes(
 ) -> None:
     """Two reads of a session are invalid exactly if the second value's write returned before the first's began."""
     values = len(intervals)
-    writes = [Call(call, None if length is None else call + length, OK if length is not None else INFO, f"w{number}",
-                   "write", None, number, None, None, {}, {}, number, number + 1)
-              for number, (call, length) in enumerate(intervals, 1)]
+    writes = [
+        Call(
+            call,
+            None if length is None else call + length,
+            OK if length is not None else INFO,
+            f"w{number}",
+            "write",
+            None,
+            number,
+            None,
+            None,
+            {},
+            {},
+            number,
+            number + 1,
+        )
+        for number, (call, length) in enumerate(intervals, 1)
+    ]
     first, then = (data.draw(st.integers(0, values)) for _ in range(2))
-    reads = [Call(100 + 10 * place, 105 + 10 * place, OK, "r", "read", None, None, value, None, {}, {}, 50 + place, 60)
-             for place, value in enumerate((first, then))]
-    before = first > 0 and (then == 0 or (
-        writes[then - 1].ret is not None and writes[then - 1].ret < writes[first - 1].call))
+    reads = [
+        Call(100 + 10 * place, 105 + 10 * place, OK, "r", "read", None, None, value, None, {}, {}, 50 + place, 60)
+        for place, value in enumerate((first, then))
+    ]
+    before = first > 0 and (
+        then == 0 or (writes[then - 1].ret is not None and writes[then - 1].ret < writes[first - 1].call)
+    )
     report = WEAK_MODELS["monotonic-reads"].analyse([*writes, *reads], initial=0)
     assert report.verdict == ("invalid" if before else "valid" if first or then else "unknown")
 
 
 def test_a_cycle_is_explained() -> None:
     report = WEAK_MODELS["monotonic-writes"].analyse(
-        calls({"p": [("write", 1), ("write", 2)], "q": [("read", 2), ("read", 1)]}, key="x"), initial=0)
+        calls({"p": [("write", 1), ("write", 2)], "q": [("read", 2), ("read", 1)]}, key="x"), initial=0
+    )
     (anomaly,) = report.anomalies
     assert anomaly.kind == "monotonic-writes"
-    assert anomaly.message == ("key 'x': process p wrote 1 and then wrote 2; process q read 2 and then read 1: "
-                               "these cannot all be in one order")
+    assert anomaly.message == (
+        "key 'x': process p wrote 1 and then wrote 2; process q read 2 and then read 1: "
+        "these cannot all be in one order"
+    )
     assert anomaly.operations == (0, 1, 2, 3)
 
 
 def test_nil_is_a_value_like_others() -> None:
     reads: Script = [("read", 1), ("read", None)]
-    verdicts = [WEAK_MODELS["monotonic-reads"].analyse(calls({"p": [("write", 1)], "q": script})).verdict
-                for script in (reads, reads[::-1])]
+    verdicts = [
+        WEAK_MODELS["monotonic-reads"].analyse(calls({"p": [("write", 1)], "q": script})).verdict
+        for script in (reads, reads[::-1])
+    ]
     assert verdicts == ["invalid", "valid"]
 
 
@@ -138,13 +211,35 @@ def test_a_value_written_twice_leaves_its_key_undecided_and_not_the_others() -> 
 
 def versioned(*steps: tuple[str, str, Any, int]) -> list[Call]:
     """(process, f, value, version), in their order."""
-    return [Call(10 * n, 10 * n + 5, OK, process, f, None, None if f == "read" else value, value, None, {},
-                 {"version": version}, n, n + 1) for n, (process, f, value, version) in enumerate(steps)]
+    return [
+        Call(
+            10 * n,
+            10 * n + 5,
+            OK,
+            process,
+            f,
+            None,
+            None if f == "read" else value,
+            value,
+            None,
+            {},
+            {"version": version},
+            n,
+            n + 1,
+        )
+        for n, (process, f, value, version) in enumerate(steps)
+    ]
 
 
 def test_versions_give_the_order_even_of_equal_values() -> None:
-    good = versioned(("p", "write", "a", 1), ("p", "write", "a", 2), ("q", "read", "a", 1), ("q", "read", "a", 2),
-                     ("q", "write", "a", 3), ("q", "read", "a", 3))
+    good = versioned(
+        ("p", "write", "a", 1),
+        ("p", "write", "a", 2),
+        ("q", "read", "a", 1),
+        ("q", "read", "a", 2),
+        ("q", "write", "a", 3),
+        ("q", "read", "a", 3),
+    )
     for name in SESSIONS:
         assert WEAK_MODELS[name].analyse(good).verdict == "valid"
     stale = versioned(("p", "write", "a", 1), ("p", "write", "b", 5), ("q", "read", "b", 5), ("q", "read", "a", 1))
@@ -154,17 +249,20 @@ def test_versions_give_the_order_even_of_equal_values() -> None:
     assert not WEAK_MODELS["read-your-writes"].analyse(stale).anomalies
 
 
-@pytest.mark.parametrize(("name", "scripts", "says"), [
-    ("sequential", {"p": [("write", 1), ("write", 2)]}, "no read or compare-and-set returned"),
-    ("sequential", {"p": [("write", 1)], "q": [("read", None)]}, "no read saw any write"),
-    ("monotonic-reads", {"p": [("write", 1)], "q": [("read", 1)]}, "no process read a key twice"),
-    ("monotonic-reads", {"p": [("write", 1, FAIL)], "q": [("read", 0), ("read", 0)]}, "no write succeeded"),
-    ("read-your-writes", {"p": [("write", 1)], "q": [("read", 1), ("read", 1)]}, "after it wrote it"),
-    ("monotonic-writes", {"p": [("write", 1), ("write", 2)], "q": [("read", 2)]}, "read twice by one process"),
-    ("writes-follow-reads", {"p": [("write", 1)], "q": [("read", 1), ("read", 1)]}, "written after a read"),
-    ("bounded-staleness", {"p": [("write", 1)], "q": [("read", 0)]}, "no read saw any write"),
-    ("bounded-staleness", {"p": [("write", 1)]}, "nothing was tested"),
-])
+@pytest.mark.parametrize(
+    ("name", "scripts", "says"),
+    [
+        ("sequential", {"p": [("write", 1), ("write", 2)]}, "no read or compare-and-set returned"),
+        ("sequential", {"p": [("write", 1)], "q": [("read", None)]}, "no read saw any write"),
+        ("monotonic-reads", {"p": [("write", 1)], "q": [("read", 1)]}, "no process read a key twice"),
+        ("monotonic-reads", {"p": [("write", 1, FAIL)], "q": [("read", 0), ("read", 0)]}, "no write succeeded"),
+        ("read-your-writes", {"p": [("write", 1)], "q": [("read", 1), ("read", 1)]}, "after it wrote it"),
+        ("monotonic-writes", {"p": [("write", 1), ("write", 2)], "q": [("read", 2)]}, "read twice by one process"),
+        ("writes-follow-reads", {"p": [("write", 1)], "q": [("read", 1), ("read", 1)]}, "written after a read"),
+        ("bounded-staleness", {"p": [("write", 1)], "q": [("read", 0)]}, "no read saw any write"),
+        ("bounded-staleness", {"p": [("write", 1)]}, "nothing was tested"),
+    ],
+)
 def test_a_history_that_cannot_contradict_a_contract_is_unknown(
     name: str, scripts: dict[str, Script], says: str
 ) -> None:
@@ -205,7 +303,7 @@ def some_interleaving(scripts: list[Script], state: Any) -> bool:
         if not script:
             continue
         f, value, *rest = script[0]
-        left = [*scripts[:place], script[1:], *scripts[place + 1:]]
+        left = [*scripts[:place], script[1:], *scripts[place + 1 :]]
         if rest and some_interleaving(left, state):
             return True
         if f == "write":
@@ -223,7 +321,7 @@ def random_scripts(seed: int) -> dict[str, Script]:
     """Generate scripts for a correct register whose reads may return earlier states."""
     random = Random(seed)
     state, past, number = 0, [0], 1
-    scripts: dict[str, Script] = {name: [] for name in "pqr"[:random.randint(1, 3)]}
+    scripts: dict[str, Script] = {name: [] for name in "pqr"[: random.randint(1, 3)]}
     lies = random.random() < 0.5
     for _ in range(random.randint(2, 8)):
         script = scripts[random.choice(list(scripts))]
@@ -253,7 +351,8 @@ def test_sequential_consistency_agrees_with_brute_force(seed: int) -> None:
 
 def test_the_generated_histories_are_of_both_kinds() -> None:
     verdicts = Counter(
-        WEAK_MODELS["sequential"].analyse(calls(random_scripts(seed)), initial=0).verdict for seed in range(200))
+        WEAK_MODELS["sequential"].analyse(calls(random_scripts(seed)), initial=0).verdict for seed in range(200)
+    )
     assert min(verdicts["valid"], verdicts["invalid"]) > 20
 
 

@@ -165,13 +165,20 @@ def test_every_kind_has_a_case() -> None:
     assert {(name, kind) for name, model in WORKLOADS.items() for kind in model.kinds} <= fired | allowed
 
 
-@pytest.mark.parametrize(("model", "step", "says"), [
-    ("bank", read([1]), "should give a map of accounts"), ("bank", ("boil", 1, 1), "has no operation 'boil'"),
-    ("long-fork", ("write", 3, 3), "should be one write"), ("set-full", read(3), "should give a list of elements"),
-    ("pn-counter", read([1]), "should give a number"), ("set-full", add(None), "should have an element"),
-    ("long-fork", ("txn", [["inc", "x", 1]], None), "has no micro-operation 'inc'.*--function inc="),
-    ("pn-counter", add("a"), "should add a whole number"), ("subkeys", read([1]), r"should give \[key"),
-])
+@pytest.mark.parametrize(
+    ("model", "step", "says"),
+    [
+        ("bank", read([1]), "should give a map of accounts"),
+        ("bank", ("boil", 1, 1), "has no operation 'boil'"),
+        ("long-fork", ("write", 3, 3), "should be one write"),
+        ("set-full", read(3), "should give a list of elements"),
+        ("pn-counter", read([1]), "should give a number"),
+        ("set-full", add(None), "should have an element"),
+        ("long-fork", ("txn", [["inc", "x", 1]], None), "has no micro-operation 'inc'.*--function inc="),
+        ("pn-counter", add("a"), "should add a whole number"),
+        ("subkeys", read([1]), r"should give \[key"),
+    ],
+)
 def test_a_history_of_another_workload_is_refused_with_its_line(model: str, step: Step, says: str) -> None:
     with pytest.raises(HistoryError, match=f"line 1: .*{says}"):
         WORKLOADS[model].analyse(calls(step, read(None)) if step[0] == "add" else calls(step))

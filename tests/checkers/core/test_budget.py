@@ -93,4 +93,5 @@ def test_a_verdict_stands_though_the_budget_ends_before_further_options_are_trie
     assert report.verdict == "valid"
     assert report.notes == [
         "further options might make it invalid; that search did not finish within the limit of looks",
-        *usual]
+        *usual,
+    ]

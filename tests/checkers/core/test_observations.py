@@ -13,8 +13,12 @@ from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.store import history_file
 from fencepost.histories.vocabulary import OBSERVATIONS
 
-READERS = [each for module in (observations, zookeeper_observations) for each in vars(module).values()
-           if isinstance(each, type) and issubclass(each, Reader)]
+READERS = [
+    each
+    for module in (observations, zookeeper_observations)
+    for each in vars(module).values()
+    if isinstance(each, type) and issubclass(each, Reader)
+]
 
 
 @pytest.fixture(scope="module")

@@ -16,8 +16,12 @@ class ClientHistory:
     def __init__(self, **header: Any) -> None:
         self.recorder = Recorder()
         self.header = {
-            "mode": "kraft", "target": "kafka", "brokers": [1, 2, 3], "observations": ["leader-seen", "raft-state"],
-            **header}
+            "mode": "kraft",
+            "target": "kafka",
+            "brokers": [1, 2, 3],
+            "observations": ["leader-seen", "raft-state"],
+            **header,
+        }
 
     @property
     def now_us(self) -> int:
@@ -28,7 +32,13 @@ class ClientHistory:
         return self.recorder.events[-1].index
 
     def ask(
-        self, f: str, key: str | None, value: Any, answer: Any, process: int = 0, type_: str = OK,
+        self,
+        f: str,
+        key: str | None,
+        value: Any,
+        answer: Any,
+        process: int = 0,
+        type_: str = OK,
         error: str | None = None,
     ) -> None:
         self.write(INVOKE, f, key, value, process)
@@ -213,7 +223,8 @@ def test_acknowledged_settings_and_topics_are_there_in_the_end() -> None:
     history.ask("describe-topics", None, {}, {"topics": {}})
     assert history.results()["kept-writes"].counts == {"AcknowledgedMetadataWrite": 2}
     assert "it was created, with an acknowledgement at 1.000 s, and no client is known to have deleted it since" in (
-        str(history.results()["kept-writes"].violations))
+        str(history.results()["kept-writes"].violations)
+    )
 
 
 def test_a_broker_reports_no_older_leader_epoch_until_it_restarts() -> None:
@@ -237,8 +248,10 @@ def test_all_brokers_report_the_same_leader_of_an_epoch() -> None:
     history.leads(2, 4, told_by=2)
     assert history.broken() == {}
     history.leads(3, 4, told_by=3)
-    assert "broker 3 reported 3 as the leader of orders-0 in epoch 4" in (
-        history.broken()["AtMostOneLeaderPerLeaderEpoch"])
+    assert (
+        "broker 3 reported 3 as the leader of orders-0 in epoch 4"
+        in (history.broken()["AtMostOneLeaderPerLeaderEpoch"])
+    )
 
 
 def test_a_service_that_fails_for_the_whole_recovery_period_is_a_violation() -> None:
@@ -258,7 +271,8 @@ def test_a_request_under_an_old_epoch_is_refused() -> None:
     history = ClientHistory()
     for error, rules in (("STALE_BROKER_EPOCH", []), (None, ["EpochFencing"])):
         history.recorder.observe(
-            history.now_us, "stale-request", 101, None, {"request": "BrokerHeartbeat"}, error, {"broker_epoch": 0})
+            history.now_us, "stale-request", 101, None, {"request": "BrokerHeartbeat"}, error, {"broker_epoch": 0}
+        )
         assert list(history.broken()) == rules
 
 
@@ -320,10 +334,21 @@ def _two_owners(*between: tuple[str, str], members: tuple[str, ...] = ("a", "b")
     """Consumer a gets the partition, then come these callbacks, and then the group lists it at member b."""
     history = ClientHistory(observations=["consumer-rebalanced"])
     for name, how in (("a", "assigned"), *between):
-        history.recorder.observe(history.now_us, "consumer-rebalanced", 1001, "g", {
-            "consumer": name, "member": name, "how": how, "partitions": [KEY]}, None, None)
-    history.ask("describe-group", "g", {}, {
-        "members": {name: [KEY] * (name == "b") for name in members}, "static": list(static)})
+        history.recorder.observe(
+            history.now_us,
+            "consumer-rebalanced",
+            1001,
+            "g",
+            {"consumer": name, "member": name, "how": how, "partitions": [KEY]},
+            None,
+            None,
+        )
+    history.ask(
+        "describe-group",
+        "g",
+        {},
+        {"members": {name: [KEY] * (name == "b") for name in members}, "static": list(static)},
+    )
     return list(history.broken())
 
 

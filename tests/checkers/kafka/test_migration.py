@@ -14,15 +14,23 @@ from fencepost.histories.recorder import Recorder
 
 TOPIC = ("TopicRecord", {"name": "orders", "topic_id": "orders@1"})
 STATE = {"leader": 1, "leader_epoch": 0, "isr": [1, 2], "leader_recovery_state": 0}
-PARTITION = ("PartitionRecord", {
-    "topic_id": "orders@1", "partition": 0, "replicas": [1, 2], "adding_replicas": [], "removing_replicas": [],
-    "partition_epoch": 0, **STATE})
+PARTITION = (
+    "PartitionRecord",
+    {
+        "topic_id": "orders@1",
+        "partition": 0,
+        "replicas": [1, 2],
+        "adding_replicas": [],
+        "removing_replicas": [],
+        "partition_epoch": 0,
+        **STATE,
+    },
+)
 PRE_MIGRATION, MIGRATION = (("ZkMigrationStateRecord", {"zk_migration_state": state}) for state in (2, 1))
 
 
 def setting(value: str | None) -> tuple[str, dict[str, Any]]:
-    return "ConfigRecord", {
-        "resource_type": "topic", "resource_name": "orders", "name": "retention.ms", "value": value}
+    return "ConfigRecord", {"resource_type": "topic", "resource_name": "orders", "name": "retention.ms", "value": value}
 
 
 def producer_ids(first: int) -> tuple[str, dict[str, Any]]:
@@ -35,8 +43,12 @@ class MigrationHistory:
     def __init__(self) -> None:
         self.recorder = Recorder()
         self.header = {
-            "mode": "migration", "zookeepers": [201], "controllers": [101, 102, 103], "brokers": [1, 2],
-            "recovery_us": {"connections": 1_000, "quorum": 1_000}}
+            "mode": "migration",
+            "zookeepers": [201],
+            "controllers": [101, 102, 103],
+            "brokers": [1, 2],
+            "recovery_us": {"connections": 1_000, "quorum": 1_000},
+        }
         self.ends = {"zookeeper": 0, "quorum": 0}
         self.time_us = 0
 
@@ -87,12 +99,19 @@ def history() -> MigrationHistory:
 
 # --- the hand-over ----------------------------------------------------------------------------------------------------
 
-@pytest.mark.parametrize(("taken", "rules"), [
-    ((TOPIC, PARTITION, setting("1"), producer_ids(1000)), []),
-    ((TOPIC, PARTITION, setting("1"), producer_ids(0)), ["MetadataArrivesWhole"]),
-    ((TOPIC, PARTITION, producer_ids(1000)), ["MetadataArrivesWhole"]),
-    ((("TopicRecord", {"name": "orders", "topic_id": "orders@2"}), PARTITION, setting("1"), producer_ids(1000)),
-     ["MetadataArrivesWhole"])])
+
+@pytest.mark.parametrize(
+    ("taken", "rules"),
+    [
+        ((TOPIC, PARTITION, setting("1"), producer_ids(1000)), []),
+        ((TOPIC, PARTITION, setting("1"), producer_ids(0)), ["MetadataArrivesWhole"]),
+        ((TOPIC, PARTITION, producer_ids(1000)), ["MetadataArrivesWhole"]),
+        (
+            (("TopicRecord", {"name": "orders", "topic_id": "orders@2"}), PARTITION, setting("1"), producer_ids(1000)),
+            ["MetadataArrivesWhole"],
+        ),
+    ],
+)
 def test_all_metadata_of_zookeeper_is_migrated(
     history: MigrationHistory, taken: tuple[tuple[str, dict[str, Any]], ...], rules: list[str]
 ) -> None:
@@ -118,6 +137,7 @@ def test_the_quorum_commits_no_metadata_before_the_handover(history: MigrationHi
 
 
 # --- dual writes ------------------------------------------------------------------------------------------------------
+
 
 def test_zookeeper_follows_the_quorum_and_may_leave_changes_out(history: MigrationHistory) -> None:
     history.migrated().in_quorum(setting("2"), setting("3"), setting("4"))
@@ -153,9 +173,7 @@ def test_zookeeper_has_new_entries_up_to_the_recorded_offset(history: MigrationH
 
 
 @pytest.mark.parametrize(("last", "rules"), [("2", ["RolledBackWhole"]), ("3", [])])
-def test_zookeeper_has_everything_at_a_rollback(
-    history: MigrationHistory, last: str, rules: list[str]
-) -> None:
+def test_zookeeper_has_everything_at_a_rollback(history: MigrationHistory, last: str, rules: list[str]) -> None:
     """After the rollback, ZooKeeper's metadata may change freely."""
     history.migrated().in_quorum(setting("2"), setting("3"))
     history.in_zookeeper(setting(last))
@@ -175,14 +193,18 @@ def test_the_merged_log_continues_with_zookeepers_metadata_after_a_rollback(hist
     seen = [line(event) for event in history.recorder.events]
     returned, last = [event.value["records"] for event in seen[-2:] if event is not None]
     assert [[kind, fields] for _, kind, fields in returned] == [
-        list(PRE_MIGRATION), ["UnregisterBrokerRecord", {"broker_id": 2}], ["RegisterBrokerRecord", {"broker_id": 1}],
-        list(setting("1"))]
+        list(PRE_MIGRATION),
+        ["UnregisterBrokerRecord", {"broker_id": 2}],
+        ["RegisterBrokerRecord", {"broker_id": 1}],
+        list(setting("1")),
+    ]
     assert [[kind, fields] for _, kind, fields in last] == [list(setting("3"))]
     offsets = [record[0] for event in seen if event is not None for record in event.value["records"]]
     assert offsets == sorted(set(offsets))
 
 
 # --- progress ---------------------------------------------------------------------------------------------------------
+
 
 @pytest.mark.parametrize(("last", "rules"), [("DUAL_WRITE", []), ("SYNC_KRAFT_TO_ZK", ["DualWriteBoundedTime"])])
 def test_a_new_controller_writes_soon(history: MigrationHistory, last: str, rules: list[str]) -> None:
@@ -231,12 +253,17 @@ def test_no_handover_during_a_rollback(history: MigrationHistory, step: str, rul
 
 # --- stray replicas ---------------------------------------------------------------------------------------------------
 
-@pytest.mark.parametrize(("observation", "rules"), [
-    (("replica-stopped", 2, {"topic_id": "orders@1", "deleted": True}, "orders-0"), []),
-    (("migration-step", None, {"step": "kraft", "node": 2}), []),
-    (("node-paused", 2), []),
-    (("migration-state", 101, {"state": "INACTIVE"}), []),
-    (("node-paused", 1), ["NoStrayReplica"])])
+
+@pytest.mark.parametrize(
+    ("observation", "rules"),
+    [
+        (("replica-stopped", 2, {"topic_id": "orders@1", "deleted": True}, "orders-0"), []),
+        (("migration-step", None, {"step": "kraft", "node": 2}), []),
+        (("node-paused", 2), []),
+        (("migration-state", 101, {"state": "INACTIVE"}), []),
+        (("node-paused", 1), ["NoStrayReplica"]),
+    ],
+)
 def test_a_broker_on_zookeeper_deletes_its_stray_replicas(
     history: MigrationHistory, observation: tuple[Any, ...], rules: list[str]
 ) -> None:
@@ -246,12 +273,14 @@ def test_a_broker_on_zookeeper_deletes_its_stray_replicas(
     history.migrated()
     history.in_quorum(
         ("RegisterBrokerRecord", {"broker_id": 2, "broker_epoch": 5, "incarnation_id": "2-a", "fenced": False}),
-        ("ZkBrokerRecord", {"broker_id": 2, "is_migrating": True}))
+        ("ZkBrokerRecord", {"broker_id": 2, "is_migrating": True}),
+    )
     history.observe("log-opened", 2, {"topic_id": "orders@1"}, "orders-0")
     history.state(101, "DUAL_WRITE")
     reassigned = dict.fromkeys(("isr", "adding_replicas", "removing_replicas", "leader_recovery_state"))
-    history.in_quorum(("PartitionChangeRecord", {
-        "topic_id": "orders@1", "partition": 0, "leader": -2, **reassigned, "replicas": [1]}))
+    history.in_quorum(
+        ("PartitionChangeRecord", {"topic_id": "orders@1", "partition": 0, "leader": -2, **reassigned, "replicas": [1]})
+    )
     history.observe(*observation)
     for _ in range(3):
         history.in_quorum()

@@ -31,12 +31,14 @@ EXAMPLES = int(os.environ.get("FENCEPOST_SOAK_EXAMPLES", "40"))
 ENGINES = (pure.ENGINE, *((compiled.ENGINE,) if compiled.is_available() else ()))
 
 
-
 def bounded(examples: int) -> settings:
     """Return Hypothesis settings for this many examples, without a deadline. A soak uses new examples."""
     return settings(
-        max_examples=examples, derandomize="FENCEPOST_SOAK_EXAMPLES" not in os.environ, deadline=None,
-        suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large])
+        max_examples=examples,
+        derandomize="FENCEPOST_SOAK_EXAMPLES" not in os.environ,
+        deadline=None,
+        suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large],
+    )
 
 
 _VALUE = st.integers(0, 3)
@@ -47,22 +49,44 @@ _WRITE = st.tuples(st.just("write"), _VALUE, st.none())
 KINDS: list[tuple[Model, st.SearchStrategy[tuple[str, Any, Any]]]] = [
     (HintedRegister(), st.one_of(_READ, _WRITE, _CAS)),
     (models.Register("etcd", 0, cas=True, nil_reads="literal"), st.one_of(_READ, _WRITE, _CAS)),
-    (Counter(), st.one_of(
-        st.tuples(st.just("add"), st.integers(1, 2), st.none()), st.tuples(st.just("reset"), st.none(), st.none()),
-        st.tuples(st.sampled_from(["read", "take"]), st.none(), _VALUE))),
-    (models.Counter(), st.one_of(
-        st.tuples(st.just("add"), st.integers(-1, 2), st.none()), st.tuples(st.just("read"), st.none(), _VALUE),
-        st.tuples(st.sampled_from(["add-and-get", "get-and-add"]), st.integers(0, 2), _VALUE))),
-    (models.FifoQueue(), st.one_of(
-        st.tuples(st.just("enqueue"), _VALUE, st.none()),
-        st.tuples(st.just("dequeue"), st.none(), st.one_of(st.none(), _VALUE)))),
+    (
+        Counter(),
+        st.one_of(
+            st.tuples(st.just("add"), st.integers(1, 2), st.none()),
+            st.tuples(st.just("reset"), st.none(), st.none()),
+            st.tuples(st.sampled_from(["read", "take"]), st.none(), _VALUE),
+        ),
+    ),
+    (
+        models.Counter(),
+        st.one_of(
+            st.tuples(st.just("add"), st.integers(-1, 2), st.none()),
+            st.tuples(st.just("read"), st.none(), _VALUE),
+            st.tuples(st.sampled_from(["add-and-get", "get-and-add"]), st.integers(0, 2), _VALUE),
+        ),
+    ),
+    (
+        models.FifoQueue(),
+        st.one_of(
+            st.tuples(st.just("enqueue"), _VALUE, st.none()),
+            st.tuples(st.just("dequeue"), st.none(), st.one_of(st.none(), _VALUE)),
+        ),
+    ),
     (models.Mutex(), st.tuples(st.sampled_from(["acquire", "release"]), st.none(), st.none())),
-    (models.KV, st.one_of(
-        st.tuples(st.sampled_from(["put", "append"]), st.tuples(st.just("a"), st.sampled_from("xy")), st.none()),
-        st.tuples(st.just("get"), st.just("a"), st.sampled_from(["", "x", "y", "xy", "yx"])))),
-    (models.Log(), st.one_of(
-        st.tuples(st.just("append"), _VALUE, st.integers(0, 2)),
-        st.tuples(st.just("read"), st.integers(0, 2), st.one_of(st.none(), _VALUE)))),
+    (
+        models.KV,
+        st.one_of(
+            st.tuples(st.sampled_from(["put", "append"]), st.tuples(st.just("a"), st.sampled_from("xy")), st.none()),
+            st.tuples(st.just("get"), st.just("a"), st.sampled_from(["", "x", "y", "xy", "yx"])),
+        ),
+    ),
+    (
+        models.Log(),
+        st.one_of(
+            st.tuples(st.just("append"), _VALUE, st.integers(0, 2)),
+            st.tuples(st.just("read"), st.integers(0, 2), st.one_of(st.none(), _VALUE)),
+        ),
+    ),
 ]
 
 
@@ -79,8 +103,7 @@ def small_histories(draw: st.DrawFn) -> tuple[Model, list[Operation]]:
 
 
 def outcomes(engine: SearchEngine, part: SearchablePart, work: int) -> Iterator[tuple[Progress, Any]]:
-    """Return each search's decision and failure point. Searches that do not finish within the work limit are omitted.
-    """
+    """Return each search's decision and failure point. Searches that do not finish within the work limit are omitted."""
     for strategy in engine.strategies:
         search = strategy.begin(part)
         progress, left = Progress.RUNNING, work
@@ -119,8 +142,13 @@ def test_small_histories(history: tuple[Model, list[Operation]]) -> None:
 
 @pytest.mark.skipif(len(ENGINES) < 2, reason="the compiled engine is not built")
 @bounded(EXAMPLES // 4)
-@given(st.integers(0, 2**32), st.integers(2, 40), st.integers(10, 80), st.sampled_from([2, 4, 30]),
-       st.sampled_from([0.0, 0.05, 0.2]))
+@given(
+    st.integers(0, 2**32),
+    st.integers(2, 40),
+    st.integers(10, 80),
+    st.sampled_from([2, 4, 30]),
+    st.sampled_from([0.0, 0.05, 0.2]),
+)
 def test_longer_histories(seed: int, clients: int, count: int, values: int, crashed: float) -> None:
     operations = running_register(random.Random(seed), clients, count, values, crashed)
     model = HintedRegister()
@@ -135,6 +163,7 @@ def test_longer_histories(seed: int, clients: int, count: int, values: int, cras
                 found.add((progress, None if failure is None else (failure.operation, failure.returned)))
     assert len(found) <= 1, "those that decide agree"
     assert not (refuted and any(progress is Progress.ACCEPTED for progress, _ in found))
-    verdicts = {linearizable(operations, model, engine=name, budget=WorkBudget(4_000)).verdict
-                for name in ("pure", "compiled")}
+    verdicts = {
+        linearizable(operations, model, engine=name, budget=WorkBudget(4_000)).verdict for name in ("pure", "compiled")
+    }
     assert verdicts <= {"valid", "unknown"} or verdicts <= {"invalid", "unknown"}

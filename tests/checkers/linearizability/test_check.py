@@ -79,20 +79,32 @@ def test_the_search_agrees_with_brute_force_on_a_lock(operations: list[Operation
 
 
 def test_a_stale_read_is_explained() -> None:
-    history = [Operation(0, 1, "write", 1, None, 0), Operation(2, 3, "write", 2, None, 0),
-               Operation(4, 5, "read", None, 1, 7)]
+    history = [
+        Operation(0, 1, "write", 1, None, 0),
+        Operation(2, 3, "write", 2, None, 0),
+        Operation(4, 5, "read", None, 1, 7),
+    ]
     analysis = linearizable(history, models.REGISTER)
     assert analysis.verdict == "invalid"
     assert analysis.words() == (
         "read() -> 1 by process 7 (called at 4, returned at 5) cannot be linearized after the 2 operations that "
-        "returned before it: read 1 but the register holds 2")
+        "returned before it: read 1 but the register holds 2"
+    )
 
 
 def test_closed_intervals_that_touch_overlap() -> None:
-    assert linearizable([Operation(0, 5, "write", 1), Operation(5, 9, "read", None, 0)],
-                        models.Register(initial=0)).verdict == "valid"
-    assert linearizable([Operation(0, 4, "write", 1), Operation(5, 9, "read", None, 0)],
-                        models.Register(initial=0)).verdict == "invalid"
+    assert (
+        linearizable(
+            [Operation(0, 5, "write", 1), Operation(5, 9, "read", None, 0)], models.Register(initial=0)
+        ).verdict
+        == "valid"
+    )
+    assert (
+        linearizable(
+            [Operation(0, 4, "write", 1), Operation(5, 9, "read", None, 0)], models.Register(initial=0)
+        ).verdict
+        == "invalid"
+    )
 
 
 def test_a_crashed_write_may_take_effect_late_but_only_once() -> None:
@@ -104,15 +116,20 @@ def test_a_crashed_write_may_take_effect_late_but_only_once() -> None:
 
 
 def test_keys_are_checked_one_by_one() -> None:
-    history = [Operation(0, 1, "put", ("x", "1")), Operation(2, 3, "append", ("x", "2")),
-               Operation(4, 5, "get", "x", "12"), Operation(6, 7, "get", "y", "12")]
+    history = [
+        Operation(0, 1, "put", ("x", "1")),
+        Operation(2, 3, "append", ("x", "2")),
+        Operation(4, 5, "get", "x", "12"),
+        Operation(6, 7, "get", "y", "12"),
+    ]
     analysis = linearizable(history, models.KV)
     assert [part for part, _ in analysis.counterexamples] == ["y"]
     assert linearizable(history[:3], models.KeyValue(whole=True)).verdict == "valid"
 
 
-@pytest.mark.parametrize(("budget", "limit"), [
-    (WorkBudget(0), "the limit of 0 configurations"), (WallBudget(0), "the time limit of 0 s")])
+@pytest.mark.parametrize(
+    ("budget", "limit"), [(WorkBudget(0), "the limit of 0 configurations"), (WallBudget(0), "the time limit of 0 s")]
+)
 def test_a_spent_budget_is_unknown_and_never_invalid(budget: WorkBudget | WallBudget, limit: str) -> None:
     history = [Operation(2 * n, 2 * n + 1, "write", n) for n in range(20_000)]
     analysis = linearizable(history, models.REGISTER, budget=budget, specialised=False)

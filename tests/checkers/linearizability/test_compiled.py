@@ -82,7 +82,9 @@ def _agree(operations: list[Operation], model: Model, possible: bool) -> None:
         if progress is Progress.REJECTED:
             counterexample = build_counterexample(search.failure_point(), operations, model)
             assert (counterexample.operation, counterexample.returned) == (
-                plain.counterexamples[0][1].operation, plain.counterexamples[0][1].returned)
+                plain.counterexamples[0][1].operation,
+                plain.counterexamples[0][1].returned,
+            )
             for frontier, order in zip(counterexample.frontiers, counterexample.partial_linearizations(), strict=True):
                 check_order(order, model)
                 assert isinstance(model.step(frontier.state, counterexample.operation), Inconsistent)
@@ -93,9 +95,14 @@ def _agree(operations: list[Operation], model: Model, possible: bool) -> None:
 
 def bad_history() -> list[Operation]:
     """Two keys; a stale read on the second; a crashed write."""
-    return [Operation(0, 1, "write", 1, None, 0, "x"), Operation(2, 3, "write", 1, None, 0, "y"),
-            Operation(4, 5, "write", 2, None, 1, "y"), Operation(4, None, "write", 3, None, 2, "x"),
-            Operation(6, 7, "read", None, 1, 3, "y"), Operation(6, 7, "read", None, 3, 3, "x")]
+    return [
+        Operation(0, 1, "write", 1, None, 0, "x"),
+        Operation(2, 3, "write", 1, None, 0, "y"),
+        Operation(4, 5, "write", 2, None, 1, "y"),
+        Operation(4, None, "write", 3, None, 2, "x"),
+        Operation(6, 7, "read", None, 1, 3, "y"),
+        Operation(6, 7, "read", None, 3, 3, "x"),
+    ]
 
 
 @built
@@ -105,8 +112,15 @@ def test_columns_are_checked_as_operations(engine: Any, as_arrays: bool) -> None
     history = bad_history()
     call, ret, f, argument, result, process, key = (list(column) for column in zip(*history, strict=True))
     if as_arrays:
-        columns = Columns(array("q", call), array("q", [NEVER if end is None else end for end in ret]), f, argument,
-                          result, process, key)
+        columns = Columns(
+            array("q", call),
+            array("q", [NEVER if end is None else end for end in ret]),
+            f,
+            argument,
+            result,
+            process,
+            key,
+        )
     else:
         columns = Columns(call, ret, f, argument, result, process, key)
     assert list(columns) == history
@@ -114,7 +128,8 @@ def test_columns_are_checked_as_operations(engine: Any, as_arrays: bool) -> None
     analyses = [linearizable(given, models.REGISTER, engine=engine, specialised=False) for given in (columns, history)]
     assert analyses[0].to_json() == analyses[1].to_json()
     assert [(part, counterexample.operation) for part, counterexample in analyses[0].counterexamples] == [
-        ("y", history[4])]
+        ("y", history[4])
+    ]
 
 
 @pytest.mark.parametrize("engine", [pure, pytest.param(compiled, marks=built)])
@@ -136,8 +151,10 @@ def test_pairs_of_the_same_values_are_one_class() -> None:
     history = [Operation(0, 1, "write", far)]
     for n, expected in enumerate(cases):
         history.append(Operation(2 * n + 2, 2 * n + 3, "cas", (expected[0] + 0, expected[1] + 0), True))
-    verdicts = {linearizable(history, models.CAS_REGISTER, engine=engine, specialised=False).verdict
-                for engine in (("pure", "compiled") if compiled.is_available() else ("pure",))}
+    verdicts = {
+        linearizable(history, models.CAS_REGISTER, engine=engine, specialised=False).verdict
+        for engine in (("pure", "compiled") if compiled.is_available() else ("pure",))
+    }
     assert verdicts == {"invalid"}
     assert linearizable(history[:2], models.CAS_REGISTER, specialised=False).verdict == "valid"
 
@@ -148,23 +165,29 @@ def test_columns_of_different_lengths_are_rejected() -> None:
 
 
 @built
-@pytest.mark.parametrize("columns", [
-    Columns(array("d", [0.0]), [1], ["read"]),
-    Columns(array("i", [0]), [1], ["read"]),
-])
+@pytest.mark.parametrize(
+    "columns",
+    [
+        Columns(array("d", [0.0]), [1], ["read"]),
+        Columns(array("i", [0]), [1], ["read"]),
+    ],
+)
 def test_times_of_another_kind_are_rejected(columns: Columns) -> None:
     with pytest.raises(ValueError, match="one signed 64-bit integer"):
         linearizable(columns, models.REGISTER, engine="compiled")
 
 
 @built
-@pytest.mark.parametrize(("operation", "error", "words"), [
-    (Operation(5, 4, "write", 1), ValueError, r"operation 0, write\(1\), returns at 4 before it is called at 5"),
-    (Operation("0", 1, "write", 1), TypeError, "operation 0 has the time '0', which is not an integer"),  # type: ignore[arg-type]
-    (Operation(2**70, None, "write", 1), ValueError, "does not fit 64 bits"),
-    ((0, 1, "write"), TypeError, "operation 0 is a tuple, not an Operation"),
-    (Operation(0, 1, "write", [1]), TypeError, "unhashable"),
-])
+@pytest.mark.parametrize(
+    ("operation", "error", "words"),
+    [
+        (Operation(5, 4, "write", 1), ValueError, r"operation 0, write\(1\), returns at 4 before it is called at 5"),
+        (Operation("0", 1, "write", 1), TypeError, "operation 0 has the time '0', which is not an integer"),  # type: ignore[arg-type]
+        (Operation(2**70, None, "write", 1), ValueError, "does not fit 64 bits"),
+        ((0, 1, "write"), TypeError, "operation 0 is a tuple, not an Operation"),
+        (Operation(0, 1, "write", [1]), TypeError, "unhashable"),
+    ],
+)
 def test_malformed_operations_are_rejected(operation: Any, error: type[Exception], words: str) -> None:
     with pytest.raises(error, match=words):
         linearizable([operation], models.REGISTER, engine="compiled")
@@ -173,7 +196,7 @@ def test_malformed_operations_are_rejected(operation: Any, error: type[Exception
 @built
 def test_times_far_apart_and_out_of_order_are_sorted() -> None:
     rng = random.Random(8)
-    starts = sorted(rng.randrange(-2**62, 2**62) for _ in range(500))
+    starts = sorted(rng.randrange(-(2**62), 2**62) for _ in range(500))
     history = [Operation(start, start + 1, "write", n) for n, start in enumerate(starts)]
     history += [Operation(start + 2, start + 3, "read", None, n) for n, start in enumerate(starts)]
     rng.shuffle(history)
@@ -208,11 +231,17 @@ def test_a_wrong_hint_is_reported(hint: str) -> None:
 
 
 @pytest.mark.parametrize("engine", ["pure", pytest.param("compiled", marks=built)])
-@pytest.mark.parametrize("step", [1, 2**60, 2**61 - 1, 2**62, 2**63 - 1, 2**64, -2**63, -2**70])
+@pytest.mark.parametrize("step", [1, 2**60, 2**61 - 1, 2**62, 2**63 - 1, 2**64, -(2**63), -(2**70)])
 def test_numbers_of_any_size_are_added(engine: Any, step: int) -> None:
-    history = [one for n in range(300) for one in (
-        Operation(4 * n, 4 * n + 3, "add", step), Operation(4 * n + 2, 4 * n + 5, "read", None, step * n),
-        Operation(4 * n + 2, 4 * n + 5, "get-and-add", 0, step * (n + 1)))]
+    history = [
+        one
+        for n in range(300)
+        for one in (
+            Operation(4 * n, 4 * n + 3, "add", step),
+            Operation(4 * n + 2, 4 * n + 5, "read", None, step * n),
+            Operation(4 * n + 2, 4 * n + 5, "get-and-add", 0, step * (n + 1)),
+        )
+    ]
     assert linearizable(history, models.Counter(), engine=engine).verdict == "valid"
     history[-1] = history[-1]._replace(result=step * 301)
     assert linearizable(history, models.Counter(), engine=engine).verdict == "invalid"
@@ -270,8 +299,7 @@ def test_a_limit_gives_unknown_with_how_far_it_got(engine: Any) -> None:
 @pytest.mark.parametrize("engine", ["pure", "compiled"])
 def test_a_limit_of_memory_gives_unknown(engine: Any) -> None:
     limit = 1_000_000
-    analysis = linearizable(
-        hopeless(30), CASES[1][0], engine=engine, budget=WorkBudget(10**9, memory_bytes=limit))
+    analysis = linearizable(hopeless(30), CASES[1][0], engine=engine, budget=WorkBudget(10**9, memory_bytes=limit))
     assert analysis.verdict == "unknown"
     assert analysis.undecided[0].reason == "the memory limit of 1,000,000 bytes"
 

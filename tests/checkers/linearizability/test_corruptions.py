@@ -21,7 +21,7 @@ _SEEDS = 8
 
 def lose(random: Random, values: list[int]) -> list[int]:
     place = random.randrange(len(values))
-    return values[:place] + values[place + 1:]
+    return values[:place] + values[place + 1 :]
 
 
 def duplicate(random: Random, values: list[int]) -> list[int]:
@@ -32,7 +32,7 @@ def duplicate(random: Random, values: list[int]) -> list[int]:
 
 def reorder(random: Random, values: list[int]) -> list[int]:
     place = random.randrange(len(values) - 1)
-    return [*values[:place], values[place + 1], values[place], *values[place + 2:]]
+    return [*values[:place], values[place + 1], values[place], *values[place + 2 :]]
 
 
 def invent(random: Random, values: list[int]) -> list[int]:
@@ -60,8 +60,9 @@ def overwritten(write: Callable[[int, int], Any], read: Callable[[int, Any], Any
 
 
 def drained(put: str, take: str, order: Callable[[list[int]], Any] = list) -> Script:
-    return lambda given, held: iter([
-        *(op(put, value) for value in order(given)), *(op(take, None, value) for value in (*held, None))])
+    return lambda given, held: iter(
+        [*(op(put, value) for value in order(given)), *(op(take, None, value) for value in (*held, None))]
+    )
 
 
 def read_whole(add: Callable[[int], Any], read: Callable[[list[int]], Any]) -> Script:
@@ -84,20 +85,28 @@ def lock(given: list[int], held: list[int]) -> Iterator[list[Fields]]:
 
 def znode(given: list[int], held: list[int]) -> Iterator[list[Fields]]:
     yield op("create", 0)
-    yield from overwritten(lambda version, value: op("set", value, version=version),
-                           lambda version, value: op("get", None, value, version=version))(given, held)
+    yield from overwritten(
+        lambda version, value: op("set", value, version=version),
+        lambda version, value: op("get", None, value, version=version),
+    )(given, held)
 
 
 def etcd_put(revision: int, value: int) -> list[Fields]:
     put = {"Type": "put-operation", "Put": {"Key": "k", "Value": value, "LeaseID": 0}}
-    return op("txn", {"Conditions": None, "OperationsOnSuccess": [put], "OperationsOnFailure": None}, {
-        "Revision": revision + 1, "Txn": {"Failure": False, "Results": [{"KVs": None, "Count": 0, "Deleted": 0}]}})
+    return op(
+        "txn",
+        {"Conditions": None, "OperationsOnSuccess": [put], "OperationsOnFailure": None},
+        {"Revision": revision + 1, "Txn": {"Failure": False, "Results": [{"KVs": None, "Count": 0, "Deleted": 0}]}},
+    )
 
 
 def etcd_range(version: int, value: int | None) -> list[Fields]:
     found = [] if value is None else [{"Key": "k", "Value": value, "ModRevision": version + 1, "Version": version}]
-    return op("range", {"Start": "k", "End": "", "Limit": 0, "Revision": 0},
-              {"Revision": version + 1, "Range": {"KVs": found, "Count": len(found)}})
+    return op(
+        "range",
+        {"Start": "k", "End": "", "Limit": 0, "Revision": 0},
+        {"Revision": version + 1, "Range": {"KVs": found, "Count": len(found)}},
+    )
 
 
 def s2_stream(given: list[int], held: list[int]) -> Iterator[list[Fields]]:
@@ -110,19 +119,40 @@ KEY = {"key": "k"}
 
 #: model -> its script, and the corruptions that its definition permits.
 SCRIPTS: dict[str, tuple[Script, tuple[Any, ...]]] = {
-    "register": (REGISTER, ()), "cas-register": (REGISTER, ()), "etcd": (REGISTER, ()),
-    "versioned-register": (overwritten(
-        lambda version, value: op("write", value, version=version),
-        lambda version, value: op("read", None, value, version=version if value else 0)), ()),
-    "kv": (read_whole(lambda value: op("append", f"{value},", both=KEY),
-                      lambda held: op("get", None, "".join(f"{value}," for value in held), both=KEY)), ()),
-    "versioned-kv": (overwritten(
-        lambda version, value: op("put", value, both={**KEY, "version": version - 1}),
-        lambda version, value: op("get", None, value, both=KEY, version=version if value else 0)), ()),
+    "register": (REGISTER, ()),
+    "cas-register": (REGISTER, ()),
+    "etcd": (REGISTER, ()),
+    "versioned-register": (
+        overwritten(
+            lambda version, value: op("write", value, version=version),
+            lambda version, value: op("read", None, value, version=version if value else 0),
+        ),
+        (),
+    ),
+    "kv": (
+        read_whole(
+            lambda value: op("append", f"{value},", both=KEY),
+            lambda held: op("get", None, "".join(f"{value}," for value in held), both=KEY),
+        ),
+        (),
+    ),
+    "versioned-kv": (
+        overwritten(
+            lambda version, value: op("put", value, both={**KEY, "version": version - 1}),
+            lambda version, value: op("get", None, value, both=KEY, version=version if value else 0),
+        ),
+        (),
+    ),
     "etcd-requests": (overwritten(etcd_put, etcd_range), ()),
-    "multi-register": (overwritten(lambda _, value: op("txn", [["w", "x", value]], [["w", "x", value]]),
-                                   lambda _, value: op("txn", [["r", "x", None]], [["r", "x", value]])), ()),
-    "mutex": (lock, (reorder,)), "semaphore": (lock, (reorder,)),
+    "multi-register": (
+        overwritten(
+            lambda _, value: op("txn", [["w", "x", value]], [["w", "x", value]]),
+            lambda _, value: op("txn", [["r", "x", None]], [["r", "x", value]]),
+        ),
+        (),
+    ),
+    "mutex": (lock, (reorder,)),
+    "semaphore": (lock, (reorder,)),
     "reentrant-lock": (overwritten(lambda _, owner: op("acquire", owner), lambda _, owner: op("release", owner)), ()),
     "counter": (read_whole(lambda value: op("add", value), lambda held: op("read", None, sum(held))), (reorder,)),
     "set": (read_whole(lambda value: op("add", value), lambda held: op("read", None, held)), (reorder,)),
@@ -130,12 +160,18 @@ SCRIPTS: dict[str, tuple[Script, tuple[Any, ...]]] = {
     "priority-queue": (drained("enqueue", "dequeue", lambda values: values[1::2] + values[::2]), ()),
     "stack": (drained("push", "pop", reversed), ()),
     "unordered-queue": (drained("enqueue", "dequeue"), (reorder,)),
-    "log": (log, ()), "at-least-once-log": (log, ()),  # a retry directly follows the first copy
-    "znode": (znode, ()), "s2-stream": (s2_stream, ()),
-    "consumer-offset": (overwritten(lambda _, offset: op("commit", [0, offset]),
-                                    lambda _, offset: op("fetch", None, offset)), ()),
-    "leader-lock": (overwritten(lambda _, token: op("acquire", None, token),
-                                lambda _, token: op("check", token or 0, True)), ()),
+    "log": (log, ()),
+    "at-least-once-log": (log, ()),  # a retry directly follows the first copy
+    "znode": (znode, ()),
+    "s2-stream": (s2_stream, ()),
+    "consumer-offset": (
+        overwritten(lambda _, offset: op("commit", [0, offset]), lambda _, offset: op("fetch", None, offset)),
+        (),
+    ),
+    "leader-lock": (
+        overwritten(lambda _, token: op("acquire", None, token), lambda _, token: op("check", token or 0, True)),
+        (),
+    ),
 }
 
 

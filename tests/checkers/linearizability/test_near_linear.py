@@ -96,15 +96,23 @@ def test_most_histories_are_decided_and_violations_have_a_reason(kind: str) -> N
 
 def test_a_string_that_was_put_and_also_appended_does_not_lose_its_put() -> None:
     history = [
-        Operation(0, 3, "put", ("x", "a")), Operation(1, 11, "append", ("x", "a")), Operation(1, 11, "get", "x", "ac"),
-        Operation(4, 7, "append", ("x", "c")), Operation(6, 10, "get", "x", "")]
+        Operation(0, 3, "put", ("x", "a")),
+        Operation(1, 11, "append", ("x", "a")),
+        Operation(1, 11, "get", "x", "ac"),
+        Operation(4, 7, "append", ("x", "c")),
+        Operation(6, 10, "get", "x", ""),
+    ]
     assert linearizable(history, make_model("kv")).verdict == "invalid"
 
 
 def test_a_contradiction_counts_whichever_of_several_appends_is_which() -> None:
     again = [Operation(0, 90, "append", ("x", f"{piece:02};"), process=piece) for piece in range(12) for _ in range(2)]
-    history = [*again, Operation(0, 1, "append", ("x", "a")), Operation(2, 3, "append", ("x", "b")),
-               Operation(4, 90, "get", "x", "".join(f"{piece:02};{piece:02};" for piece in range(12)) + "ba")]
+    history = [
+        *again,
+        Operation(0, 1, "append", ("x", "a")),
+        Operation(2, 3, "append", ("x", "b")),
+        Operation(4, 90, "get", "x", "".join(f"{piece:02};{piece:02};" for piece in range(12)) + "ba"),
+    ]
     outcome = make_model("kv").near_linear(history, no_limit)
     assert outcome is not None
     assert outcome.valid is False
@@ -113,14 +121,17 @@ def test_a_contradiction_counts_whichever_of_several_appends_is_which() -> None:
 
 # --- how they are used ------------------------------------------------------------------------------------------------
 
-STALE = [Operation(0, 1, "write", "a", 1, 0), Operation(2, 3, "write", "b", 2, 0),
-         Operation(4, 5, "read", None, (1, "a"), 7)]
+STALE = [
+    Operation(0, 1, "write", "a", 1, 0),
+    Operation(2, 3, "write", "b", 2, 0),
+    Operation(4, 5, "read", None, (1, "a"), 7),
+]
 
 
 def test_near_linear_checkers_run_first_and_a_search_explains_their_violations() -> None:
     analysis = linearizable(STALE, make_model("versioned-register"), engine="pure")
     assert (analysis.verdict, analysis.engine) == ("invalid", "near-linear: versions")
-    (_, counterexample), = analysis.counterexamples
+    ((_, counterexample),) = analysis.counterexamples
     assert counterexample.related == (STALE[1], STALE[2])
     assert counterexample.reasons == ("read version 1 but the register is at version 2",)
     assert counterexample.linearization == tuple(STALE[:2])
@@ -158,11 +169,14 @@ def long_history(name: str, rounds: int) -> tuple[Model, list[Operation]]:
         "log": lambda n: [("append", n, n), ("read", n, n)],
         "fifo-queue": lambda n: [("enqueue", n, None), ("dequeue", None, n)],
         "set": lambda n: [("add", n, None), ("contains", n, True)],
-        "set-read": lambda n: [("add", n, None), ("read", None, tuple(range(n - n % 1_000)))][:1 + (n % 1_000 == 0)],
+        "set-read": lambda n: [("add", n, None), ("read", None, tuple(range(n - n % 1_000)))][: 1 + (n % 1_000 == 0)],
         "kv": lambda n: [("put", ("x", f"{n} "), None), ("get", "x", f"{n} ")],
     }
-    history = [Operation(20 * n + 10 * place, 20 * n + 10 * place + 15, *step)
-               for n in range(rounds) for place, step in enumerate(steps[name](n))]
+    history = [
+        Operation(20 * n + 10 * place, 20 * n + 10 * place + 15, *step)
+        for n in range(rounds)
+        for place, step in enumerate(steps[name](n))
+    ]
     return make_model(name.removesuffix("-read")), history
 
 
@@ -189,8 +203,15 @@ class CountdownBudget:
             raise Exhausted("the limit of looks")
 
 
-@pytest.mark.parametrize("engine", ["pure", pytest.param("compiled", marks=pytest.mark.skipif(
-    not compiled.is_available(), reason="the compiled engine is not built"))])
+@pytest.mark.parametrize(
+    "engine",
+    [
+        "pure",
+        pytest.param(
+            "compiled", marks=pytest.mark.skipif(not compiled.is_available(), reason="the compiled engine is not built")
+        ),
+    ],
+)
 @pytest.mark.parametrize("name", LONG)
 def test_the_budget_is_checked_throughout_and_its_end_gives_unknown(engine: Any, name: str) -> None:
     model, history = long_history(name, 2_000)

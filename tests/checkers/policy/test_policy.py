@@ -25,21 +25,24 @@ def after_a_wipe(flag: str | None, **header) -> Policy:
     return policy
 
 
-@pytest.mark.parametrize(("flag", "excuses", "finding", "reason", "words"), [
-    (None, True, Finding(NO_CAUSE), None, ""),
-    (None, True, Finding(Cause(LAST_REPLICA), events=(LOSS,)), LAST_REPLICA, ""),
-    (None, False, Finding(Cause(LAST_REPLICA)), None, "--no-excuses"),
-    (None, False, Finding(Cause(QUORUM_WIPED)), QUORUM_WIPED, ""),
-    (None, True, Finding(Cause(setting="acks=1")), None, "The setting acks=1 permits"),
-    ("asked", True, Finding(Cause(LAST_REPLICA), events=(LOSS,)), None, "wiped-disk at"),
-    ("asked", True, Finding(Cause(LAST_REPLICA), events=(7,)), LAST_REPLICA, ""),
-    ("beyond", True, Finding(NO_CAUSE, INTACT_RECORDS, WIPE_US), CATASTROPHE, ""),
-    ("beyond", False, Finding(Cause(LAST_REPLICA), INTACT_RECORDS, WIPE_US), CATASTROPHE, "--no-excuses"),
-    ("beyond", True, Finding(Cause(LAST_REPLICA), INTACT_RECORDS, WIPE_US), LAST_REPLICA, ""),
-    ("beyond", True, Finding(NO_CAUSE, INTACT_RECORDS, WIPE_US - 1), None, ""),
-    ("beyond", True, Finding(NO_CAUSE, INTACT_CLOCKS, WIPE_US), None, ""),
-    ("beyond", True, Finding(NO_CAUSE, (), WIPE_US), None, ""),
-])
+@pytest.mark.parametrize(
+    ("flag", "excuses", "finding", "reason", "words"),
+    [
+        (None, True, Finding(NO_CAUSE), None, ""),
+        (None, True, Finding(Cause(LAST_REPLICA), events=(LOSS,)), LAST_REPLICA, ""),
+        (None, False, Finding(Cause(LAST_REPLICA)), None, "--no-excuses"),
+        (None, False, Finding(Cause(QUORUM_WIPED)), QUORUM_WIPED, ""),
+        (None, True, Finding(Cause(setting="acks=1")), None, "The setting acks=1 permits"),
+        ("asked", True, Finding(Cause(LAST_REPLICA), events=(LOSS,)), None, "wiped-disk at"),
+        ("asked", True, Finding(Cause(LAST_REPLICA), events=(7,)), LAST_REPLICA, ""),
+        ("beyond", True, Finding(NO_CAUSE, INTACT_RECORDS, WIPE_US), CATASTROPHE, ""),
+        ("beyond", False, Finding(Cause(LAST_REPLICA), INTACT_RECORDS, WIPE_US), CATASTROPHE, "--no-excuses"),
+        ("beyond", True, Finding(Cause(LAST_REPLICA), INTACT_RECORDS, WIPE_US), LAST_REPLICA, ""),
+        ("beyond", True, Finding(NO_CAUSE, INTACT_RECORDS, WIPE_US - 1), None, ""),
+        ("beyond", True, Finding(NO_CAUSE, INTACT_CLOCKS, WIPE_US), None, ""),
+        ("beyond", True, Finding(NO_CAUSE, (), WIPE_US), None, ""),
+    ],
+)
 def test_a_finding_is_a_violation_or_an_expected_loss(flag, excuses, finding, reason, words):
     decision = after_a_wipe(flag, excuses=excuses).decide(finding)
     remark = decision.before + decision.after

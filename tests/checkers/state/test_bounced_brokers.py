@@ -18,12 +18,18 @@ def committed() -> PartitionHistory:
 
 
 def lists(
-    history: PartitionHistory, controller_epoch: int, epochs: dict[int, int], bounced: tuple[int, ...] = (),
+    history: PartitionHistory,
+    controller_epoch: int,
+    epochs: dict[int, int],
+    bounced: tuple[int, ...] = (),
     dead: tuple[int, ...] = (),
 ) -> None:
     """A controller reads /brokers/ids."""
-    value = {"brokers": [[broker, epoch] for broker, epoch in epochs.items()], "dead": list(dead),
-             "bounced": list(bounced)}
+    value = {
+        "brokers": [[broker, epoch] for broker, epoch in epochs.items()],
+        "dead": list(dead),
+        "bounced": list(bounced),
+    }
     history.observe("broker-list", 9, None, value, controller_epoch=controller_epoch)
 
 

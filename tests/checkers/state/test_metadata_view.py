@@ -71,11 +71,16 @@ def test_settings_are_the_topics_then_the_dynamic_default_then_the_property() ->
     history.header["properties"]["unclean.leader.election.enable"] = "false"
     assert view_of(history).setting(TOPIC, "min.insync.replicas", "1") == "2"
     assert not view_of(history).is_on(TOPIC, "unclean.leader.election.enable")
-    history.commit(("ConfigRecord", {
-        "resource_type": "broker", "resource_name": "", "name": "min.insync.replicas", "value": "3"}))
+    history.commit(
+        ("ConfigRecord", {"resource_type": "broker", "resource_name": "", "name": "min.insync.replicas", "value": "3"})
+    )
     assert view_of(history).setting(TOPIC, "min.insync.replicas", "1") == "3"
-    history.commit(("ConfigRecord", {
-        "resource_type": "topic", "resource_name": TOPIC, "name": "min.insync.replicas", "value": "1"}))
+    history.commit(
+        (
+            "ConfigRecord",
+            {"resource_type": "topic", "resource_name": TOPIC, "name": "min.insync.replicas", "value": "1"},
+        )
+    )
     assert view_of(history).setting(TOPIC, "min.insync.replicas", "1") == "1"
     history.commit(("RemoveTopicRecord", {"topic_id": TOPIC_ID}))
     assert view_of(history).setting(TOPIC, "min.insync.replicas", "1") == "3"

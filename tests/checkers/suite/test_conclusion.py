@@ -48,10 +48,17 @@ def test_valid_needs_something_checked_and_no_gap() -> None:
     assert Evidence().to_json() == {"checked": {}, "left_out": {}, "gaps": [NOTHING_CHECKED]}
 
 
-@pytest.mark.parametrize(("results", "verdict"), [
-    ([_CHECKED, _VIOLATED, _UNDECIDED], INVALID), ([_CHECKED, _UNDECIDED], UNKNOWN), ([_CHECKED, _IDLE], VALID),
-    ([_IDLE], UNKNOWN), ([Result("saw no event")], UNKNOWN), ([], UNKNOWN),
-])
+@pytest.mark.parametrize(
+    ("results", "verdict"),
+    [
+        ([_CHECKED, _VIOLATED, _UNDECIDED], INVALID),
+        ([_CHECKED, _UNDECIDED], UNKNOWN),
+        ([_CHECKED, _IDLE], VALID),
+        ([_IDLE], UNKNOWN),
+        ([Result("saw no event")], UNKNOWN),
+        ([], UNKNOWN),
+    ],
+)
 def test_the_results_of_checkers_make_one_verdict(results: list[Result], verdict: str) -> None:
     assert conclude({}, [], results).verdict == verdict
 
@@ -70,7 +77,8 @@ def test_a_crash_stays_when_all_violations_of_the_checker_are_tolerated(crashes:
     events = [
         Event(0, 0, FAULT, "wiped-disk", value={"fault": 0, "nodes": [1], "beyond": True}),
         Event(1, 1, OBSERVE, "disk-lost", node=1, key="orders-0/log", value={"wiped": True}),
-        Event(2, 2, OBSERVE, "seen", node=1)]
+        Event(2, 2, OBSERVE, "seen", node=1),
+    ]
     checkers = CheckerSet(header, [Replication, BeyondPromises])
     for event in events:
         checkers.feed(event)
@@ -88,17 +96,23 @@ def test_json_says_what_was_checked_and_a_part_of_the_history_is_not_valid(fence
     history = Path(report["run_directory"], "history.jsonl")
     assert json.loads(fencepost("check", history, "--json")[1])["evidence"] == evidence
     lines = history.read_text().splitlines(keepends=True)
-    for kept, reason in (([*lines[:50], lines[-1]], "ended before its final reads"),
-                         ([lines[0], *lines[2:]], "lacks 1 event"),
-                         ([line.replace('"broker-registration"', '"x"') for line in lines], "changed after the run")):
+    for kept, reason in (
+        ([*lines[:50], lines[-1]], "ended before its final reads"),
+        ([lines[0], *lines[2:]], "lacks 1 event"),
+        ([line.replace('"broker-registration"', '"x"') for line in lines], "changed after the run"),
+    ):
         history.write_text("".join(kept))
         code, out, _ = fencepost("check", history)
         assert (code, reason in out) == (2, True)
 
 
 def test_a_fault_whose_failpoint_is_never_hit_makes_the_run_unknown(fencepost: Command) -> None:
-    never = {"kind": "kill", "duration": "1s", "target": "node 2",
-             "at_point": {"point": "broker.appended", "count": 1_000_000}}
+    never = {
+        "kind": "kill",
+        "duration": "1s",
+        "target": "node 2",
+        "at_point": {"point": "broker.appended", "count": 1_000_000},
+    }
     code, report = run(fencepost, _KILL, never)
     assert (code, report["evidence"]["left_out"]["faults that were not injected"]) == (2, 1)
     assert "fault 1, which was never triggered" in report["evidence"]["gaps"][0]
@@ -114,15 +128,23 @@ def test_a_fault_that_is_undone_as_it_begins_makes_the_run_unknown(fencepost: Co
     assert run(fencepost, {**pause, "at": "900ms"})[0] == 0
 
 
-@pytest.mark.parametrize(("kinds", "seeds", "verdict"), [
-    ("kill", [0, 1], VALID), ("kill", [1], UNKNOWN), ("kill,pause", [0, 1], UNKNOWN), ("kill", [0, 2], UNKNOWN),
-    ("all", [3], UNKNOWN),
-])
+@pytest.mark.parametrize(
+    ("kinds", "seeds", "verdict"),
+    [
+        ("kill", [0, 1], VALID),
+        ("kill", [1], UNKNOWN),
+        ("kill,pause", [0, 1], UNKNOWN),
+        ("kill", [0, 2], UNKNOWN),
+        ("all", [3], UNKNOWN),
+    ],
+)
 def test_a_campaign_needs_each_kind_of_fault_that_it_names(kinds: str, seeds: list[int], verdict: str) -> None:
     outcomes = [
         SeedOutcome(0, VALID, coverage=Coverage(faults={"kill": 1})),
-        SeedOutcome(1, UNKNOWN, trouble=NO_FAULT_INJECTED), SeedOutcome(2, UNKNOWN, trouble="the model crashed"),
-        SeedOutcome(3, VALID)]
+        SeedOutcome(1, UNKNOWN, trouble=NO_FAULT_INJECTED),
+        SeedOutcome(2, UNKNOWN, trouble="the model crashed"),
+        SeedOutcome(3, VALID),
+    ]
     order = CampaignConfig(RunSpec(0, draw_from=kinds), 0, len(seeds), 1, Path("store"))
     assert Campaign(order, [outcomes[seed] for seed in seeds]).verdict == verdict
 
@@ -131,6 +153,9 @@ def test_each_reason_for_unknown_has_a_kind() -> None:
     results = [Result("a", gaps=["no final read"]), Result("b", gaps=["late"], gap_kinds={"late": GapKind.UNFINISHED})]
     conclusion = conclude({}, [], results, [Gap(GapKind.CRASH, "it crashed")])
     assert conclusion.gaps == [
-        (GapKind.CRASH, "it crashed"), (GapKind.NOT_CHECKED, "a: no final read"), (GapKind.UNFINISHED, "b: late")]
+        (GapKind.CRASH, "it crashed"),
+        (GapKind.NOT_CHECKED, "a: no final read"),
+        (GapKind.UNFINISHED, "b: late"),
+    ]
     assert [gap.message for gap in conclusion.gaps] == conclusion.evidence.reasons
     assert [gap.kind for gap in conclude({"scheduled_faults": 1}, [], []).gaps] == [GapKind.FAULT_MISSED]

@@ -18,8 +18,10 @@ from fencepost.model.bugs.catalogue import all_bugs
 from fencepost.nemesis.kinds import KINDS
 
 DEFINED = [
-    value for module in pkgutil.walk_packages(kafka.__path__, f"{kafka.__name__}.")
-    for value in vars(import_module(module.name)).values()]
+    value
+    for module in pkgutil.walk_packages(kafka.__path__, f"{kafka.__name__}.")
+    for value in vars(import_module(module.name)).values()
+]
 NODES = {"voters": [101], "controllers": [101], "zookeepers": [201], "brokers": [1], "principals": ["User:a"]}
 
 
@@ -47,8 +49,10 @@ def test_only_the_rules_of_both_kinds_of_log_share_a_name():
 @pytest.mark.parametrize("mode", [*KAFKA_MODES, ENSEMBLE])
 def test_each_rule_of_a_mode_has_a_checker_in_that_mode(mode):
     header = {**Execution(RunSpec(1, faults=[], workload=[])).header, **NODES, "mode": mode}
-    suites = [CheckerSet({**header, "transactions": True, "reports_rebalances": True, **target})
-              for target in ({}, {"target": "kafka"}, {"application": {"allow": []}})]
+    suites = [
+        CheckerSet({**header, "transactions": True, "reports_rebalances": True, **target})
+        for target in ({}, {"target": "kafka"}, {"application": {"allow": []}})
+    ]
     checked = {rule for suite in suites for checker in suite.checkers for rule in checker.rules}
     assert [rule.name for rule in RULES if mode in rule.modes and rule not in checked] == []
 
@@ -57,8 +61,12 @@ def test_each_rule_of_a_mode_has_a_checker_in_that_mode(mode):
 def test_results_have_unique_names_and_checkers_consume_known_events(mode):
     suite = CheckerSet({**NODES, "mode": mode, "transactions": True})
     known = {*OBSERVATIONS, *OPERATIONS, *ENSEMBLE_OPERATIONS, *APPLICATION_OPERATIONS, *MARKS, *KINDS}
-    unknown = [(checker.name, name) for checker in suite.checkers for name in sorted(checker.consumes or ())
-               if name not in known]
+    unknown = [
+        (checker.name, name)
+        for checker in suite.checkers
+        for name in sorted(checker.consumes or ())
+        if name not in known
+    ]
     assert not unknown, "no event has this name; correct `consumes`, or add the event to histories/vocabulary/"
     names = [result.checker for result in suite.finish()]
     assert len(names) == len(set(names))
@@ -66,16 +74,24 @@ def test_results_have_unique_names_and_checkers_consume_known_events(mode):
 
 def test_the_rules_that_catch_a_known_bug_are_rules_of_its_mode():
     unknown = [
-        (bug.bug_id, name) for bug in all_bugs().values() for name in (*bug.rules, *bug.also)
-        if not any(rule.name == name and (bug.mode in rule.modes or bug.mode not in KAFKA_MODES) for rule in RULES)]
+        (bug.bug_id, name)
+        for bug in all_bugs().values()
+        for name in (*bug.rules, *bug.also)
+        if not any(rule.name == name and (bug.mode in rule.modes or bug.mode not in KAFKA_MODES) for rule in RULES)
+    ]
     assert unknown == []
 
 
-@pytest.mark.parametrize(("name", "checker", "words"), [
-    ("LogMatching", "replication", "replicas of a partition"), ("LogMatching", "raft-log", "Metadata logs"),
-    ("NoAckedRecordLost", "client-guarantees", "acknowledged record"),
-    ("VoteOncePerEpoch", None, "at most one candidate"),
-    ("EventuallyLeaderElected", "liveness-in-zookeeper", "ZooKeeper servers")])
+@pytest.mark.parametrize(
+    ("name", "checker", "words"),
+    [
+        ("LogMatching", "replication", "replicas of a partition"),
+        ("LogMatching", "raft-log", "Metadata logs"),
+        ("NoAckedRecordLost", "client-guarantees", "acknowledged record"),
+        ("VoteOncePerEpoch", None, "at most one candidate"),
+        ("EventuallyLeaderElected", "liveness-in-zookeeper", "ZooKeeper servers"),
+    ],
+)
 def test_a_rule_is_found_by_its_name_and_its_checker(name, checker, words):
     assert words in find_rule(name, checker).statement
 

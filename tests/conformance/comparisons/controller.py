@@ -10,8 +10,10 @@ from steps.controller import Answer, Step
 
 #: The session outlasts every test, so only steps fence brokers.
 PATIENT = replace(
-    CONFIG, broker_session_timeout_us=3_600_000_000,
-    authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+    CONFIG,
+    broker_session_timeout_us=3_600_000_000,
+    authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+)
 
 
 def difference(real: RealController, model: ModelController, steps: tuple[Step, ...]) -> str | None:

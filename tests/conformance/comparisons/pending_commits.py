@@ -27,7 +27,8 @@ WAITS = "waits"
 #: A request without a response after this time counts as waiting. Even a busy machine answers much sooner.
 _PATIENCE_S = 2
 PATIENT = replace(
-    CONFIG, broker_session_timeout_us=90_000_000, replica_lag_time_max_us=3_600_000_000, offsets_topic_num_partitions=1)
+    CONFIG, broker_session_timeout_us=90_000_000, replica_lag_time_max_us=3_600_000_000, offsets_topic_num_partitions=1
+)
 
 
 class Coordinator(Protocol):
@@ -86,8 +87,10 @@ class RealCoordinator:
             broker.ask(step)
         find = schema("find_coordinator", 4).FindCoordinatorRequest(key_type=0, coordinator_keys=("g",))
         with Connection(broker.port) as connection:
-            while (connection.ask(find).coordinators[0].error_code.value
-                   or connection.ask(_fetch_request(False)).error_code.value):
+            while (
+                connection.ask(find).coordinators[0].error_code.value
+                or connection.ask(_fetch_request(False)).error_code.value
+            ):
                 pass
 
     def __enter__(self) -> Self:
@@ -100,17 +103,24 @@ class RealCoordinator:
     def _begin(self, request: Any) -> tuple[Connection, type]:
         connection = Connection(self._port)
         self._connections.append(connection)
-        connection.ask(schema("api_versions", 3).ApiVersionsRequest(
-            client_software_name="fencepost", client_software_version="1"))
+        connection.ask(
+            schema("api_versions", 3).ApiVersionsRequest(client_software_name="fencepost", client_software_version="1")
+        )
         connection.send(request)
         return connection, type(request)
 
     def commit(self, offset: int) -> tuple[Connection, type]:
         api = schema("offset_commit", 8)
         partition = api.OffsetCommitRequestPartition(partition_index=0, committed_offset=offset, committed_metadata="")
-        return self._begin(api.OffsetCommitRequest(
-            group_id="g", generation_id_or_member_epoch=-1, member_id="", group_instance_id=None,
-            topics=(api.OffsetCommitRequestTopic(name="orders", partitions=(partition,)),)))
+        return self._begin(
+            api.OffsetCommitRequest(
+                group_id="g",
+                generation_id_or_member_epoch=-1,
+                member_id="",
+                group_instance_id=None,
+                topics=(api.OffsetCommitRequestTopic(name="orders", partitions=(partition,)),),
+            )
+        )
 
     def fetch(self, stable: bool) -> tuple[Connection, type]:
         return self._begin(_fetch_request(stable))

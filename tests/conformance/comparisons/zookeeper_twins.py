@@ -29,9 +29,16 @@ from fencepost.model.protocol.zookeeper import Acl, Acls, CheckOp, CreateOp, Del
 
 USERS = ("alice", "bob")
 _ERRORS = {
-    NoNodeError: "NONODE", NodeExistsError: "NODEEXISTS", BadVersionError: "BADVERSION", NotEmptyError: "NOTEMPTY",
-    NoChildrenForEphemeralsError: "NOCHILDRENFOREPHEMERALS", NoAuthError: "NOAUTH", InvalidACLError: "INVALIDACL",
-    BadArgumentsError: "BADARGUMENTS", RolledBackError: None, RuntimeInconsistency: "RUNTIMEINCONSISTENCY",
+    NoNodeError: "NONODE",
+    NodeExistsError: "NODEEXISTS",
+    BadVersionError: "BADVERSION",
+    NotEmptyError: "NOTEMPTY",
+    NoChildrenForEphemeralsError: "NOCHILDRENFOREPHEMERALS",
+    NoAuthError: "NOAUTH",
+    InvalidACLError: "INVALIDACL",
+    BadArgumentsError: "BADARGUMENTS",
+    RolledBackError: None,
+    RuntimeInconsistency: "RUNTIMEINCONSISTENCY",
 }
 _EVENTS = {"CREATED": "created", "DELETED": "deleted", "CHANGED": "changed", "CHILD": "child"}
 
@@ -139,7 +146,7 @@ class RealTwin:
         def on_event(event: WatchedEvent) -> None:
             if event.path is None or not f"{event.path}/".startswith(f"{self.root}/"):
                 return  # of an earlier example
-            seen = (_EVENTS[event.type], event.path[len(self.root):])
+            seen = (_EVENTS[event.type], event.path[len(self.root) :])
             # kazoo reports a deletion twice: for the data watch and for the child watch.
             if seen[0] != "deleted" or seen not in self._events[index]:
                 self._events[index].append(seen)
@@ -154,11 +161,10 @@ class RealTwin:
         except KazooException as error:
             return (_ERRORS[type(error)], None, None, None)
 
-    def _create(
-        self, index: int, path: str, data: str, ephemeral: bool, sequential: bool, acl: Acls
-    ) -> TwinResult:
+    def _create(self, index: int, path: str, data: str, ephemeral: bool, sequential: bool, acl: Acls) -> TwinResult:
         created, stat = self.sessions[index].create(
-            path, data.encode(), _acls(acl), ephemeral=ephemeral, sequence=sequential, include_data=True)
+            path, data.encode(), _acls(acl), ephemeral=ephemeral, sequence=sequential, include_data=True
+        )
         return (None, created, None, self._stat(stat))
 
     def _delete(self, index: int, path: str, version: int) -> TwinResult:
@@ -193,7 +199,8 @@ class RealTwin:
         for each in operations:
             if isinstance(each, CreateOp):
                 transaction.create(
-                    each.path, each.data.encode(), _acls(each.acl), ephemeral=each.ephemeral, sequence=each.sequential)
+                    each.path, each.data.encode(), _acls(each.acl), ephemeral=each.ephemeral, sequence=each.sequential
+                )
             elif isinstance(each, DeleteOp):
                 transaction.delete(each.path, each.version)
             elif isinstance(each, SetDataOp):
@@ -216,8 +223,14 @@ class RealTwin:
         owners = {client.client_id[0]: index for index, client in enumerate(self.sessions)}
         zxids = (zxid - self._base for zxid in (stat.czxid, stat.mzxid, stat.pzxid))
         return (
-            *zxids, stat.version, stat.cversion, stat.aversion, owners.get(stat.ephemeralOwner), stat.dataLength,
-            stat.numChildren)
+            *zxids,
+            stat.version,
+            stat.cversion,
+            stat.aversion,
+            owners.get(stat.ephemeralOwner),
+            stat.dataLength,
+            stat.numChildren,
+        )
 
 
 def _acls(acl: Acls) -> list[ACL]:

@@ -40,11 +40,18 @@ class SmallCluster:
 
     def __init__(self, config: KafkaConfig, patches: tuple[type, ...] = ()) -> None:
         self._cluster = KRaftCluster(
-            1, Shape(controllers=1, brokers=1, clients=0, combined=True), config, ClientConfig(), Physics(),
-            Composer(patches), Recorder())
+            1,
+            Shape(controllers=1, brokers=1, clients=0, combined=True),
+            config,
+            ClientConfig(),
+            Physics(),
+            Composer(patches),
+            Recorder(),
+        )
         network = self._cluster.network
         self.stubs = {
-            number: Stub(number, f"stub {number}", self._cluster.simulation, network) for number in (2, 3, 4, CLIENT)}
+            number: Stub(number, f"stub {number}", self._cluster.simulation, network) for number in (2, 3, 4, CLIENT)
+        }
         self._cluster.start()
         for stub in self.stubs.values():
             stub.start()
@@ -144,8 +151,15 @@ class ModelBroker:
         values = tuple(f"v{self._values + place}" for place in range(step.count))
         self._values += step.count
         request = data.ProduceRequest(
-            step.topic, 0, values, step.acks, MS, producer_id=producer_id,
-            producer_epoch=-1 if step.producer is None else step.epoch, base_sequence=sequence)
+            step.topic,
+            0,
+            values,
+            step.acks,
+            MS,
+            producer_id=producer_id,
+            producer_epoch=-1 if step.producer is None else step.epoch,
+            base_sequence=sequence,
+        )
         if step.acks == 0:
             self._world.send_to_broker(request)
             return None, ()
@@ -165,8 +179,18 @@ class ModelBroker:
         topic_id = {"right": known.topic_ids.get(step.topic, "nowhere"), "unknown": "nowhere", "none": None}
         broker_epoch = known.broker_epoch(step.replica, step.broker_epoch) if step.replica >= 0 else -1
         request = data.FetchRequest(
-            step.topic, 0, topic_id[step.topic_id], step.replica, broker_epoch, _relative(epoch, step.leader_epoch),
-            offset, _relative(epoch, step.last_epoch), 0, 0, MAX_BYTES)
+            step.topic,
+            0,
+            topic_id[step.topic_id],
+            step.replica,
+            broker_epoch,
+            _relative(epoch, step.leader_epoch),
+            offset,
+            _relative(epoch, step.last_epoch),
+            0,
+            0,
+            MAX_BYTES,
+        )
         if step.replica >= 0:
             all_of_them = data.FollowerFetchRequest(step.replica, broker_epoch, 0, (request,))
             answer = self._world.ask_node(NODE, all_of_them, step.replica).partitions[0][1]
@@ -174,23 +198,36 @@ class ModelBroker:
             answer = self._world.ask_node(NODE, request)
         if answer.error:
             return answer.error, ()
-        records = tuple((record.offset, record.leader_epoch, record.value) for batch in answer.batches
-                        for record in batch.records if record.offset >= offset)
-        return None, (("high watermark", answer.high_watermark), ("log start", answer.log_start_offset),
-                      ("diverging", answer.diverging), ("records", records))
+        records = tuple(
+            (record.offset, record.leader_epoch, record.value)
+            for batch in answer.batches
+            for record in batch.records
+            if record.offset >= offset
+        )
+        return None, (
+            ("high watermark", answer.high_watermark),
+            ("log start", answer.log_start_offset),
+            ("diverging", answer.diverging),
+            ("records", records),
+        )
 
     def _listoffsets(self, step: ListOffsets) -> tuple[str | None, Facts]:
         epoch = self._controller.metadata_state.partition(step.topic)[0]
-        response = self._world.ask_node(NODE, data.ListOffsetsRequest(
-            step.topic, 0, step.timestamp, _relative(epoch, step.leader_epoch)))
+        response = self._world.ask_node(
+            NODE, data.ListOffsetsRequest(step.topic, 0, step.timestamp, _relative(epoch, step.leader_epoch))
+        )
         if response.error:
             return response.error, ()
         return None, (("offset", response.offset), ("leader epoch", response.leader_epoch))
 
     def _epochend(self, step: EpochEnd) -> tuple[str | None, Facts]:
         epoch = self._controller.metadata_state.partition(step.topic)[0]
-        response = self._world.ask_node(NODE, data.OffsetsForLeaderEpochRequest(
-            step.topic, 0, -1, _relative(epoch, step.leader_epoch), _relative(epoch, step.epoch)))
+        response = self._world.ask_node(
+            NODE,
+            data.OffsetsForLeaderEpochRequest(
+                step.topic, 0, -1, _relative(epoch, step.leader_epoch), _relative(epoch, step.epoch)
+            ),
+        )
         if response.error:
             return response.error, ()
         return None, (("leader epoch", response.leader_epoch), ("end offset", response.end_offset))
@@ -201,8 +238,12 @@ class ModelBroker:
         if topic is None:
             return errors.UNKNOWN_TOPIC_OR_PARTITION, ()
         partition = topic[1][0]
-        return None, (("brokers", response.brokers), ("leader", partition.leader),
-                      ("leader epoch", partition.leader_epoch), ("isr", partition.isr))
+        return None, (
+            ("brokers", response.brokers),
+            ("leader", partition.leader),
+            ("leader epoch", partition.leader_epoch),
+            ("isr", partition.isr),
+        )
 
 
 def _relative(epoch: int, relative: int) -> int:

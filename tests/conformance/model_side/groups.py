@@ -32,8 +32,9 @@ class ModelGroups:
         self._world.run(REST_US)
         answered = [entry for entry in self._waiting if entry[2]]
         self._waiting = [entry for entry in self._waiting if not entry[2]]
-        return tuple(GroupAnswer(number, _error(answers[0]), self._facts(step, answers[0]))
-                     for number, step, answers in answered)
+        return tuple(
+            GroupAnswer(number, _error(answers[0]), self._facts(step, answers[0])) for number, step, answers in answered
+        )
 
     def _request(self, step: GroupStep) -> Any:
         if isinstance(step, FetchOffset):
@@ -51,14 +52,16 @@ class ModelGroups:
         if isinstance(step, Beat):
             return group.GroupHeartbeatRequest("g", member_id, step.instance, generation)
         return group.OffsetCommitRequest(
-            "g", generation, member_id, step.instance, (((step.topic, 0), step.offset, -1),))
+            "g", generation, member_id, step.instance, (((step.topic, 0), step.offset, -1),)
+        )
 
     def _facts(self, step: GroupStep, answer: Any) -> tuple[tuple[str, object], ...]:
         if answer.error is not None:
             return ()
         if isinstance(step, Join):
             return self._membership.joined(
-                step.member, answer.generation, answer.member_id, answer.leader_id, dict(answer.members))
+                step.member, answer.generation, answer.member_id, answer.leader_id, dict(answer.members)
+            )
         if isinstance(step, Sync):
             return (("partitions", tuple(place for _, place in answer.assignment)),)
         return (("offset", answer.offsets[0][1]),) if isinstance(step, FetchOffset) else ()

@@ -32,9 +32,12 @@ from model_side.broker import CLIENT, HOUR, REST_US
 VOTERS = (NODE, 2, 3)
 #: No timeout fires during a test.
 PATIENT = KafkaConfig(
-    controller_quorum_election_timeout_us=HOUR, controller_quorum_fetch_timeout_us=HOUR,
-    controller_quorum_election_backoff_max_us=HOUR, controller_quorum_request_timeout_us=HOUR,
-    controller_quorum_append_linger_us=0)
+    controller_quorum_election_timeout_us=HOUR,
+    controller_quorum_fetch_timeout_us=HOUR,
+    controller_quorum_election_backoff_max_us=HOUR,
+    controller_quorum_request_timeout_us=HOUR,
+    controller_quorum_append_linger_us=0,
+)
 
 
 class Voter(Node):
@@ -102,7 +105,8 @@ class ModelQuorum:
             return QuorumStatus(leader, epoch)
         end, high_watermark = self._base.end or 0, replica._leader.high_watermark
         return QuorumStatus(
-            leader, epoch, replica.log.end_offset - end, None if high_watermark is None else high_watermark - end)
+            leader, epoch, replica.log.end_offset - end, None if high_watermark is None else high_watermark - end
+        )
 
     def _send(self, request: Any) -> Any:
         answers: list[Any] = []
@@ -126,9 +130,16 @@ class ModelQuorum:
 
     def _askvote(self, step: AskVote, view: LogView) -> QuorumAnswer:
         receiver = NODE if step.to_right_voter or step.version == 0 else 3
-        response = self._send(raft.VoteRequest(
-            view.epoch + step.epoch, step.candidate, receiver, view.last_epoch + step.last_epoch, view.end + step.end,
-            step.pre_vote))
+        response = self._send(
+            raft.VoteRequest(
+                view.epoch + step.epoch,
+                step.candidate,
+                receiver,
+                view.last_epoch + step.last_epoch,
+                view.end + step.end,
+                step.pre_vote,
+            )
+        )
         return self._relative(response, ("granted", response.vote_granted))
 
     def _begin(self, step: Begin, view: LogView) -> QuorumAnswer:
@@ -144,15 +155,20 @@ class ModelQuorum:
 
     def _fetchlog(self, step: FetchLog, view: LogView) -> QuorumAnswer:
         base = self._base
-        response = self._send(raft.RaftFetchRequest(
-            step.replica, view.epoch + step.epoch, view.end + step.offset, view.last_epoch + step.last_epoch, 0))
+        response = self._send(
+            raft.RaftFetchRequest(
+                step.replica, view.epoch + step.epoch, view.end + step.offset, view.last_epoch + step.last_epoch, 0
+            )
+        )
         if response.error:
             return self._relative(response)
         end, diverging, high_watermark = base.end or 0, response.diverging, response.high_watermark
         return self._relative(
-            response, ("high watermark", None if high_watermark is None else high_watermark - end),
+            response,
+            ("high watermark", None if high_watermark is None else high_watermark - end),
             ("diverging", None if diverging is None else (diverging[0] - base.epoch, diverging[1] - end)),
-            ("batches", tuple((batch.base_offset - end, batch.epoch - base.epoch) for batch in response.batches)))
+            ("batches", tuple((batch.base_offset - end, batch.epoch - base.epoch) for batch in response.batches)),
+        )
 
     def _serve(self, _: Serve, view: LogView) -> QuorumAnswer:
         peer = self._peers.get(view.leader)

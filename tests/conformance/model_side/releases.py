@@ -20,8 +20,11 @@ class RemembersFollowers(Partition):
 
 #: These remove the fixes that the model has and no release has.
 AS_KAFKA: tuple[type, ...] = (
-    RemembersFollowers, *all_bugs()["LATE-REGISTRATION"].patches, *all_bugs()["GONE-BEFORE-JOINING"].patches,
-    *all_bugs()["SLEPT-THROUGH-CREATION"].patches)
+    RemembersFollowers,
+    *all_bugs()["LATE-REGISTRATION"].patches,
+    *all_bugs()["GONE-BEFORE-JOINING"].patches,
+    *all_bugs()["SLEPT-THROUGH-CREATION"].patches,
+)
 
 
 def patches_of(version: str) -> tuple[type, ...]:

@@ -49,9 +49,23 @@ class ModelSide:
     def send(self, who: Identity, topic: str, sequence: int, step: Send) -> tuple[str | None, int]:
         keys, values = zip(*step.records, strict=True)
         time_us = self._live.cluster.now_us if step.time_ms is None else (BASE_TIME_MS + step.time_ms) * MS
-        response = self._ask_leader(topic, data.ProduceRequest(
-            topic, 0, values, step.acks, SECOND, "User:admin", *who[1:], sequence, keys, who.transactional_id,
-            step.version, Payload("batch", bytes(100), len(values), time_us)))
+        response = self._ask_leader(
+            topic,
+            data.ProduceRequest(
+                topic,
+                0,
+                values,
+                step.acks,
+                SECOND,
+                "User:admin",
+                *who[1:],
+                sequence,
+                keys,
+                who.transactional_id,
+                step.version,
+                Payload("batch", bytes(100), len(values), time_us),
+            ),
+        )
         return response.error, response.base_offset
 
     def mark(self, who: Identity, topic: str, step: Mark) -> Any:
@@ -60,8 +74,12 @@ class ModelSide:
 
     def read(self, topic: str, step: Read) -> Fetched:
         self._live.run(100 * MS)  # for the cleaner
-        response = self._ask_leader(topic, data.FetchRequest(
-            topic, 0, None, -1, -1, -1, step.offset, -1, 0, 0, step.max_bytes, read_committed=step.read_committed))
+        response = self._ask_leader(
+            topic,
+            data.FetchRequest(
+                topic, 0, None, -1, -1, -1, step.offset, -1, 0, 0, step.max_bytes, read_committed=step.read_committed
+            ),
+        )
         if response.error is not None:
             return Fetched(response.error)
         batches = tuple(map(_batch, response.batches))
@@ -76,6 +94,8 @@ class ModelSide:
 
 def _batch(batch: RecordBatch) -> Batch:
     records: Any = tuple(
-        (record.offset, record.key, batch.marker.outcome if batch.marker else record.value) for record in batch.records)
+        (record.offset, record.key, batch.marker.outcome if batch.marker else record.value) for record in batch.records
+    )
     return Batch(
-        batch.base_offset, batch.end_offset, batch.producer_id, batch.producer_epoch, batch.is_transactional, records)
+        batch.base_offset, batch.end_offset, batch.producer_id, batch.producer_epoch, batch.is_transactional, records
+    )

@@ -20,21 +20,22 @@ class ModelTransactions:
         self._world = world = SmallCluster(config, patches)
         arguments = {"name": "orders", "assignments": [[NODE], [NODE]], "configs": {}}
         assert world.ask(EnvelopeRequest(NODE, AdminRequest("create-topic", arguments))).error is None
-        while world.ask(OffsetFetchRequest("first", ())).error or world.ask(
-            InitProducerIdRequest("User:admin", "first", SECOND)
-        ).error:
+        while (
+            world.ask(OffsetFetchRequest("first", ())).error
+            or world.ask(InitProducerIdRequest("User:admin", "first", SECOND)).error
+        ):
             for for_transactions in (False, True):
                 world.ask(FindCoordinatorRequest("first", for_transactions=for_transactions))
 
     def ask(self, request: Any) -> Outcome:
         response = self._world.ask(request)
         if isinstance(request, AddPartitionsToTxnRequest):
-            return Outcome(tuple(
-                response.refused.get(one) if response.refused else response.error for one in request.partitions))
+            return Outcome(
+                tuple(response.refused.get(one) if response.refused else response.error for one in request.partitions)
+            )
         if isinstance(request, OffsetFetchRequest):
             return Outcome((response.error,), offset=response.offsets[0][1])
-        return Outcome(
-            (response.error,), getattr(response, "producer_id", -1), getattr(response, "producer_epoch", -1))
+        return Outcome((response.error,), getattr(response, "producer_id", -1), getattr(response, "producer_epoch", -1))
 
     def settled_state(self, transactional_id: str, unsettled: tuple[str, ...]) -> IdState | None:
         for _ in range(100):

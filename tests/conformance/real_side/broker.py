@@ -50,15 +50,25 @@ def combined_node(version: str, changes: dict[str, str] | None = None) -> Iterat
     """Start a combined node of that version, with these changes to its properties. It ends with the block."""
     ports = Ports(*free_ports(3))
     properties = {
-        **PROPERTIES, "process.roles": "broker,controller", "node.id": "1",
+        **PROPERTIES,
+        "process.roles": "broker,controller",
+        "node.id": "1",
         "controller.quorum.voters": f"1@127.0.0.1:{ports.controller}",
         "listeners": f"PLAINTEXT://127.0.0.1:{ports.broker},CONTROLLER://127.0.0.1:{ports.controller}",
         "advertised.listeners": f"PLAINTEXT://127.0.0.1:{ports.broker}",
-        "auto.create.topics.enable": "false", "auto.leader.rebalance.enable": "false",
-        "replica.lag.time.max.ms": "3600000", "log.retention.ms": "-1", "offsets.topic.num.partitions": "1",
-        "offsets.topic.replication.factor": "1", "group.initial.rebalance.delay.ms": "0",
-        "group.min.session.timeout.ms": "1", "log.cleaner.enable": "false", "num.network.threads": "1",
-        "num.io.threads": "1", "log.index.size.max.bytes": "4096", **(changes or {}),
+        "auto.create.topics.enable": "false",
+        "auto.leader.rebalance.enable": "false",
+        "replica.lag.time.max.ms": "3600000",
+        "log.retention.ms": "-1",
+        "offsets.topic.num.partitions": "1",
+        "offsets.topic.replication.factor": "1",
+        "group.initial.rebalance.delay.ms": "0",
+        "group.min.session.timeout.ms": "1",
+        "log.cleaner.enable": "false",
+        "num.network.threads": "1",
+        "num.io.threads": "1",
+        "log.index.size.max.bytes": "4096",
+        **(changes or {}),
     }
     with node(version, properties, ports.broker):  # the broker starts after the controller
         yield ports
@@ -68,12 +78,12 @@ def combined_node(version: str, changes: dict[str, str] | None = None) -> Iterat
 def real_broker(version: str) -> Iterator["RealBroker"]:
     """Start a combined node of that version, and connect to its broker and controller. It ends with the block."""
     with (
-        combined_node(version) as ports, Connection(ports.controller) as controller,
+        combined_node(version) as ports,
+        Connection(ports.controller) as controller,
         Connection(ports.broker) as connection,
     ):
         schemas = MetadataSchemas(kafka_artifacts(version))
-        yield RealBroker(
-            RealController(controller, schemas, (1,), (BARRIER,), ports.unused), connection, ports.broker)
+        yield RealBroker(RealController(controller, schemas, (1,), (BARRIER,), ports.unused), connection, ports.broker)
 
 
 class RealBroker:
@@ -136,8 +146,7 @@ class RealBroker:
         self.controller.new_records()
 
     def _await_metadata(self) -> None:
-        """Wait until the broker has applied all metadata. A second visible change proves that the first is published.
-        """
+        """Wait until the broker has applied all metadata. A second visible change proves that the first is published."""
         rounds, self._behind = 2 * self._behind, False
         for _ in range(rounds):
             self._barrier += 1
@@ -147,8 +156,15 @@ class RealBroker:
 
     def _shown_barrier(self) -> int:
         api = schema("describe_configs", 4)
-        response = self._connection.ask(api.DescribeConfigsRequest(resources=(api.DescribeConfigsResource(
-            resource_type=2, resource_name=BARRIER, configuration_keys=("retention.ms",)),)))
+        response = self._connection.ask(
+            api.DescribeConfigsRequest(
+                resources=(
+                    api.DescribeConfigsResource(
+                        resource_type=2, resource_name=BARRIER, configuration_keys=("retention.ms",)
+                    ),
+                )
+            )
+        )
         configs = response.results[0].configs
         return int(configs[0].value) if configs else -1
 
@@ -167,18 +183,25 @@ class RealBroker:
 
     def _offset(self, topic: str, timestamp: int, leader_epoch: int, replica: int = -1) -> Any:
         api = schema("list_offsets", 8)
-        partition = api.ListOffsetsPartition(
-            partition_index=0, current_leader_epoch=leader_epoch, timestamp=timestamp)
-        response = self._connection.ask(api.ListOffsetsRequest(
-            replica_id=replica, isolation_level=0,
-            topics=(api.ListOffsetsTopic(name=topic, partitions=(partition,)),)))
+        partition = api.ListOffsetsPartition(partition_index=0, current_leader_epoch=leader_epoch, timestamp=timestamp)
+        response = self._connection.ask(
+            api.ListOffsetsRequest(
+                replica_id=replica,
+                isolation_level=0,
+                topics=(api.ListOffsetsTopic(name=topic, partitions=(partition,)),),
+            )
+        )
         return response.topics[0].partitions[0]
 
     def _described(self, topic: str) -> Any:
         api = schema("metadata", 12)
-        return self._connection.ask(api.MetadataRequest(
-            topics=(api.MetadataRequestTopic(name=topic, topic_id=None),), allow_auto_topic_creation=False,
-            include_topic_authorized_operations=False))
+        return self._connection.ask(
+            api.MetadataRequest(
+                topics=(api.MetadataRequestTopic(name=topic, topic_id=None),),
+                allow_auto_topic_creation=False,
+                include_topic_authorized_operations=False,
+            )
+        )
 
     # --- steps ------------------------------------------------------------------------------------------------------
 
@@ -200,18 +223,36 @@ class RealBroker:
             producer_id = self._producers[step.producer]
             sequence = 0 if step.sequence is None else max(0, self._sequences.get(step.producer, 0) + step.sequence)
         records = tuple(
-            Record(attributes=0, timestamp=NOW, offset=place, key=None, value=f"v{self._values + place}".encode(),
-                   headers=()) for place in range(step.count))
+            Record(
+                attributes=0,
+                timestamp=NOW,
+                offset=place,
+                key=None,
+                value=f"v{self._values + place}".encode(),
+                headers=(),
+            )
+            for place in range(step.count)
+        )
         self._values += step.count
         batch = BytesIO()
-        write_new_batch(batch, NewRecordBatch(
-            producer_id=producer_id, producer_epoch=-1 if step.producer is None else step.epoch,
-            base_sequence=sequence, records=records, attributes=0))
+        write_new_batch(
+            batch,
+            NewRecordBatch(
+                producer_id=producer_id,
+                producer_epoch=-1 if step.producer is None else step.epoch,
+                base_sequence=sequence,
+                records=records,
+                attributes=0,
+            ),
+        )
         api = schema("produce", 9)
         partition = api.PartitionProduceData(index=0, records=batch.getvalue())
         request = api.ProduceRequest(
-            transactional_id=None, acks=step.acks, timeout=_MS,
-            topic_data=(api.TopicProduceData(name=step.topic, partition_data=(partition,)),))
+            transactional_id=None,
+            acks=step.acks,
+            timeout=_MS,
+            topic_data=(api.TopicProduceData(name=step.topic, partition_data=(partition,)),),
+        )
         # If the batch is appended, it begins here, whatever the response says.
         self._starts.setdefault(step.topic, set()).add(self._end(step.topic))
         if step.acks == 0:
@@ -243,9 +284,12 @@ class RealBroker:
         diverging = answer.diverging_epoch
         # Kafka sends whole batches.
         records = tuple(record for record in _records(answer.records or b"") if record[0] >= offset)
-        return None, (("high watermark", answer.high_watermark), ("log start", answer.log_start_offset),
-                      ("diverging", (diverging.epoch, diverging.end_offset) if diverging.epoch >= 0 else None),
-                      ("records", records))
+        return None, (
+            ("high watermark", answer.high_watermark),
+            ("log start", answer.log_start_offset),
+            ("diverging", (diverging.epoch, diverging.end_offset) if diverging.epoch >= 0 else None),
+            ("records", records),
+        )
 
     def _batch_start(self, topic: str, offset: int) -> int:
         """Return the first offset of the batch that holds an offset."""
@@ -266,8 +310,13 @@ class RealBroker:
         api = schema("fetch", version)
         fields = {"last_fetched_epoch": _relative(epoch, step.last_epoch)} if version > 11 else {}
         partition = api.FetchPartition(
-            partition=0, current_leader_epoch=_relative(epoch, step.leader_epoch), fetch_offset=offset,
-            log_start_offset=0, partition_max_bytes=1 << 20, **fields)
+            partition=0,
+            current_leader_epoch=_relative(epoch, step.leader_epoch),
+            fetch_offset=offset,
+            log_start_offset=0,
+            partition_max_bytes=1 << 20,
+            **fields,
+        )
         if version <= 12:
             place, who = {"topic": step.topic}, {"replica_id": step.replica}
         else:
@@ -275,9 +324,15 @@ class RealBroker:
             place = {"topic_id": right if step.topic_id == "right" else UNKNOWN_ID}
             broker_epoch = known.broker_epoch(step.replica, step.broker_epoch) if step.replica >= 0 else -1
             who = {"replica_state": api.ReplicaState(replica_id=step.replica, replica_epoch=broker_epoch)}
-        return self._connection.ask(api.FetchRequest(
-            max_wait=_NOTHING, min_bytes=0, topics=(api.FetchTopic(**place, partitions=(partition,)),),
-            forgotten_topics_data=(), **who))
+        return self._connection.ask(
+            api.FetchRequest(
+                max_wait=_NOTHING,
+                min_bytes=0,
+                topics=(api.FetchTopic(**place, partitions=(partition,)),),
+                forgotten_topics_data=(),
+                **who,
+            )
+        )
 
     def _listoffsets(self, step: ListOffsets) -> tuple[str | None, Facts]:
         epoch = self.controller.metadata_state.partition(step.topic)[0]
@@ -289,10 +344,15 @@ class RealBroker:
         epoch = self.controller.metadata_state.partition(step.topic)[0]
         api = schema("offset_for_leader_epoch", 4)
         partition = api.OffsetForLeaderPartition(
-            partition=0, current_leader_epoch=_relative(epoch, step.leader_epoch),
-            leader_epoch=_relative(epoch, step.epoch))
-        response = self._connection.ask(api.OffsetForLeaderEpochRequest(
-            replica_id=-1, topics=(api.OffsetForLeaderTopic(topic=step.topic, partitions=(partition,)),)))
+            partition=0,
+            current_leader_epoch=_relative(epoch, step.leader_epoch),
+            leader_epoch=_relative(epoch, step.epoch),
+        )
+        response = self._connection.ask(
+            api.OffsetForLeaderEpochRequest(
+                replica_id=-1, topics=(api.OffsetForLeaderTopic(topic=step.topic, partitions=(partition,)),)
+            )
+        )
         answer = response.topics[0].partitions[0]
         error = error_name(answer.error_code)
         return error, () if error else (("leader epoch", answer.leader_epoch), ("end offset", answer.end_offset))
@@ -304,8 +364,11 @@ class RealBroker:
             return error_name(topic.error_code), ()
         partition = topic.partitions[0]
         return None, (
-            ("brokers", tuple(sorted(broker.node_id for broker in response.brokers))), ("leader", partition.leader_id),
-            ("leader epoch", partition.leader_epoch), ("isr", tuple(partition.isr_nodes)))
+            ("brokers", tuple(sorted(broker.node_id for broker in response.brokers))),
+            ("leader", partition.leader_id),
+            ("leader epoch", partition.leader_epoch),
+            ("isr", tuple(partition.isr_nodes)),
+        )
 
 
 def _relative(epoch: int, relative: int) -> int:
@@ -317,6 +380,8 @@ def _records(content: bytes) -> tuple[tuple[int, int, str], ...]:
     while at < len(content):
         batch, size = read_batch(content, at)
         at += size
-        found += [(batch.base_offset + place, batch.partition_leader_epoch, (record.value or b"").decode())
-                  for place, record in enumerate(batch.records)]
+        found += [
+            (batch.base_offset + place, batch.partition_leader_epoch, (record.value or b"").decode())
+            for place, record in enumerate(batch.records)
+        ]
     return tuple(found)

@@ -21,9 +21,12 @@ from real_side.groups import RealGroups
 
 #: Each heartbeat computes the target itself, by ranges, and no session expires.
 _PROPERTIES = {
-    "group.consumer.assignors": "range,uniform", "group.consumer.assignment.interval.ms": "0",
-    "group.consumer.assignor.offload.enable": "false", "group.consumer.session.timeout.ms": "600000",
-    "group.consumer.max.session.timeout.ms": "600000"}
+    "group.consumer.assignors": "range,uniform",
+    "group.consumer.assignment.interval.ms": "0",
+    "group.consumer.assignor.offload.enable": "false",
+    "group.consumer.session.timeout.ms": "600000",
+    "group.consumer.max.session.timeout.ms": "600000",
+}
 
 
 @contextmanager
@@ -55,15 +58,19 @@ def _array(items: list[bytes]) -> bytes:
 
 def _encoded(partitions: Iterable[tuple[str, int]]) -> bytes:
     """Encode partitions as the consumer protocol's subscription and assignment have them."""
-    return _array([_text(topic) + _array([struct.pack(">i", index) for index in indexes])
-                   for topic, indexes in _by_topic(partitions).items()])
+    return _array(
+        [
+            _text(topic) + _array([struct.pack(">i", index) for index in indexes])
+            for topic, indexes in _by_topic(partitions).items()
+        ]
+    )
 
 
 def _decoded(assignment: bytes) -> Iterator[tuple[str, int]]:
     at = 6
     for _ in range(struct.unpack_from(">i", assignment, 2)[0] if assignment else 0):
         length = struct.unpack_from(">h", assignment, at)[0]
-        topic, at = assignment[at + 2:at + 2 + length].decode(), at + 2 + length
+        topic, at = assignment[at + 2 : at + 2 + length].decode(), at + 2 + length
         count = struct.unpack_from(">i", assignment, at)[0]
         yield from ((topic, index) for index in struct.unpack_from(f">{count}i", assignment, at + 4))
         at += 4 + 4 * count
@@ -81,66 +88,127 @@ class RealConsumerGroups:
         self._ids: dict[str, uuid.UUID] = {}
         while not TOPICS.keys() <= self._ids.keys():
             time.sleep(0.05)
-            response = self._ask(api.MetadataRequest(
-                topics=None, allow_auto_topic_creation=False, include_topic_authorized_operations=False))
+            response = self._ask(
+                api.MetadataRequest(
+                    topics=None, allow_auto_topic_creation=False, include_topic_authorized_operations=False
+                )
+            )
             self._ids = {topic.name: topic.topic_id for topic in response.topics}
         self._names = {topic_id: name for name, topic_id in self._ids.items()}
 
     def send(self, request: Any) -> Any:
         return {
             consumer_group.ConsumerGroupHeartbeatRequest: self._consumer_heartbeat,
-            consumer_group.DescribeGroupRequest: self._describe, group.OffsetCommitRequest: self._commit,
-            group.OffsetFetchRequest: self._fetch, group.JoinGroupRequest: self._join,
-            group.SyncGroupRequest: self._sync, group.GroupHeartbeatRequest: self._heartbeat,
-            group.LeaveGroupRequest: self._leave, group.DeleteGroupRequest: self._delete}[type(request)](request)
+            consumer_group.DescribeGroupRequest: self._describe,
+            group.OffsetCommitRequest: self._commit,
+            group.OffsetFetchRequest: self._fetch,
+            group.JoinGroupRequest: self._join,
+            group.SyncGroupRequest: self._sync,
+            group.GroupHeartbeatRequest: self._heartbeat,
+            group.LeaveGroupRequest: self._leave,
+            group.DeleteGroupRequest: self._delete,
+        }[type(request)](request)
 
     def _partitions(self, assignment: Any) -> Any:
         return assignment and tuple(
-            (self._names[topic.topic_id], index) for topic in assignment.topic_partitions for index in topic.partitions)
+            (self._names[topic.topic_id], index) for topic in assignment.topic_partitions for index in topic.partitions
+        )
 
     def _consumer_heartbeat(self, request: consumer_group.ConsumerGroupHeartbeatRequest) -> Any:
         api = schema("consumer_group_heartbeat", 1)
-        owned = None if request.owned is None else tuple(
-            api.TopicPartitions(topic_id=self._ids[topic], partitions=indexes)
-            for topic, indexes in _by_topic(request.owned).items())
-        response = self._ask(api.ConsumerGroupHeartbeatRequest(
-            group_id=request.group, member_id=request.member_id, member_epoch=request.member_epoch,
-            instance_id=request.instance_id, subscribed_topic_names=request.topics, server_assignor=request.assignor,
-            rebalance_timeout=timedelta(microseconds=request.rebalance_timeout_us or -1000), topic_partitions=owned))
+        owned = (
+            None
+            if request.owned is None
+            else tuple(
+                api.TopicPartitions(topic_id=self._ids[topic], partitions=indexes)
+                for topic, indexes in _by_topic(request.owned).items()
+            )
+        )
+        response = self._ask(
+            api.ConsumerGroupHeartbeatRequest(
+                group_id=request.group,
+                member_id=request.member_id,
+                member_epoch=request.member_epoch,
+                instance_id=request.instance_id,
+                subscribed_topic_names=request.topics,
+                server_assignor=request.assignor,
+                rebalance_timeout=timedelta(microseconds=request.rebalance_timeout_us or -1000),
+                topic_partitions=owned,
+            )
+        )
         return consumer_group.ConsumerGroupHeartbeatResponse(
-            error_name(response.error_code), response.member_id, response.member_epoch, 0,
-            self._partitions(response.assignment))
+            error_name(response.error_code),
+            response.member_id,
+            response.member_epoch,
+            0,
+            self._partitions(response.assignment),
+        )
 
     def _describe(self, request: consumer_group.DescribeGroupRequest) -> Any:
         if request.protocol == consumer_group.CLASSIC:
-            (found,) = self._ask(schema("describe_groups", 6).DescribeGroupsRequest(
-                groups=(request.group,), include_authorized_operations=False)).groups
+            (found,) = self._ask(
+                schema("describe_groups", 6).DescribeGroupsRequest(
+                    groups=(request.group,), include_authorized_operations=False
+                )
+            ).groups
             error = error_name(found.error_code)
-            return consumer_group.DescribeGroupResponse(error, "" if error else found.group_state, members=tuple(
-                consumer_group.DescribedMember(one.member_id, one.group_instance_id, "", ()) for one in found.members))
-        (found,) = self._ask(schema("consumer_group_describe", 1).ConsumerGroupDescribeRequest(
-            group_ids=(request.group,), include_authorized_operations=False)).groups
+            return consumer_group.DescribeGroupResponse(
+                error,
+                "" if error else found.group_state,
+                members=tuple(
+                    consumer_group.DescribedMember(one.member_id, one.group_instance_id, "", ())
+                    for one in found.members
+                ),
+            )
+        (found,) = self._ask(
+            schema("consumer_group_describe", 1).ConsumerGroupDescribeRequest(
+                group_ids=(request.group,), include_authorized_operations=False
+            )
+        ).groups
         return consumer_group.DescribeGroupResponse(
-            error_name(found.error_code), found.group_state, "", "", found.group_epoch, found.assignment_epoch,
+            error_name(found.error_code),
+            found.group_state,
+            "",
+            "",
+            found.group_epoch,
+            found.assignment_epoch,
             consumers=tuple(
                 consumer_group.DescribedConsumer(
-                    one.member_id, one.instance_id, "", (), "", ("classic", "consumer")[one.member_type],
-                    one.member_epoch, self._partitions(one.assignment), self._partitions(one.target_assignment))
-                for one in found.members))
+                    one.member_id,
+                    one.instance_id,
+                    "",
+                    (),
+                    "",
+                    ("classic", "consumer")[one.member_type],
+                    one.member_epoch,
+                    self._partitions(one.assignment),
+                    self._partitions(one.target_assignment),
+                )
+                for one in found.members
+            ),
+        )
 
     def _commit(self, request: group.OffsetCommitRequest) -> Any:
         api, ((topic, index), offset, _) = schema("offset_commit", 8 + request.knows_member_epochs), request.offsets[0]
         partition = api.OffsetCommitRequestPartition(
-            partition_index=index, committed_offset=offset, committed_metadata="")
-        response = self._ask(api.OffsetCommitRequest(
-            group_id=request.group, generation_id_or_member_epoch=request.generation, member_id=request.member_id,
-            group_instance_id=None, topics=(api.OffsetCommitRequestTopic(name=topic, partitions=(partition,)),)))
+            partition_index=index, committed_offset=offset, committed_metadata=""
+        )
+        response = self._ask(
+            api.OffsetCommitRequest(
+                group_id=request.group,
+                generation_id_or_member_epoch=request.generation,
+                member_id=request.member_id,
+                group_instance_id=None,
+                topics=(api.OffsetCommitRequestTopic(name=topic, partitions=(partition,)),),
+            )
+        )
         return group.OffsetCommitResponse(error_name(response.topics[0].partitions[0].error_code))
 
     def _fetch(self, request: group.OffsetFetchRequest) -> Any:
         api = schema("offset_fetch", 9)
         asked = api.OffsetFetchRequestGroup(
-            group_id=request.group, member_id=request.member_id, member_epoch=request.member_epoch, topics=None)
+            group_id=request.group, member_id=request.member_id, member_epoch=request.member_epoch, topics=None
+        )
         response = self._ask(api.OffsetFetchRequest(groups=(asked,), require_stable=True))
         return group.OffsetFetchResponse(error_name(response.groups[0].error_code))
 
@@ -148,28 +216,51 @@ class RealConsumerGroups:
         api = schema("join_group", 5)
         topics = _array(list(map(_text, request.topics)))
         metadata = struct.pack(">h", 1) + topics + _NO_USER_DATA + _encoded(request.owned)
-        response = self._ask(api.JoinGroupRequest(
-            group_id=request.group, session_timeout=timedelta(microseconds=request.session_timeout_us),
-            rebalance_timeout=timedelta(microseconds=request.rebalance_timeout_us), member_id=request.member_id,
-            group_instance_id=request.instance_id, protocol_type=request.protocol_type,
-            protocols=(api.JoinGroupRequestProtocol(name=request.protocols[0][0], metadata=metadata),)))
+        response = self._ask(
+            api.JoinGroupRequest(
+                group_id=request.group,
+                session_timeout=timedelta(microseconds=request.session_timeout_us),
+                rebalance_timeout=timedelta(microseconds=request.rebalance_timeout_us),
+                member_id=request.member_id,
+                group_instance_id=request.instance_id,
+                protocol_type=request.protocol_type,
+                protocols=(api.JoinGroupRequestProtocol(name=request.protocols[0][0], metadata=metadata),),
+            )
+        )
         return group.JoinGroupResponse(error_name(response.error_code), response.generation_id, response.member_id)
 
     def _sync(self, request: group.SyncGroupRequest) -> Any:
         api = schema("sync_group", 3)
         assignments = tuple(
             api.SyncGroupRequestAssignment(
-                member_id=member_id, assignment=struct.pack(">h", 1) + _encoded(partitions) + _NO_USER_DATA)
-            for member_id, partitions in request.assignments)
-        response = self._ask(api.SyncGroupRequest(
-            group_id=request.group, generation_id=request.generation, member_id=request.member_id,
-            group_instance_id=request.instance_id, assignments=assignments))
+                member_id=member_id, assignment=struct.pack(">h", 1) + _encoded(partitions) + _NO_USER_DATA
+            )
+            for member_id, partitions in request.assignments
+        )
+        response = self._ask(
+            api.SyncGroupRequest(
+                group_id=request.group,
+                generation_id=request.generation,
+                member_id=request.member_id,
+                group_instance_id=request.instance_id,
+                assignments=assignments,
+            )
+        )
         return group.SyncGroupResponse(error_name(response.error_code), tuple(_decoded(response.assignment)))
 
     def _heartbeat(self, request: group.GroupHeartbeatRequest) -> Any:
-        return group.GroupResponse(error_name(self._ask(schema("heartbeat", 3).HeartbeatRequest(
-            group_id=request.group, generation_id=request.generation, member_id=request.member_id,
-            group_instance_id=request.instance_id)).error_code))
+        return group.GroupResponse(
+            error_name(
+                self._ask(
+                    schema("heartbeat", 3).HeartbeatRequest(
+                        group_id=request.group,
+                        generation_id=request.generation,
+                        member_id=request.member_id,
+                        group_instance_id=request.instance_id,
+                    )
+                ).error_code
+            )
+        )
 
     def _leave(self, request: group.LeaveGroupRequest) -> Any:
         api = schema("leave_group", 5)

@@ -14,9 +14,7 @@ _STOP_REPLICA, _CONTROLLED_SHUTDOWN, _VERSION = 5, 7, 3
 _NO_TAGS = b"\0"
 
 
-def stop_replica(
-    port: int, controller: int, controller_epoch: int, broker_epoch: int, topic: str, delete: bool
-) -> str:
+def stop_replica(port: int, controller: int, controller_epoch: int, broker_epoch: int, topic: str, delete: bool) -> str:
     """Send StopReplica for partition 0, without a leader epoch. Return the request's or the partition's error."""
     partition = struct.pack(">Bii?", 2, 0, -1, delete) + _NO_TAGS
     name = topic.encode()

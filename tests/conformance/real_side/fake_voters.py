@@ -52,12 +52,19 @@ class FakeVoter:
         kept, self.fetch = self.fetch, None
         response = _response_module(kept.request)
         partition = response.PartitionData(
-            partition_index=0, error_code=_NONE, high_watermark=-1, last_stable_offset=-1, log_start_offset=0,
-            current_leader=response.LeaderIdAndEpoch(leader_id=leader, leader_epoch=epoch), aborted_transactions=None,
-            records=None)
+            partition_index=0,
+            error_code=_NONE,
+            high_watermark=-1,
+            last_stable_offset=-1,
+            log_start_offset=0,
+            current_leader=response.LeaderIdAndEpoch(leader_id=leader, leader_epoch=epoch),
+            aborted_transactions=None,
+            records=None,
+        )
         topic = response.FetchableTopicResponse(topic_id=kept.request.topics[0].topic_id, partitions=(partition,))
-        self._send(kept, response.FetchResponse(
-            throttle_time=timedelta(0), error_code=_NONE, session_id=0, responses=(topic,)))
+        self._send(
+            kept, response.FetchResponse(throttle_time=timedelta(0), error_code=_NONE, session_id=0, responses=(topic,))
+        )
 
     # --- connections ------------------------------------------------------------------------------------------------
 
@@ -78,8 +85,8 @@ class FakeVoter:
             return
         received = self._received[connection] + data
         while len(received) >= 4 and len(received) >= 4 + (size := struct.unpack(">i", received[:4])[0]):
-            self._take(connection, received[4:4 + size])
-            received = received[4 + size:]
+            self._take(connection, received[4 : 4 + size])
+            received = received[4 + size :]
         self._received[connection] = received
 
     def _take(self, connection: socket.socket, frame: bytes) -> None:
@@ -119,8 +126,10 @@ class FakeVoter:
         response = _response_module(asked.request)
         partition = response.PartitionData(partition_index=0, error_code=_NONE, **fields)
         kind = load_response_schema(type(asked.request).__api_key__, type(asked.request).__version__)
-        self._send(asked, kind(error_code=_NONE, topics=(
-            response.TopicData(topic_name=topic.topic_name, partitions=(partition,)),)))
+        self._send(
+            asked,
+            kind(error_code=_NONE, topics=(response.TopicData(topic_name=topic.topic_name, partitions=(partition,)),)),
+        )
 
 
 def _response_module(request: Any) -> Any:
@@ -131,6 +140,7 @@ def _response_module(request: Any) -> Any:
 def _versions() -> Any:
     """Return the ApiVersions response."""
     api = load_payload_module(18, 3, EntityType.response)
-    keys = tuple(api.ApiVersion(api_key=key, min_version=low, max_version=high)
-                 for key, (low, high) in _VERSIONS.items())
+    keys = tuple(
+        api.ApiVersion(api_key=key, min_version=low, max_version=high) for key, (low, high) in _VERSIONS.items()
+    )
     return api.ApiVersionsResponse(error_code=_NONE, api_keys=keys, throttle_time=timedelta(0))

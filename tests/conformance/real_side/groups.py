@@ -117,9 +117,15 @@ class RealGroups:
         """Return the error of a commit that has a generation and names an unknown group."""
         api = schema("offset_commit", version)
         partition = api.OffsetCommitRequestPartition(partition_index=0, committed_offset=0, committed_metadata="")
-        response = self._steady.ask(api.OffsetCommitRequest(
-            group_id="nobody's", generation_id_or_member_epoch=1, member_id="nobody", group_instance_id=None,
-            topics=(api.OffsetCommitRequestTopic(name="orders", partitions=(partition,)),)))
+        response = self._steady.ask(
+            api.OffsetCommitRequest(
+                group_id="nobody's",
+                generation_id_or_member_epoch=1,
+                member_id="nobody",
+                group_instance_id=None,
+                topics=(api.OffsetCommitRequestTopic(name="orders", partitions=(partition,)),),
+            )
+        )
         return error_name(response.topics[0].partitions[0].error_code)
 
     # --- requests ---------------------------------------------------------------------------------------------------
@@ -141,13 +147,19 @@ class RealGroups:
             api = schema("sync_group", 3)
             assignments = tuple(
                 api.SyncGroupRequestAssignment(member_id=one, assignment=str(place).encode())
-                for one, place in self._membership.assignment().items())
+                for one, place in self._membership.assignment().items()
+            )
             return api.SyncGroupRequest(
-                group_id=self._group, generation_id=generation, member_id=member_id,
-                group_instance_id=step.instance, assignments=assignments)
+                group_id=self._group,
+                generation_id=generation,
+                member_id=member_id,
+                group_instance_id=step.instance,
+                assignments=assignments,
+            )
         if isinstance(step, Beat):
             return schema("heartbeat", 3).HeartbeatRequest(
-                group_id=self._group, generation_id=generation, member_id=member_id, group_instance_id=step.instance)
+                group_id=self._group, generation_id=generation, member_id=member_id, group_instance_id=step.instance
+            )
         return self._commit(step, generation, member_id)
 
     def _join(self, step: Join, member_id: str) -> Any:
@@ -156,17 +168,27 @@ class RealGroups:
         protocol = api.JoinGroupRequestProtocol(name=_PROTOCOL, metadata=" ".join(step.topics).encode())
         static = {} if step.instance is None else {"group_instance_id": step.instance}
         return api.JoinGroupRequest(
-            group_id=self._group, session_timeout=_SESSION, rebalance_timeout=_REBALANCE, member_id=member_id,
-            protocol_type=_PROTOCOL, protocols=(protocol,), **static)
+            group_id=self._group,
+            session_timeout=_SESSION,
+            rebalance_timeout=_REBALANCE,
+            member_id=member_id,
+            protocol_type=_PROTOCOL,
+            protocols=(protocol,),
+            **static,
+        )
 
     def _commit(self, step: Commit, generation: int, member_id: str) -> Any:
         api = schema("offset_commit", 8)
         partition = api.OffsetCommitRequestPartition(
-            partition_index=0, committed_offset=step.offset, committed_metadata="")
+            partition_index=0, committed_offset=step.offset, committed_metadata=""
+        )
         return api.OffsetCommitRequest(
-            group_id=self._group, generation_id_or_member_epoch=generation, member_id=member_id,
+            group_id=self._group,
+            generation_id_or_member_epoch=generation,
+            member_id=member_id,
             group_instance_id=step.instance,
-            topics=(api.OffsetCommitRequestTopic(name=step.topic, partitions=(partition,)),))
+            topics=(api.OffsetCommitRequestTopic(name=step.topic, partitions=(partition,)),),
+        )
 
     # --- answers ----------------------------------------------------------------------------------------------------
 
@@ -181,7 +203,8 @@ class RealGroups:
         if isinstance(step, Join):
             members = {one.member_id: tuple(one.metadata.decode().split()) for one in answer.members}
             return None, self._membership.joined(
-                step.member, answer.generation_id, answer.member_id, answer.leader, members)
+                step.member, answer.generation_id, answer.member_id, answer.leader, members
+            )
         if isinstance(step, Sync):
             return None, (("partitions", tuple(map(int, answer.assignment.split()))),)
         if isinstance(step, FetchOffset):

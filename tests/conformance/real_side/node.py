@@ -30,7 +30,11 @@ def free_ports(count: int) -> list[int]:
 
 
 def java(
-    version: str, main: str, *arguments: str, heap_mb: int = 256, options: tuple[str, ...] = (),
+    version: str,
+    main: str,
+    *arguments: str,
+    heap_mb: int = 256,
+    options: tuple[str, ...] = (),
 ) -> list[str]:
     """Return the command line that runs a class of Kafka's. `options` are for the JVM."""
     return java_command(f"{kafka_artifacts(version)}/*", main, *arguments, heap_mb=heap_mb, options=options)
@@ -59,13 +63,22 @@ def format_storage(version: str, node_id: int, folder: Path, formatting: tuple[s
 def _format(version: str, folder: Path, words: tuple[str, ...]) -> None:
     unfinished, settings = folder.with_name("unfinished"), folder.with_name("format.properties")
     shutil.rmtree(unfinished, ignore_errors=True)
-    write_properties(settings, {
-        "process.roles": "controller", "node.id": "1", "controller.quorum.voters": "1@127.0.0.1:1",
-        "listeners": "CONTROLLER://127.0.0.1:1", "controller.listener.names": "CONTROLLER",
-        "log.dirs": str(unfinished)})
+    write_properties(
+        settings,
+        {
+            "process.roles": "controller",
+            "node.id": "1",
+            "controller.quorum.voters": "1@127.0.0.1:1",
+            "listeners": "CONTROLLER://127.0.0.1:1",
+            "controller.listener.names": "CONTROLLER",
+            "log.dirs": str(unfinished),
+        },
+    )
     done = subprocess.run(
         java(version, "kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", str(settings), *words),
-        capture_output=True, text=True)
+        capture_output=True,
+        text=True,
+    )
     if done.returncode:
         raise RuntimeError(f"the storage cannot be formatted:\n{done.stdout}{done.stderr}")
     unfinished.rename(folder)
@@ -78,7 +91,10 @@ def write_properties(file: Path, properties: dict[str, str]) -> None:
 
 @contextmanager
 def node(
-    version: str, properties: dict[str, str], port: int, formatting: tuple[str, ...] | None = None,
+    version: str,
+    properties: dict[str, str],
+    port: int,
+    formatting: tuple[str, ...] | None = None,
 ) -> Iterator[int]:
     """Start a node, wait until it listens on `port`, and yield its process id. It ends with the block.
 

@@ -29,8 +29,12 @@ class Processes:
 
     def __enter__(self) -> Self:
         self._supervisor = subprocess.Popen(
-            [sys.executable, str(SUPERVISOR)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-            start_new_session=True)
+            [sys.executable, str(SUPERVISOR)],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+            start_new_session=True,
+        )
         self.folder = Path(self._answer())
         return self
 

@@ -48,13 +48,19 @@ def real_quorum(version: str) -> Iterator["RealQuorum"]:
     ports = dict(zip((1, 2, 3), free_ports(3), strict=True))
     voters = ",".join(f"{number}@127.0.0.1:{port}" for number, port in ports.items())
     properties = {
-        **PROPERTIES, "node.id": "1", "controller.quorum.voters": voters,
-        "listeners": f"CONTROLLER://127.0.0.1:{ports[NODE]}", "metadata.max.idle.interval.ms": "0",
-        "controller.quorum.election.timeout.ms": _HOUR_MS, "controller.quorum.fetch.timeout.ms": _HOUR_MS,
-        "controller.quorum.election.backoff.max.ms": _HOUR_MS, "controller.quorum.request.timeout.ms": _HOUR_MS,
+        **PROPERTIES,
+        "node.id": "1",
+        "controller.quorum.voters": voters,
+        "listeners": f"CONTROLLER://127.0.0.1:{ports[NODE]}",
+        "metadata.max.idle.interval.ms": "0",
+        "controller.quorum.election.timeout.ms": _HOUR_MS,
+        "controller.quorum.fetch.timeout.ms": _HOUR_MS,
+        "controller.quorum.election.backoff.max.ms": _HOUR_MS,
+        "controller.quorum.request.timeout.ms": _HOUR_MS,
     }
     with (
-        selectors.DefaultSelector() as selector, node(version, properties, ports[NODE], _RELEASE),
+        selectors.DefaultSelector() as selector,
+        node(version, properties, ports[NODE], _RELEASE),
         Connection(ports[NODE]) as connection,
     ):
         peers = {number: FakeVoter(ports[number], selector) for number in (2, 3)}
@@ -71,7 +77,10 @@ class RealQuorum:
     """Runs the steps of `steps.quorum`, and waits for the state that the model predicts."""
 
     def __init__(
-        self, connection: Connection, selector: selectors.BaseSelector, peers: dict[int, FakeVoter],
+        self,
+        connection: Connection,
+        selector: selectors.BaseSelector,
+        peers: dict[int, FakeVoter],
     ) -> None:
         self._connection = connection
         self._selector = selector
@@ -90,8 +99,10 @@ class RealQuorum:
                 raise RuntimeError(f"Kafka's controller is not active after {_PATIENCE_S} s")
             for batch in _batches(self._fetched(2, self._view.epoch, end, last_epoch)):
                 end, last_epoch = batch.base_offset + batch.last_offset_delta + 1, batch.partition_leader_epoch
-                written = written or (not batch.attributes & 0x20 and any(
-                    schemas.decode(record.value)[0] == "EndTransactionRecord" for record in batch.records))
+                written = written or (
+                    not batch.attributes & 0x20
+                    and any(schemas.decode(record.value)[0] == "EndTransactionRecord" for record in batch.records)
+                )
 
     def reset(self) -> None:
         """Run `PREPARATION`, from whatever state the node is in."""
@@ -161,11 +172,23 @@ class RealQuorum:
     def _fetched(self, replica: int, epoch: int, offset: int, last_epoch: int) -> Any:
         api = schema("fetch", 13)
         partition = api.FetchPartition(
-            partition=0, current_leader_epoch=epoch, fetch_offset=offset, last_fetched_epoch=last_epoch,
-            log_start_offset=0, partition_max_bytes=1 << 20)
-        response = self._connection.ask(api.FetchRequest(
-            cluster_id=CLUSTER_ID, replica_id=replica, max_wait=timedelta(0), min_bytes=0,
-            topics=(api.FetchTopic(topic_id=METADATA_TOPIC_ID, partitions=(partition,)),), forgotten_topics_data=()))
+            partition=0,
+            current_leader_epoch=epoch,
+            fetch_offset=offset,
+            last_fetched_epoch=last_epoch,
+            log_start_offset=0,
+            partition_max_bytes=1 << 20,
+        )
+        response = self._connection.ask(
+            api.FetchRequest(
+                cluster_id=CLUSTER_ID,
+                replica_id=replica,
+                max_wait=timedelta(0),
+                min_bytes=0,
+                topics=(api.FetchTopic(topic_id=METADATA_TOPIC_ID, partitions=(partition,)),),
+                forgotten_topics_data=(),
+            )
+        )
         assert not response.error_code.value, f"the fetch is refused: {response.error_code.name}"
         return response.responses[0].partitions[0]
 
@@ -178,9 +201,14 @@ class RealQuorum:
         found = response.topics[0].partitions[0]
         if error_name(found.error_code):
             return QuorumAnswer(error_name(found.error_code))
-        return QuorumAnswer(None, (
-            ("leader", found.leader_id), ("epoch", found.leader_epoch - self._base.epoch),
-            *((fact.removeprefix("vote_"), getattr(found, fact)) for fact in facts)))
+        return QuorumAnswer(
+            None,
+            (
+                ("leader", found.leader_id),
+                ("epoch", found.leader_epoch - self._base.epoch),
+                *((fact.removeprefix("vote_"), getattr(found, fact)) for fact in facts),
+            ),
+        )
 
     def _askvote(self, step: AskVote, cluster_id: str = CLUSTER_ID) -> QuorumAnswer:
         api, view = schema("vote", step.version), self._view
@@ -190,12 +218,18 @@ class RealQuorum:
         if step.version > 1:
             fields["pre_vote"] = step.pre_vote
         partition = api.PartitionData(
-            partition_index=0, replica_epoch=view.epoch + step.epoch, replica_id=step.candidate,
-            last_offset_epoch=view.last_epoch + step.last_epoch, last_offset=view.end + step.end, **fields)
+            partition_index=0,
+            replica_epoch=view.epoch + step.epoch,
+            replica_id=step.candidate,
+            last_offset_epoch=view.last_epoch + step.last_epoch,
+            last_offset=view.end + step.end,
+            **fields,
+        )
         receiver = {"voter_id": NODE if step.to_right_voter else 3} if step.version > 0 else {}
         topic = api.TopicData(topic_name=_TOPIC, partitions=(partition,))
-        return self._answer(self._connection.ask(api.VoteRequest(
-            cluster_id=cluster_id, topics=(topic,), **receiver)), "vote_granted")
+        return self._answer(
+            self._connection.ask(api.VoteRequest(cluster_id=cluster_id, topics=(topic,), **receiver)), "vote_granted"
+        )
 
     def ask_of_other_cluster(self, step: AskVote) -> QuorumAnswer:
         """Send the Vote with a foreign cluster id."""
@@ -205,12 +239,18 @@ class RealQuorum:
     def _begin(self, step: Begin) -> QuorumAnswer:
         api = schema("begin_quorum_epoch", 1)
         leader, epoch = leader_and_epoch(step, self._view)
-        partition = api.PartitionData(
-            partition_index=0, voter_directory_id=None, leader_id=leader, leader_epoch=epoch)
+        partition = api.PartitionData(partition_index=0, voter_directory_id=None, leader_id=leader, leader_epoch=epoch)
         endpoint = api.LeaderEndpoint(name="CONTROLLER", host="127.0.0.1", port=self._peers[leader].port)
-        return self._answer(self._connection.ask(api.BeginQuorumEpochRequest(
-            cluster_id=CLUSTER_ID, voter_id=NODE if step.to_right_voter else 3, leader_endpoints=(endpoint,),
-            topics=(api.TopicData(topic_name=_TOPIC, partitions=(partition,)),))))
+        return self._answer(
+            self._connection.ask(
+                api.BeginQuorumEpochRequest(
+                    cluster_id=CLUSTER_ID,
+                    voter_id=NODE if step.to_right_voter else 3,
+                    leader_endpoints=(endpoint,),
+                    topics=(api.TopicData(topic_name=_TOPIC, partitions=(partition,)),),
+                )
+            )
+        )
 
     def _end(self, step: End) -> QuorumAnswer:
         api = schema("end_quorum_epoch", 1)
@@ -219,25 +259,46 @@ class RealQuorum:
             peer.promises.make(number, step, epoch)
         candidates = tuple(api.ReplicaInfo(candidate_id=one, candidate_directory_id=None) for one in step.successors)
         partition = api.PartitionData(
-            partition_index=0, leader_id=leader, leader_epoch=epoch, preferred_candidates=candidates)
+            partition_index=0, leader_id=leader, leader_epoch=epoch, preferred_candidates=candidates
+        )
         endpoint = api.LeaderEndpoint(name="CONTROLLER", host="127.0.0.1", port=self._peers[leader].port)
-        return self._answer(self._connection.ask(api.EndQuorumEpochRequest(
-            cluster_id=CLUSTER_ID, leader_endpoints=(endpoint,),
-            topics=(api.TopicData(topic_name=_TOPIC, partitions=(partition,)),))))
+        return self._answer(
+            self._connection.ask(
+                api.EndQuorumEpochRequest(
+                    cluster_id=CLUSTER_ID,
+                    leader_endpoints=(endpoint,),
+                    topics=(api.TopicData(topic_name=_TOPIC, partitions=(partition,)),),
+                )
+            )
+        )
 
     def _fetchlog(self, step: FetchLog) -> QuorumAnswer:
         view, base = self._view, self._base
         found = self._fetched(
-            step.replica, view.epoch + step.epoch, view.end + step.offset, view.last_epoch + step.last_epoch)
+            step.replica, view.epoch + step.epoch, view.end + step.offset, view.last_epoch + step.last_epoch
+        )
         if error_name(found.error_code):
             return QuorumAnswer(error_name(found.error_code))
         current, diverging, end = found.current_leader, found.diverging_epoch, base.end or 0
-        return QuorumAnswer(None, (
-            ("leader", current.leader_id), ("epoch", current.leader_epoch - base.epoch),
-            ("high watermark", self._offset(found.high_watermark)),
-            ("diverging", (diverging.epoch - base.epoch, diverging.end_offset - end) if diverging.epoch >= 0 else None),
-            ("batches", tuple((batch.base_offset - end, batch.partition_leader_epoch - base.epoch)
-                              for batch in _batches(found)))))
+        return QuorumAnswer(
+            None,
+            (
+                ("leader", current.leader_id),
+                ("epoch", current.leader_epoch - base.epoch),
+                ("high watermark", self._offset(found.high_watermark)),
+                (
+                    "diverging",
+                    (diverging.epoch - base.epoch, diverging.end_offset - end) if diverging.epoch >= 0 else None,
+                ),
+                (
+                    "batches",
+                    tuple(
+                        (batch.base_offset - end, batch.partition_leader_epoch - base.epoch)
+                        for batch in _batches(found)
+                    ),
+                ),
+            ),
+        )
 
     def _serve(self, _: Serve) -> QuorumAnswer:
         """Answer a current fetch of node 1.

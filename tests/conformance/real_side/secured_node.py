@@ -49,18 +49,30 @@ def secured_node(folder: Path) -> Iterator[SecuredNode]:
     plain, sasl, tls, controller = (f"127.0.0.1:{port}" for port in ports)
     users = " ".join(f'user_{user}="{PASSWORD}"' for user in ("admin", *USERS))
     properties = {
-        "process.roles": "broker,controller", "node.id": "1", "controller.listener.names": "CONTROLLER",
-        "controller.quorum.voters": f"1@{controller}", "inter.broker.listener.name": "PLAIN",
+        "process.roles": "broker,controller",
+        "node.id": "1",
+        "controller.listener.names": "CONTROLLER",
+        "controller.quorum.voters": f"1@{controller}",
+        "inter.broker.listener.name": "PLAIN",
         "listeners": f"PLAIN://{plain},LOGIN://{sasl},TLS://{tls},CONTROLLER://{controller}",
         "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAIN:PLAINTEXT,LOGIN:SASL_PLAINTEXT,TLS:SSL",
-        "sasl.enabled.mechanisms": "PLAIN", "listener.name.login.plain.sasl.jaas.config": f"{MODULE} {users};",
-        "ssl.enabled.protocols": "TLSv1.2", "ssl.client.auth": "required",
-        "ssl.keystore.location": str(folder / "store.p12"), "ssl.keystore.password": PASSWORD,
-        "ssl.truststore.location": str(folder / "trust.jks"), "ssl.truststore.password": PASSWORD,
+        "sasl.enabled.mechanisms": "PLAIN",
+        "listener.name.login.plain.sasl.jaas.config": f"{MODULE} {users};",
+        "ssl.enabled.protocols": "TLSv1.2",
+        "ssl.client.auth": "required",
+        "ssl.keystore.location": str(folder / "store.p12"),
+        "ssl.keystore.password": PASSWORD,
+        "ssl.truststore.location": str(folder / "trust.jks"),
+        "ssl.truststore.password": PASSWORD,
         "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        "super.users": "User:admin;User:ANONYMOUS;User:CN=localhost", "compression.type": "zstd",
-        "offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "3",
-        "transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
-        "transaction.state.log.num.partitions": "3", "group.initial.rebalance.delay.ms": "0"}
+        "super.users": "User:admin;User:ANONYMOUS;User:CN=localhost",
+        "compression.type": "zstd",
+        "offsets.topic.replication.factor": "1",
+        "offsets.topic.num.partitions": "3",
+        "transaction.state.log.replication.factor": "1",
+        "transaction.state.log.min.isr": "1",
+        "transaction.state.log.num.partitions": "3",
+        "group.initial.rebalance.delay.ms": "0",
+    }
     with node(VERSION, properties, ports[0]) as pid:
         yield SecuredNode(plain, sasl, tls, folder, pid)

@@ -22,8 +22,11 @@ from real_side.controller import RealController, error_name
 from real_side.processes import START_S
 
 _PROPERTIES = {
-    "transaction.state.log.num.partitions": "1", "transaction.state.log.replication.factor": "1",
-    "transaction.state.log.min.isr": "1", "transaction.abort.timed.out.transaction.cleanup.interval.ms": "100"}
+    "transaction.state.log.num.partitions": "1",
+    "transaction.state.log.replication.factor": "1",
+    "transaction.state.log.min.isr": "1",
+    "transaction.abort.timed.out.transaction.cleanup.interval.ms": "100",
+}
 _PATIENCE_S = 30.0
 #: The attribute of a transactional batch.
 _TRANSACTIONAL = 0x10
@@ -33,11 +36,13 @@ _TRANSACTIONAL = 0x10
 def real_transactions(version: str) -> Iterator["RealTransactions"]:
     """Start a combined node of that version as a coordinator. It ends with the block."""
     with (
-        combined_node(version, _PROPERTIES) as ports, Connection(ports.controller) as control,
+        combined_node(version, _PROPERTIES) as ports,
+        Connection(ports.controller) as control,
         Connection(ports.broker) as broker,
     ):
         RealController(control, MetadataSchemas(kafka_artifacts(version))).do(
-            CreateTopic("orders", ((1,), (1,)), (("min.insync.replicas", "1"),)))
+            CreateTopic("orders", ((1,), (1,)), (("min.insync.replicas", "1"),))
+        )
         side = RealTransactions(broker)
         side.await_coordinators()
         yield side
@@ -77,35 +82,48 @@ class RealTransactions:
 
     def ask(self, request: Any) -> Outcome:
         senders: dict[type, Any] = {
-            data.InitProducerIdRequest: self._init_producer_id, data.ProduceRequest: self._produce,
-            transaction.AddPartitionsToTxnRequest: self._add_partitions, transaction.EndTxnRequest: self._end_txn,
+            data.InitProducerIdRequest: self._init_producer_id,
+            data.ProduceRequest: self._produce,
+            transaction.AddPartitionsToTxnRequest: self._add_partitions,
+            transaction.EndTxnRequest: self._end_txn,
             transaction.AddOffsetsToTxnRequest: self._add_offsets,
-            transaction.TxnOffsetCommitRequest: self._send_offset, group.OffsetCommitRequest: self._commit_offset,
-            group.OffsetFetchRequest: self._fetch_offset}
+            transaction.TxnOffsetCommitRequest: self._send_offset,
+            group.OffsetCommitRequest: self._commit_offset,
+            group.OffsetFetchRequest: self._fetch_offset,
+        }
         outcome: Outcome = senders[type(request)](request)
         return outcome
 
     def _init_producer_id(self, request: data.InitProducerIdRequest) -> Outcome:
-        answer = self._connection.ask(schema("init_producer_id", 5).InitProducerIdRequest(
-            transaction_timeout=timedelta(microseconds=request.transaction_timeout_us), **_producer(request)))
+        answer = self._connection.ask(
+            schema("init_producer_id", 5).InitProducerIdRequest(
+                transaction_timeout=timedelta(microseconds=request.transaction_timeout_us), **_producer(request)
+            )
+        )
         return Outcome((error_name(answer.error_code),), answer.producer_id, answer.producer_epoch)
 
     def _add_partitions(self, request: transaction.AddPartitionsToTxnRequest) -> Outcome:
         api = schema("add_partitions_to_txn", 5 if request.from_broker else 3)
         topics = tuple(
             api.AddPartitionsToTxnTopic(
-                name=name, partitions=tuple(index for topic, index in request.partitions if topic == name))
-            for name in dict(request.partitions))
+                name=name, partitions=tuple(index for topic, index in request.partitions if topic == name)
+            )
+            for name in dict(request.partitions)
+        )
         if request.from_broker:
             one = api.AddPartitionsToTxnTransaction(
-                verify_only=request.verify_only, topics=topics, **_producer(request))
+                verify_only=request.verify_only, topics=topics, **_producer(request)
+            )
             answer = self._connection.ask(api.AddPartitionsToTxnRequest(transactions=(one,)))
             results = answer.results_by_transaction[0].topic_results
         else:
             fields = {f"v3_and_below_{name}": value for name, value in {**_producer(request), "topics": topics}.items()}
             results = self._connection.ask(api.AddPartitionsToTxnRequest(**fields)).results_by_topic_v3_and_below
-        found = {(topic.name, result.partition_index): error_name(result.partition_error_code)
-                 for topic in results for result in topic.results_by_partition}
+        found = {
+            (topic.name, result.partition_index): error_name(result.partition_error_code)
+            for topic in results
+            for result in topic.results_by_partition
+        }
         return Outcome(tuple(found[partition] for partition in request.partitions))
 
     def _add_offsets(self, request: transaction.AddOffsetsToTxnRequest) -> Outcome:
@@ -116,48 +134,76 @@ class RealTransactions:
         api = schema("end_txn", 3 + request.transaction_version)
         answer = self._connection.ask(api.EndTxnRequest(committed=request.commit, **_producer(request)))
         return Outcome(
-            (error_name(answer.error_code),), getattr(answer, "producer_id", -1), getattr(answer, "producer_epoch", -1))
+            (error_name(answer.error_code),), getattr(answer, "producer_id", -1), getattr(answer, "producer_epoch", -1)
+        )
 
     def _produce(self, request: data.ProduceRequest) -> Outcome:
         record = Record(
-            attributes=0, timestamp=datetime.now(UTC).replace(microsecond=0), offset=0, key=None, value=b"v",
-            headers=())
+            attributes=0, timestamp=datetime.now(UTC).replace(microsecond=0), offset=0, key=None, value=b"v", headers=()
+        )
         batch = BytesIO()
-        write_new_batch(batch, NewRecordBatch(
-            producer_id=request.producer_id, producer_epoch=request.producer_epoch, base_sequence=request.base_sequence,
-            records=(record,), attributes=_TRANSACTIONAL))
+        write_new_batch(
+            batch,
+            NewRecordBatch(
+                producer_id=request.producer_id,
+                producer_epoch=request.producer_epoch,
+                base_sequence=request.base_sequence,
+                records=(record,),
+                attributes=_TRANSACTIONAL,
+            ),
+        )
         api = schema("produce", 10 + request.transaction_version)
         partition = api.PartitionProduceData(index=request.partition, records=batch.getvalue())
-        answer = self._connection.ask(api.ProduceRequest(
-            transactional_id=request.transactional_id, acks=-1, timeout=timedelta(microseconds=request.timeout_us),
-            topic_data=(api.TopicProduceData(name=request.topic, partition_data=(partition,)),)))
+        answer = self._connection.ask(
+            api.ProduceRequest(
+                transactional_id=request.transactional_id,
+                acks=-1,
+                timeout=timedelta(microseconds=request.timeout_us),
+                topic_data=(api.TopicProduceData(name=request.topic, partition_data=(partition,)),),
+            )
+        )
         return _only(answer.responses[0].partition_responses[0])
 
     def _send_offset(self, request: transaction.TxnOffsetCommitRequest) -> Outcome:
         api = schema("txn_offset_commit", 3 + request.transaction_version)
         [((topic, index), offset, _)] = request.offsets
         partition = api.TxnOffsetCommitRequestPartition(
-            partition_index=index, committed_offset=offset, committed_metadata="")
-        answer = self._connection.ask(api.TxnOffsetCommitRequest(
-            group_id=request.group, generation_id=request.generation, member_id=request.member_id,
-            topics=(api.TxnOffsetCommitRequestTopic(name=topic, partitions=(partition,)),), **_producer(request)))
+            partition_index=index, committed_offset=offset, committed_metadata=""
+        )
+        answer = self._connection.ask(
+            api.TxnOffsetCommitRequest(
+                group_id=request.group,
+                generation_id=request.generation,
+                member_id=request.member_id,
+                topics=(api.TxnOffsetCommitRequestTopic(name=topic, partitions=(partition,)),),
+                **_producer(request),
+            )
+        )
         return _only(answer.topics[0].partitions[0])
 
     def _commit_offset(self, request: group.OffsetCommitRequest) -> Outcome:
         api = schema("offset_commit", 8)
         [((topic, index), offset, _)] = request.offsets
         partition = api.OffsetCommitRequestPartition(
-            partition_index=index, committed_offset=offset, committed_metadata="")
-        answer = self._connection.ask(api.OffsetCommitRequest(
-            group_id=request.group, generation_id_or_member_epoch=-1, member_id="", group_instance_id=None,
-            topics=(api.OffsetCommitRequestTopic(name=topic, partitions=(partition,)),)))
+            partition_index=index, committed_offset=offset, committed_metadata=""
+        )
+        answer = self._connection.ask(
+            api.OffsetCommitRequest(
+                group_id=request.group,
+                generation_id_or_member_epoch=-1,
+                member_id="",
+                group_instance_id=None,
+                topics=(api.OffsetCommitRequestTopic(name=topic, partitions=(partition,)),),
+            )
+        )
         return _only(answer.topics[0].partitions[0])
 
     def _fetch_offset(self, request: group.OffsetFetchRequest) -> Outcome:
         api = schema("offset_fetch", 7)
         topic = api.OffsetFetchRequestTopic(name=ORDERS[0], partition_indexes=(ORDERS[1],))
         answer = self._connection.ask(
-            api.OffsetFetchRequest(group_id=request.group, topics=(topic,), require_stable=request.require_stable))
+            api.OffsetFetchRequest(group_id=request.group, topics=(topic,), require_stable=request.require_stable)
+        )
         if answer.error_code.value:
             return _only(answer)
         partition = answer.topics[0].partitions[0]
@@ -166,6 +212,7 @@ class RealTransactions:
 
 def _described(response: BytesIO) -> IdState | None:
     """Read a response of DescribeTransactions with short names. kio refuses the start time -1 of an empty id."""
+
     def take(form: str) -> tuple[Any, ...]:
         return struct.unpack(f">{form}", response.read(struct.calcsize(f">{form}")))
 

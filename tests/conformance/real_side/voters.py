@@ -35,9 +35,21 @@ class RealVoters:
         for node in self._ports:
             self._write_settings(node)
         format_storage(version, SECOND, self._data(SECOND))
-        done = subprocess.run(java(
-            version, "kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", str(self._settings(FIRST)),
-            "--standalone", *FORMAT.get(version, ())), capture_output=True, text=True)
+        done = subprocess.run(
+            java(
+                version,
+                "kafka.tools.StorageTool",
+                "format",
+                "-t",
+                CLUSTER_ID,
+                "-c",
+                str(self._settings(FIRST)),
+                "--standalone",
+                *FORMAT.get(version, ()),
+            ),
+            capture_output=True,
+            text=True,
+        )
         if done.returncode:
             raise RuntimeError(f"the storage cannot be formatted:\n{done.stdout}{done.stderr}")
         self.start_both()
@@ -57,7 +69,8 @@ class RealVoters:
         for node in self._ports:
             if not self._processes.runs(str(node)):
                 self._processes.start(
-                    str(node), java(self._version, "kafka.Kafka", str(self._settings(node)), heap_mb=HEAP_MB))
+                    str(node), java(self._version, "kafka.Kafka", str(self._settings(node)), heap_mb=HEAP_MB)
+                )
         for node, port in self._ports.items():
             self._processes.await_listener(str(node), port)
 
@@ -68,11 +81,16 @@ class RealVoters:
             api = schema("add_raft_voter", 0)
             listener = api.Listener(name="CONTROLLER", host="127.0.0.1", port=self._ports.get(change.node, 1))
             request = api.AddRaftVoterRequest(
-                cluster_id=CLUSTER_ID, timeout=_TIMEOUT, voter_id=change.node, voter_directory_id=directory,
-                listeners=(listener,))
+                cluster_id=CLUSTER_ID,
+                timeout=_TIMEOUT,
+                voter_id=change.node,
+                voter_directory_id=directory,
+                listeners=(listener,),
+            )
         else:
             request = schema("remove_raft_voter", 0).RemoveRaftVoterRequest(
-                cluster_id=CLUSTER_ID, voter_id=change.node, voter_directory_id=directory)
+                cluster_id=CLUSTER_ID, voter_id=change.node, voter_directory_id=directory
+            )
         return error_name(self._ask(change.asked, request).error_code) or "ok"
 
     def status(self) -> VotersStatus | None:
@@ -86,7 +104,8 @@ class RealVoters:
                 continue
             if error_name(answer.error_code) is None:
                 return VotersStatus(
-                    answer.leader_id, tuple(sorted(voter.replica_id for voter in answer.current_voters)))
+                    answer.leader_id, tuple(sorted(voter.replica_id for voter in answer.current_voters))
+                )
         return None
 
     def control_records(self, leader: int) -> list[str]:
@@ -111,12 +130,28 @@ class RealVoters:
     def _fetch(self, node: int, epoch: int, offset: int, last_epoch: int) -> Any:
         api = schema("fetch", 13)
         partition = api.FetchPartition(
-            partition=0, current_leader_epoch=epoch, fetch_offset=offset, last_fetched_epoch=last_epoch,
-            log_start_offset=0, partition_max_bytes=1 << 20)
-        return self._ask(node, api.FetchRequest(
-            cluster_id=CLUSTER_ID, replica_id=-1, max_wait=timedelta(0), min_bytes=0,
-            topics=(api.FetchTopic(topic_id=METADATA_TOPIC_ID, partitions=(partition,)),),
-            forgotten_topics_data=())).responses[0].partitions[0]
+            partition=0,
+            current_leader_epoch=epoch,
+            fetch_offset=offset,
+            last_fetched_epoch=last_epoch,
+            log_start_offset=0,
+            partition_max_bytes=1 << 20,
+        )
+        return (
+            self._ask(
+                node,
+                api.FetchRequest(
+                    cluster_id=CLUSTER_ID,
+                    replica_id=-1,
+                    max_wait=timedelta(0),
+                    min_bytes=0,
+                    topics=(api.FetchTopic(topic_id=METADATA_TOPIC_ID, partitions=(partition,)),),
+                    forgotten_topics_data=(),
+                ),
+            )
+            .responses[0]
+            .partitions[0]
+        )
 
     def _ask(self, node: int, request: Any) -> Any:
         with Connection(self._ports[node]) as connection:
@@ -139,9 +174,17 @@ class RealVoters:
 
     def _write_settings(self, node: int) -> None:
         listener = f"CONTROLLER://127.0.0.1:{self._ports[node]}"
-        write_properties(self._settings(node), {
-            "process.roles": "controller", "node.id": str(node), "listeners": listener,
-            "advertised.listeners": listener, "controller.listener.names": "CONTROLLER",
-            "controller.quorum.fetch.timeout.ms": str(FETCH_TIMEOUT_S * 1000),
-            "listener.security.protocol.map": "CONTROLLER:PLAINTEXT", "log.dirs": str(self._data(node)),
-            "controller.quorum.bootstrap.servers": ",".join(f"127.0.0.1:{port}" for port in self._ports.values())})
+        write_properties(
+            self._settings(node),
+            {
+                "process.roles": "controller",
+                "node.id": str(node),
+                "listeners": listener,
+                "advertised.listeners": listener,
+                "controller.listener.names": "CONTROLLER",
+                "controller.quorum.fetch.timeout.ms": str(FETCH_TIMEOUT_S * 1000),
+                "listener.security.protocol.map": "CONTROLLER:PLAINTEXT",
+                "log.dirs": str(self._data(node)),
+                "controller.quorum.bootstrap.servers": ",".join(f"127.0.0.1:{port}" for port in self._ports.values()),
+            },
+        )

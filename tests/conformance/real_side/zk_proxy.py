@@ -50,8 +50,10 @@ class ZkProxy(Proxy):
 
     def connect(self, client: socket.socket, server: socket.socket) -> tuple[Callable[..., None], ...]:
         doomed: list[int] = []
-        return (partial(self._pass_requests, client, server, doomed),
-                partial(self._pass_answers, client, server, doomed))
+        return (
+            partial(self._pass_requests, client, server, doomed),
+            partial(self._pass_answers, client, server, doomed),
+        )
 
     def _pass_requests(self, client: socket.socket, server: socket.socket, doomed: list[int]) -> None:
         """`doomed` holds the numbers (xid) of requests whose answers are to be lost."""

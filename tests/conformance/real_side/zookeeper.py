@@ -44,17 +44,26 @@ def real_ensemble(servers: int) -> Iterator[str]:
     """Start servers 1..n, wait until each leads or follows, and yield their connect string. They end with the block."""
     ports = free_ports(3 * servers)
     client_ports = dict(enumerate(ports[:servers], start=1))
-    quorum = "".join(f"server.{index + 1}=127.0.0.1:{ports[servers + index]}:{ports[2 * servers + index]}\n"
-                     for index in range(servers))
+    quorum = "".join(
+        f"server.{index + 1}=127.0.0.1:{ports[servers + index]}:{ports[2 * servers + index]}\n"
+        for index in range(servers)
+    )
     with Processes() as processes:
         for server, port in client_ports.items():
             directory, config = processes.folder / str(server), processes.folder / f"{server}.cfg"
             directory.mkdir()
             (directory / "myid").write_text(f"{server}\n")
             config.write_text(_CONFIG.format(directory=directory, port=port) + quorum)
-            processes.start(str(server), java_command(
-                str(debian_class_path()), "org.apache.zookeeper.server.quorum.QuorumPeerMain", str(config), heap_mb=96,
-                options=["-Dzookeeper.cnxTimeout=500"]))
+            processes.start(
+                str(server),
+                java_command(
+                    str(debian_class_path()),
+                    "org.apache.zookeeper.server.quorum.QuorumPeerMain",
+                    str(config),
+                    heap_mb=96,
+                    options=["-Dzookeeper.cnxTimeout=500"],
+                ),
+            )
         for server, port in client_ports.items():
             processes.await_ready(str(server), partial(_serves, port))
         yield ",".join(f"127.0.0.1:{port}" for port in client_ports.values())

@@ -22,10 +22,12 @@ def run(bed: KRaftTestbed) -> None:
     assert after is not None
     bed.note(f"its epoch is higher: {after.epoch > before.epoch}")
     bed.timed(
-        "the next replica leads", lambda: bed.recorded("combined-0").leader == second,
-        FETCH_TIMEOUT_S + SESSION_S)
-    bed.until("all that run know", lambda: bed.view(second, "combined-0") == bed.view(third, "combined-0")
-                == bed.recorded("combined-0"))
+        "the next replica leads", lambda: bed.recorded("combined-0").leader == second, FETCH_TIMEOUT_S + SESSION_S
+    )
+    bed.until(
+        "all that run know",
+        lambda: bed.view(second, "combined-0") == bed.view(third, "combined-0") == bed.recorded("combined-0"),
+    )
     bed.note(f"it writes: {bed.answered(bed.produce(second, 'combined', 'b'))}")
 
     bed.start(dead)

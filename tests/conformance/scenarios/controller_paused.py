@@ -14,9 +14,7 @@ def run(bed: KRaftTestbed) -> None:
     assert before is not None
 
     bed.pause(old)
-    bed.timed(
-        "another controller is active", lambda: bed.active_controller() not in (None, old),
-        FETCH_TIMEOUT_S)
+    bed.timed("another controller is active", lambda: bed.active_controller() not in (None, old), FETCH_TIMEOUT_S)
     new = bed.leader_of_quorum()
     after = bed.quorum(new)
     assert after is not None
@@ -28,7 +26,9 @@ def run(bed: KRaftTestbed) -> None:
     bed.note(f"the old one answers: {bed.answered(request)}")
     bed.until("the old one follows the new one", lambda: bed.quorum(old) == bed.quorum(new))
     bed.note(f"the new one is still active: {bed.active_controller() == new and bed.quorum(new) == after}")
-    bed.until("every broker knows what the new one has created", lambda: all(
-        bed.view(broker, "obeyed-0").isr == (1, 2) for broker in bed.brokers))
+    bed.until(
+        "every broker knows what the new one has created",
+        lambda: all(bed.view(broker, "obeyed-0").isr == (1, 2) for broker in bed.brokers),
+    )
     bed.note(f"the other topic does not exist: {bed.view(1, 'disobeyed-0').leader == -1}")
     bed.note_log(controllers=True)

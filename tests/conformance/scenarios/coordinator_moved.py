@@ -33,8 +33,10 @@ def run(bed: KRaftTestbed) -> None:
     bed.note(f"it commits as before: {bed.group_error(2, Commit(first.member, first.generation, 3))}")
     bed.note(f"it commits as now: {bed.group_error(2, Commit(first.member, again.generation, 4))}")
     bed.note(f"committed is offset {bed.committed_offset(2, 'consumed')}")
-    bed.until("the first broker is back in the ISR", lambda: bed.view(2, "__consumer_offsets-0").isr == (1, 2)
-                and bed.view(2, "consumed-0").isr == (1, 2))
+    bed.until(
+        "the first broker is back in the ISR",
+        lambda: bed.view(2, "__consumer_offsets-0").isr == (1, 2) and bed.view(2, "consumed-0").isr == (1, 2),
+    )
     bed.await_brokers()
     bed.until("it knows who coordinates", lambda: not bed.coordinates(1))
     bed.note(f"it answers a commit: {bed.group_error(1, Commit(first.member, again.generation, 5))}")

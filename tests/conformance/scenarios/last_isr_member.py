@@ -17,8 +17,10 @@ def run(bed: KRaftTestbed) -> None:
 
     bed.kill(1)
     bed.timed(
-        "there is no leader, and the ISR is the last member", lambda: bed.recorded("last-0")[::2] == (-1, (1,)),
-        SESSION_S)
+        "there is no leader, and the ISR is the last member",
+        lambda: bed.recorded("last-0")[::2] == (-1, (1,)),
+        SESSION_S,
+    )
     bed.start(2)
     bed.until("the first one is back and knows", lambda: bed.view(2, "last-0")[::2] == (-1, (1,)))
     bed.until("it is unfenced", lambda: bed.metadata(2).brokers == (2,))

@@ -33,9 +33,12 @@ def _begin(bed: MigrationTestbed) -> None:
     bed.must_administer(first, CreateTopic("orders", ((first, second), (second, first))))
     bed.must_administer(first, SetConfig("orders", "min.insync.replicas", "2"))
     bed.must_administer(first, AddAcl("User:reader", "READ", "ALLOW", "topic", "orders"))
-    for step in (SetQuota("user", "alice", "producer_byte_rate", "1000"), SetCredential("alice", "first"),
-                 SetQuota("user", "", "consumer_byte_rate", "2000"),
-                 SetQuota("client", "reports", "consumer_byte_rate", "3000")):
+    for step in (
+        SetQuota("user", "alice", "producer_byte_rate", "1000"),
+        SetCredential("alice", "first"),
+        SetQuota("user", "", "consumer_byte_rate", "2000"),
+        SetQuota("client", "reports", "consumer_byte_rate", "3000"),
+    ):
         bed.must_administer(first, step)
     bed.note(f"producer id {bed.first_producer_id(second)}")
     bed.await_replicas("orders")
@@ -71,8 +74,12 @@ def _change(bed: MigrationTestbed) -> None:
     bed.await_replicas("orders", "payments")
     bed.await_mirror()
     bed.note_changes()
-    for step in (DeleteTopic("payments"), SetQuota("user", "alice", "producer_byte_rate", "4000"),
-                 SetCredential("alice", "second"), SetCredential("alice", None)):
+    for step in (
+        DeleteTopic("payments"),
+        SetQuota("user", "alice", "producer_byte_rate", "4000"),
+        SetCredential("alice", "second"),
+        SetCredential("alice", None),
+    ):
         bed.must_administer(second, step)
         bed.await_mirror()
         bed.note_changes()

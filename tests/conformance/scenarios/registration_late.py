@@ -27,8 +27,10 @@ def run(bed: KRaftTestbed) -> None:
     bed.until("the dead process is registered", lambda: bed.registrations(2) == 2)
     bed.resume(2)
     before = delay.heartbeats()
-    bed.until("it had the time to come back", lambda: (
-        delay.heartbeats() > before + _HEARTBEATS or bed.metadata(1).brokers == (1, 2)))
+    bed.until(
+        "it had the time to come back",
+        lambda: delay.heartbeats() > before + _HEARTBEATS or bed.metadata(1).brokers == (1, 2),
+    )
     bed.note(f"broker 1 reports brokers {bed.metadata(1).brokers}")
 
     bed.kill(2)

@@ -40,8 +40,7 @@ EVERY_VERSION = (*VERSIONS, release_39.VERSION)
 
 Scenario = Callable[[KRaftTestbed], None]
 FEW: tuple[Scenario, ...] = (controller_paused.run, coordinator_moved.run)
-ALL: tuple[Scenario, ...] = (
-    *FEW, generation_recurs.run, broker_fenced.run, last_isr_member.run, registration_late.run)
+ALL: tuple[Scenario, ...] = (*FEW, generation_recurs.run, broker_fenced.run, last_isr_member.run, registration_late.run)
 
 #: 3.9 has no PreVote (KIP-996).
 WITHOUT_PREVOTE = {"fencepost.raft.prevote": "false"}

@@ -3,7 +3,6 @@
 `make conformance` runs it on real nodes, which takes minutes. `make test` runs only the model, with and without bugs.
 """
 
-
 import pytest
 
 pytest.importorskip("kio", reason="kio is not installed, so real Kafka cannot be tested")

@@ -30,8 +30,14 @@ from fencepost.model.bugs.catalogue import all_bugs
 Scenario = Callable[[ZkTestbed], None]
 FEW: tuple[Scenario, ...] = (zk_controller_paused.run,)
 ALL: tuple[Scenario, ...] = (
-    *FEW, zk_stale_requests.run, zk_broker_paused.run, zk_broker_bounced.run, zk_controller_deleted.run,
-    zk_update_unanswered.run, zk_creation_unanswered.run)
+    *FEW,
+    zk_stale_requests.run,
+    zk_broker_paused.run,
+    zk_broker_bounced.run,
+    zk_controller_deleted.run,
+    zk_update_unanswered.run,
+    zk_creation_unanswered.run,
+)
 #: The flaws of 3.9: its controller does not recognise its own writes, and its leaders forget replicas that leave.
 FORGETFUL = ("ZK-LOST-ALTER-PARTITION", "ZK-LOST-NEW-PARTITION", "ZK-REASSIGNMENT-END")
 AS_39 = tuple(patch for bug in FORGETFUL for patch in all_bugs()[bug].patches)

@@ -17,8 +17,8 @@ def run(bed: ZkTestbed) -> None:
 
     bed.pause(other)
     bed.timed(
-        "the controller leads alone", lambda: bed.recorded("expired-0")[::2] == (controller, (controller,)),
-        SESSION_S)
+        "the controller leads alone", lambda: bed.recorded("expired-0")[::2] == (controller, (controller,)), SESSION_S
+    )
     bed.until("it knows", lambda: bed.view(controller, "expired-0").leader == controller)
     bed.note(f"it writes: {bed.answered(bed.produce(controller, 'expired', 'b'))}")
     bed.note(f"it reports {len(bed.metadata(controller).brokers)} brokers")

@@ -13,7 +13,8 @@ def run(bed: ZkTestbed) -> None:
     bed.delete_controller()
     bed.until("the controller epoch rises", lambda: bed.controller_epoch() > before)
     bed.note(f"the new controller creates a topic: {bed.create_at_controller('more', 2, 1)}")
-    bed.until("every broker knows it", lambda: all(
-        bed.view(broker, "more-0")[::2] == (2, (1, 2)) for broker in bed.brokers))
+    bed.until(
+        "every broker knows it", lambda: all(bed.view(broker, "more-0")[::2] == (2, (1, 2)) for broker in bed.brokers)
+    )
     bed.note(f"the old topic is as it was: {bed.view(1, 'untouched-0')[:2]}")
     bed.note(f"the epoch has risen by {bed.controller_epoch() - before}")

@@ -15,13 +15,16 @@ def run(bed: ZkTestbed) -> None:
     bed.until("ZooKeeper's answer to the controller is lost", loss)
     request.drop()
     bed.note(f"the controller's next event: {bed.create_at_controller('later', 1, 2)}")
-    bed.until("every broker knows of it", lambda: all(
-        bed.view(broker, "later-0").leader == 1 for broker in bed.brokers))
+    bed.until(
+        "every broker knows of it", lambda: all(bed.view(broker, "later-0").leader == 1 for broker in bed.brokers)
+    )
     bed.note(f"ZooKeeper's leader is {bed.recorded('newborn-0').leader}")
     bed.note(f"the brokers know of {[bed.view(broker, 'newborn-0').leader for broker in bed.brokers]}")
 
     bed.delete_controller()
-    bed.until("every broker knows the leader", lambda: all(
-        bed.view(broker, "newborn-0").leader == 2 for broker in bed.brokers))
+    bed.until(
+        "every broker knows the leader",
+        lambda: all(bed.view(broker, "newborn-0").leader == 2 for broker in bed.brokers),
+    )
     bed.note(f"it is in epoch {bed.view(2, 'newborn-0').leader_epoch}")
     bed.note(f"it writes: {bed.answered(bed.produce(2, 'newborn', 'a'))}")

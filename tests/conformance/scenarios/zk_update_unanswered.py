@@ -23,8 +23,10 @@ def run(bed: ZkTestbed) -> None:
     bed.until("ZooKeeper has both in the ISR", lambda: bed.recorded("stuck-0").isr == bed.brokers)
     bed.await_brokers()
     bed.note(f"the controller's next event: {bed.create_at_controller('beside', controller, other)}")
-    bed.until("every broker knows of it", lambda: all(
-        bed.view(broker, "beside-0").leader == controller for broker in bed.brokers))
+    bed.until(
+        "every broker knows of it",
+        lambda: all(bed.view(broker, "beside-0").leader == controller for broker in bed.brokers),
+    )
     for broker in (controller, other):
         isr = bed.view(broker, "stuck-0").isr
         bed.note(f"{bed.label(broker)} reports an ISR of {', '.join(sorted(map(bed.label, isr)))}")

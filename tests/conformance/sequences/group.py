@@ -10,8 +10,12 @@ from steps.group import NO_ID, OWN, STRANGER, Beat, Commit, FetchOffset, GroupSt
 ALONE: tuple[GroupStep, ...] = (Join("a"), Sync("a"))
 TWO: tuple[GroupStep, ...] = (*ALONE, Join("b"), Join("a", OWN), Sync("b"), Sync("a"))
 STATIC: tuple[GroupStep, ...] = (
-    Join("c", instance="i"), Join("d", instance="j"), Join("c", OWN, "i"), Sync("d", instance="j"),
-    Sync("c", instance="i"))
+    Join("c", instance="i"),
+    Join("d", instance="j"),
+    Join("c", OWN, "i"),
+    Sync("d", instance="j"),
+    Sync("c", instance="i"),
+)
 
 
 def _some(kind: Any, *fields: st.SearchStrategy[Any]) -> st.SearchStrategy[Any]:
@@ -27,15 +31,26 @@ _topics = st.sampled_from((("orders",), ("orders",), ("orders", "clicks")))
 _steps = st.one_of(
     _some(Join, _members, st.just(NO_ID), _instances, _topics),
     _some(Join, _members, _identities, _instances, _topics),
-    _some(Sync, _members, st.just(OWN)), _some(Sync, _members, _identities, _generations, _instances),
-    _some(Beat, _members, st.just(OWN)), _some(Beat, _members, _identities, _generations, _instances),
+    _some(Sync, _members, st.just(OWN)),
+    _some(Sync, _members, _identities, _generations, _instances),
+    _some(Beat, _members, st.just(OWN)),
+    _some(Beat, _members, _identities, _generations, _instances),
     _some(Leave, _members, _identities, _instances),
     _some(Commit, _members, st.just(OWN), _generations),
-    _some(Commit, _members, _identities, _generations, _instances, st.integers(0, 9),
-          st.sampled_from(("orders", "orders", "orders", "nowhere"))),
+    _some(
+        Commit,
+        _members,
+        _identities,
+        _generations,
+        _instances,
+        st.integers(0, 9),
+        st.sampled_from(("orders", "orders", "orders", "nowhere")),
+    ),
     _some(FetchOffset, st.booleans()),
 )
 
 SEQUENCES = st.lists(
-    _steps.map(lambda step: (step,)) | st.sampled_from((ALONE, TWO, STATIC)), min_size=1, max_size=20,
+    _steps.map(lambda step: (step,)) | st.sampled_from((ALONE, TWO, STATIC)),
+    min_size=1,
+    max_size=20,
 ).map(lambda chunks: tuple(step for chunk in chunks for step in chunk)[:24])

@@ -22,8 +22,13 @@ LONG = _WANTED is not None
 def few_or_all(few: int) -> settings:
     """Draw `few` sequences with `pytest -m conformance`, and as many as are asked for in `make conformance`."""
     return settings(
-        max_examples=int(_WANTED or few), derandomize=not LONG, deadline=None, database=None, print_blob=False,
-        suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow])
+        max_examples=int(_WANTED or few),
+        derandomize=not LONG,
+        deadline=None,
+        database=None,
+        print_blob=False,
+        suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
+    )
 
 
 def jars_or_skip(version: str) -> Path:

@@ -32,16 +32,29 @@ def sequences() -> st.SearchStrategy[tuple[TransactionStep, ...]]:
     """Return sequences that mix both protocols."""
     versions = st.integers(1, 2)
     epochs = st.sampled_from((0, 0, 0, 0, -1, -1, -2, 1, FORMER, STRANGER))
-    partitions = st.sampled_from((
-        (ORDERS,), (ORDERS,), (("orders", 1),), (ORDERS, ("orders", 1)), (ORDERS, ("orders", 7)),
-        (ORDERS, ("__consumer_offsets", 0))))
+    partitions = st.sampled_from(
+        (
+            (ORDERS,),
+            (ORDERS,),
+            (("orders", 1),),
+            (ORDERS, ("orders", 1)),
+            (ORDERS, ("orders", 7)),
+            (ORDERS, ("__consumer_offsets", 0)),
+        )
+    )
     ends = _some(End, versions, st.booleans(), epochs)
     steps = st.one_of(
-        st.just(Init()), _some(Init, epochs), _some(Init, st.none(), st.sampled_from((0, 900_001))),
-        _some(Add, partitions, epochs, st.sampled_from(("client", "adds", "verifies"))), _some(AddOffsets, epochs),
+        st.just(Init()),
+        _some(Init, epochs),
+        _some(Init, st.none(), st.sampled_from((0, 900_001))),
+        _some(Add, partitions, epochs, st.sampled_from(("client", "adds", "verifies"))),
+        _some(AddOffsets, epochs),
         _some(Write, versions, epochs),
         _some(SendOffset, versions, st.integers(0, 9), epochs, st.sampled_from((-1, -1, -1, 1))),
-        _some(CommitOffset, st.integers(10, 19)), _some(FetchOffset, st.booleans()))
+        _some(CommitOffset, st.integers(10, 19)),
+        _some(FetchOffset, st.booleans()),
+    )
     chunks = st.one_of(steps.map(lambda step: (step,)), ends.map(lambda step: (step,)), versions.map(opened))
     return st.lists(chunks, min_size=1, max_size=14).map(
-        lambda drawn: (Init(), *(step for chunk in drawn for step in chunk), FetchOffset()))
+        lambda drawn: (Init(), *(step for chunk in drawn for step in chunk), FetchOffset())
+    )

@@ -103,15 +103,37 @@ class Script:
             return (self._send(group.DeleteGroupRequest(self._group)).error,)
         member_id, epoch = self._ids.get(step.member, step.member), self._epoch(step.member, step.epoch)
         if isinstance(step, MemberCommit):
-            return (self._send(group.OffsetCommitRequest(
-                self._group, epoch, member_id, None, ((("orders", step.partition), 5, -1),),
-                knows_member_epochs=step.knows_member_epochs)).error,)
+            return (
+                self._send(
+                    group.OffsetCommitRequest(
+                        self._group,
+                        epoch,
+                        member_id,
+                        None,
+                        ((("orders", step.partition), 5, -1),),
+                        knows_member_epochs=step.knows_member_epochs,
+                    )
+                ).error,
+            )
         if isinstance(step, MemberFetch):
-            return (self._send(group.OffsetFetchRequest(
-                self._group, (("orders", 0),), member_id=member_id, member_epoch=epoch)).error,)
-        response = self._send(consumer_group.ConsumerGroupHeartbeatRequest(
-            self._group, step.member, epoch, step.instance, None if step.topics is None else TIMEOUT_US, step.topics,
-            None, step.assignor, self._owned(step.member, step.owned)))
+            return (
+                self._send(
+                    group.OffsetFetchRequest(self._group, (("orders", 0),), member_id=member_id, member_epoch=epoch)
+                ).error,
+            )
+        response = self._send(
+            consumer_group.ConsumerGroupHeartbeatRequest(
+                self._group,
+                step.member,
+                epoch,
+                step.instance,
+                None if step.topics is None else TIMEOUT_US,
+                step.topics,
+                None,
+                step.assignor,
+                self._owned(step.member, step.owned),
+            )
+        )
         if response.error is not None:
             return (response.error,)
         if response.member_epoch > 0:
@@ -132,15 +154,27 @@ class Script:
         if any(member.instance_id != name for member in described.members):
             return ("skipped",)
         if step.request == "sync":
-            synced = self._send(group.SyncGroupRequest(
-                self._group, member_id, name, generation, ((member_id, (("orders", 0), ("orders", 1))),)))
+            synced = self._send(
+                group.SyncGroupRequest(
+                    self._group, member_id, name, generation, ((member_id, (("orders", 0), ("orders", 1))),)
+                )
+            )
             if synced.error is None:
                 self._assignments.setdefault(name, []).append(synced.assignment)
             return synced.error, _named(synced.assignment)
         owned = tuple((topic.partition("@")[0], index) for topic, index in self._owned(name, step.owned))
-        joined = self._send(group.JoinGroupRequest(
-            self._group, "" if step.request == "join" else member_id, name, TIMEOUT_US // 2, TIMEOUT_US, step.topics,
-            protocols=(("range", (step.topics, owned)),), owned=owned))
+        joined = self._send(
+            group.JoinGroupRequest(
+                self._group,
+                "" if step.request == "join" else member_id,
+                name,
+                TIMEOUT_US // 2,
+                TIMEOUT_US,
+                step.topics,
+                protocols=(("range", (step.topics, owned)),),
+                owned=owned,
+            )
+        )
         if joined.error is not None:
             return (joined.error,)
         self._ids[name], self._epochs[name], self._labels[joined.member_id] = joined.member_id, joined.generation, name
@@ -151,6 +185,18 @@ class Script:
         if described.error is not None:
             classic = self._send(consumer_group.DescribeGroupRequest(self._group))
             return classic.error, classic.state, sorted(member.instance_id for member in classic.members)
-        return described.state, described.epoch, described.assignment_epoch, sorted(
-            (self._labels.get(one.member_id, one.member_id), one.protocol, one.member_epoch, _named(one.assignment),
-             _named(one.target)) for one in described.consumers)
+        return (
+            described.state,
+            described.epoch,
+            described.assignment_epoch,
+            sorted(
+                (
+                    self._labels.get(one.member_id, one.member_id),
+                    one.protocol,
+                    one.member_epoch,
+                    _named(one.assignment),
+                    _named(one.target),
+                )
+                for one in described.consumers
+            ),
+        )

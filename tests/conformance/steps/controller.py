@@ -125,8 +125,22 @@ class RemoveAcl(NamedTuple):
     resource_name: str
 
 
-Step = (Register | Heartbeat | CreateTopic | DeleteTopic | AddPartition | AlterPartition | Reassign | Elect | SetConfig
-        | AllocateProducerIds | AddAcl | RemoveAcl | SetQuota | SetCredential)
+Step = (
+    Register
+    | Heartbeat
+    | CreateTopic
+    | DeleteTopic
+    | AddPartition
+    | AlterPartition
+    | Reassign
+    | Elect
+    | SetConfig
+    | AllocateProducerIds
+    | AddAcl
+    | RemoveAcl
+    | SetQuota
+    | SetCredential
+)
 
 
 class Answer(NamedTuple):

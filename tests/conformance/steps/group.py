@@ -98,7 +98,12 @@ class Membership:
         return {member_id: place for place, member_id in enumerate(self._labels)}
 
     def joined(
-        self, member: str, generation: int, member_id: str, leader: str, members: dict[str, tuple[str, ...]],
+        self,
+        member: str,
+        generation: int,
+        member_id: str,
+        leader: str,
+        members: dict[str, tuple[str, ...]],
     ) -> tuple[tuple[str, object], ...]:
         """Remember a JoinGroup response, and return its facts with labels for ids."""
         self.generation = max(generation, self.generation)
@@ -107,5 +112,9 @@ class Membership:
             self._labels[member_id] = f"{member}{count + 1}"
         self._ids[member] = member_id
         everybody = sorted((self._labels.get(one, "new"), topics) for one, topics in members.items())
-        return (("generation", generation), ("member", self._labels[member_id]),
-                ("leader", self._labels.get(leader, "new")), ("members", tuple(everybody)))
+        return (
+            ("generation", generation),
+            ("member", self._labels[member_id]),
+            ("leader", self._labels.get(leader, "new")),
+            ("members", tuple(everybody)),
+        )

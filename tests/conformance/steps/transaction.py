@@ -171,15 +171,31 @@ class Producer:
             return InitProducerIdRequest("User:admin", name, step.timeout_ms * 1000, *producer)
         if isinstance(step, Add):
             return AddPartitionsToTxnRequest(
-                name, *producer, step.partitions, step.sender == "verifies", step.sender != "client")
+                name, *producer, step.partitions, step.sender == "verifies", step.sender != "client"
+            )
         if isinstance(step, AddOffsets):
             return AddOffsetsToTxnRequest(name, *producer, name)
         if isinstance(step, Write):
             return ProduceRequest(
-                *ORDERS, ("v",), -1, 5_000_000, "User:admin", *producer, self._sequences.get(producer, 0),
-                transactional_id=name, transaction_version=step.version)
+                *ORDERS,
+                ("v",),
+                -1,
+                5_000_000,
+                "User:admin",
+                *producer,
+                self._sequences.get(producer, 0),
+                transactional_id=name,
+                transaction_version=step.version,
+            )
         if isinstance(step, SendOffset):
             return TxnOffsetCommitRequest(
-                name, *producer, name, ((ORDERS, step.offset, -1),), step.generation,
-                "stranger" if step.generation >= 0 else "", None, step.version)
+                name,
+                *producer,
+                name,
+                ((ORDERS, step.offset, -1),),
+                step.generation,
+                "stranger" if step.generation >= 0 else "",
+                None,
+                step.version,
+            )
         return EndTxnRequest(name, *producer, step.commit, step.version)

@@ -145,7 +145,8 @@ class Session:
         known = self._sequences.get((step.producer, who.epoch), 0)
         sequence = -1 if step.producer is None else max(0, known + step.sequence)
         error, offset = self._side.send(
-            who if step.version else who._replace(transactional_id=None), self._topic, sequence, step)
+            who if step.version else who._replace(transactional_id=None), self._topic, sequence, step
+        )
         if error is None:
             self._sequences[step.producer, who.epoch] = max(known, sequence + len(step.records))
         return error, offset
@@ -155,4 +156,5 @@ class Session:
         fetched = self._side.read(self._topic, step)
         return fetched._replace(
             aborted=tuple((names[producer], offset) for producer, offset in fetched.aborted),
-            batches=tuple(batch._replace(producer=names[batch.producer]) for batch in fetched.batches))
+            batches=tuple(batch._replace(producer=names[batch.producer]) for batch in fetched.batches),
+        )

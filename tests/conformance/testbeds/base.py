@@ -171,8 +171,10 @@ class Testbed(ABC):
 
     def await_brokers(self) -> None:
         """Wait until every broker knows all brokers."""
-        self.until("every broker is there", lambda: all(
-            self.metadata(broker).brokers == self.brokers for broker in self.brokers))
+        self.until(
+            "every broker is there",
+            lambda: all(self.metadata(broker).brokers == self.brokers for broker in self.brokers),
+        )
 
     def answered(self, question: PendingRequest[Answer]) -> Answer:
         """Wait for the answer and return it."""

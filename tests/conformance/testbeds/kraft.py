@@ -8,9 +8,11 @@ from testbeds.base import NO_PARTITION, PartitionView, PendingRequest, Testbed
 
 #: The settings of both sides, besides Kafka's defaults. Leadership moves only when a scenario causes it.
 MODELLED = {
-    "controller.quorum.fetch.timeout.ms": "4000", "broker.heartbeat.interval.ms": "1000",
+    "controller.quorum.fetch.timeout.ms": "4000",
+    "broker.heartbeat.interval.ms": "1000",
     "broker.session.timeout.ms": "6000",
-    "auto.leader.rebalance.enable": "false", "offsets.topic.num.partitions": "1",
+    "auto.leader.rebalance.enable": "false",
+    "offsets.topic.num.partitions": "1",
     "group.initial.rebalance.delay.ms": "0",
 }
 #: The quorum's fetch timeout and the broker session timeout above, in seconds.
@@ -107,8 +109,10 @@ class KRaftTestbed(Testbed):
             self.committed()
         error = self.answered(self.request_topic(self.leader_of_quorum(), topic, replicas))
         assert error == "ok", f"{topic} is not created: {error}"
-        self.until(f"{topic}-0 is led by {self.label(replicas[0])}", lambda: all(
-            self.view(broker, f"{topic}-0").leader == replicas[0] for broker in self.brokers))
+        self.until(
+            f"{topic}-0 is led by {self.label(replicas[0])}",
+            lambda: all(self.view(broker, f"{topic}-0").leader == replicas[0] for broker in self.brokers),
+        )
         self._read_log()
 
     def provide_offsets_topic(self) -> None:
@@ -184,5 +188,7 @@ class KRaftTestbed(Testbed):
         partition_epoch += 1
         self._partitions[partition] = PartitionView(leader, leader_epoch, isr), partition_epoch
         members = ", ".join(sorted(map(self.label, isr)))
-        return partition, (f"{partition} has leader {self.label(leader)} in epoch {leader_epoch} and ISR {members}, in "
-                           f"partition epoch {partition_epoch}")
+        return partition, (
+            f"{partition} has leader {self.label(leader)} in epoch {leader_epoch} and ISR {members}, in "
+            f"partition epoch {partition_epoch}"
+        )

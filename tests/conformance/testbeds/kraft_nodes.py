@@ -12,12 +12,19 @@ from fencepost.model.configuration.shape import Shape
 from testbeds.kraft import MODELLED
 
 HEAP_MB = 160
-_LISTENERS = {"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
-              "controller.listener.names": "CONTROLLER", "inter.broker.listener.name": "PLAINTEXT"}
+_LISTENERS = {
+    "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
+    "controller.listener.names": "CONTROLLER",
+    "inter.broker.listener.name": "PLAINTEXT",
+}
 #: Settings that are not compared: they keep the nodes small, and turn off background activity.
 SMALL = {
-    "auto.create.topics.enable": "false", "log.cleaner.enable": "false", "num.network.threads": "1",
-    "num.io.threads": "2", "log.index.size.max.bytes": "4096", "num.recovery.threads.per.data.dir": "1",
+    "auto.create.topics.enable": "false",
+    "log.cleaner.enable": "false",
+    "num.network.threads": "1",
+    "num.io.threads": "2",
+    "log.index.size.max.bytes": "4096",
+    "num.recovery.threads.per.data.dir": "1",
     "log.retention.ms": "-1",
 }
 
@@ -40,8 +47,11 @@ class KRaftNodes:
         ports = iter(free_ports(len(self.controllers) + len(self.brokers)))
         self.controller_ports = {node: next(ports) for node in self.controllers}
         self.broker_ports = {node: next(ports) for node in self.brokers}
-        self.proxies = {} if shape.combined else {
-            node: stack.enter_context(ControllerProxy(port)) for node, port in self.controller_ports.items()}
+        self.proxies = (
+            {}
+            if shape.combined
+            else {node: stack.enter_context(ControllerProxy(port)) for node, port in self.controller_ports.items()}
+        )
 
     def start_all(self) -> None:
         """Format every node's storage, start all of them, and wait until they listen."""
@@ -57,8 +67,9 @@ class KRaftNodes:
     def act(self, act: str, node: int) -> None:
         """pause, resume, kill, terminate or start a node."""
         if act == "start":
-            self._processes.start(str(node), java(
-                self._version, "kafka.Kafka", str(self._settings(node)), heap_mb=HEAP_MB))
+            self._processes.start(
+                str(node), java(self._version, "kafka.Kafka", str(self._settings(node)), heap_mb=HEAP_MB)
+            )
         else:
             getattr(self._processes, act)(str(node))
             if act == "terminate":
@@ -88,10 +99,16 @@ class KRaftNodes:
         if self.proxies and node == self.brokers[-1]:
             voters = {voter: proxy.port for voter, proxy in self.proxies.items()}
         settings = {
-            **_LISTENERS, **SMALL, **MODELLED, **self._properties, "process.roles": ",".join(roles),
-            "node.id": str(node), "listeners": ",".join(listeners), "log.dirs": str(self._data(node)),
-            "controller.quorum.voters": ",".join(
-                f"{voter}@127.0.0.1:{port}" for voter, port in voters.items())}
+            **_LISTENERS,
+            **SMALL,
+            **MODELLED,
+            **self._properties,
+            "process.roles": ",".join(roles),
+            "node.id": str(node),
+            "listeners": ",".join(listeners),
+            "log.dirs": str(self._data(node)),
+            "controller.quorum.voters": ",".join(f"{voter}@127.0.0.1:{port}" for voter, port in voters.items()),
+        }
         if node in self.broker_ports:
             settings["advertised.listeners"] = listeners[0]
         else:

@@ -13,16 +13,29 @@ from testbeds.base import PartitionView, Testbed
 
 #: The settings of both sides, besides Kafka's defaults. No broker session expires.
 MODELLED = {
-    "zookeeper.session.timeout.ms": "10000", "controller.quorum.fetch.timeout.ms": "4000",
-    "broker.heartbeat.interval.ms": "1000", "broker.session.timeout.ms": "600000",
-    "initial.broker.registration.timeout.ms": "600000", "auto.leader.rebalance.enable": "false",
+    "zookeeper.session.timeout.ms": "10000",
+    "controller.quorum.fetch.timeout.ms": "4000",
+    "broker.heartbeat.interval.ms": "1000",
+    "broker.session.timeout.ms": "600000",
+    "initial.broker.registration.timeout.ms": "600000",
+    "auto.leader.rebalance.enable": "false",
     "min.insync.replicas": "1",
 }
 #: These znodes and their descendants are compared.
 COMPARED_PATHS = (
-    znodes.CONTROLLER, znodes.CONTROLLER_EPOCH, znodes.MIGRATION, znodes.BROKER_IDS, znodes.TOPICS,
-    znodes.TOPIC_CONFIGS, znodes.BROKER_CONFIGS, znodes.ACLS, znodes.PRODUCER_ID_BLOCK, znodes.DELETE_TOPICS,
-    znodes.USER_CONFIGS, znodes.CLIENT_CONFIGS)
+    znodes.CONTROLLER,
+    znodes.CONTROLLER_EPOCH,
+    znodes.MIGRATION,
+    znodes.BROKER_IDS,
+    znodes.TOPICS,
+    znodes.TOPIC_CONFIGS,
+    znodes.BROKER_CONFIGS,
+    znodes.ACLS,
+    znodes.PRODUCER_ID_BLOCK,
+    znodes.DELETE_TOPICS,
+    znodes.USER_CONFIGS,
+    znodes.CLIENT_CONFIGS,
+)
 #: Consecutive records of these types may come in any order.
 _WITHOUT_ORDER = ("Topic", "Config", "Partition", "PartitionChange", "ProducerIds", "Acl", "Quota", "Credential")
 
@@ -84,6 +97,7 @@ class MigrationTestbed(Testbed):
 
     def await_admission(self, broker: int) -> None:
         """Wait until the quorum has unfenced a restarted broker."""
+
         def is_admitted() -> bool:
             self._records += self.new_records()
             return ("BrokerChange", broker, False, None) in self._records
@@ -93,8 +107,10 @@ class MigrationTestbed(Testbed):
     def await_replicas(self, *topics: str) -> None:
         """Wait until every broker knows all brokers, and sees all replicas in sync."""
         self.await_brokers()
-        self.until("all replicas are in sync", lambda: all(
-            self._in_sync(self.metadata(broker).partitions, topics) for broker in self.brokers))
+        self.until(
+            "all replicas are in sync",
+            lambda: all(self._in_sync(self.metadata(broker).partitions, topics) for broker in self.brokers),
+        )
 
     def must_administer(self, broker: int, step: Step) -> None:
         """Send an admin request that must succeed."""
@@ -103,7 +119,8 @@ class MigrationTestbed(Testbed):
 
     def _in_sync(self, partitions: dict[str, PartitionView], topics: tuple[str, ...]) -> bool:
         return {name.rpartition("-")[0] for name in partitions} == set(topics) and all(
-            view.isr == self.brokers for view in partitions.values())
+            view.isr == self.brokers for view in partitions.values()
+        )
 
     def await_mirror(self) -> None:
         """Wait until /migration shows that ZooKeeper has all committed records."""
@@ -152,14 +169,14 @@ class MigrationTestbed(Testbed):
             data = data._replace(kraft_metadata_offset=min(data.kraft_metadata_offset, 0))
         elif isinstance(data, znodes.BrokerZnode):
             data = data._replace(incarnation_id="")
-        return data if isinstance(data, str) else ", ".join(
-            f"{name} {value}" for name, value in data._asdict().items())
+        return data if isinstance(data, str) else ", ".join(f"{name} {value}" for name, value in data._asdict().items())
 
 
 def _is_of_directories(name: object, *fields: object) -> bool:
     """Return whether a record only assigns log directories. The model writes no such records."""
     return name == "PartitionChange" and {
-        field[0] for field in fields if isinstance(field, tuple) and _says(field)} == {"partition", "topic"}
+        field[0] for field in fields if isinstance(field, tuple) and _says(field)
+    } == {"partition", "topic"}
 
 
 def _line(name: object, *fields: object) -> str:

@@ -15,8 +15,10 @@ from testbeds.migration import MODELLED
 from testbeds.zk_nodes import BROKERS, VERSION, ZkNodes
 
 CONTROLLER_ID = 101
-_LISTENERS = {"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
-              "controller.listener.names": "CONTROLLER"}
+_LISTENERS = {
+    "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
+    "controller.listener.names": "CONTROLLER",
+}
 _ACLS_IN_ZOOKEEPER = "kafka.security.authorizer.AclAuthorizer"
 _ACLS_IN_METADATA = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 #: The migration driver logs its states at level INFO.
@@ -58,9 +60,16 @@ class MigrationNodes(ZkNodes):
             format_storage(VERSION, node, data)
         settings = self._processes.folder / f"{node}.properties"
         write_properties(settings, {**SMALL, **MODELLED, **self._identity(node), "log.dirs": str(data)})
-        self._processes.start(str(node), java(
-            VERSION, "kafka.Kafka", str(settings), heap_mb=HEAP_MB,
-            options=(f"-Dlog4j.configuration=file:{self._logging}",)))
+        self._processes.start(
+            str(node),
+            java(
+                VERSION,
+                "kafka.Kafka",
+                str(settings),
+                heap_mb=HEAP_MB,
+                options=(f"-Dlog4j.configuration=file:{self._logging}",),
+            ),
+        )
 
     def _identity(self, node: int) -> dict[str, str]:
         mode = self.modes[node]
@@ -76,8 +85,9 @@ class MigrationNodes(ZkNodes):
         if mode != KRAFT and node != CONTROLLER_ID:
             settings.update({"broker.id": str(node), "authorizer.class.name": _ACLS_IN_ZOOKEEPER})
         else:
-            settings.update({
-                "node.id": str(node), "process.roles": "controller" if node == CONTROLLER_ID else "broker"})
+            settings.update(
+                {"node.id": str(node), "process.roles": "controller" if node == CONTROLLER_ID else "broker"}
+            )
         if node == CONTROLLER_ID:
             return {**settings, "listeners": f"CONTROLLER://127.0.0.1:{self.controller_port}"}
         listener = f"PLAINTEXT://127.0.0.1:{self.broker_ports[node]}"

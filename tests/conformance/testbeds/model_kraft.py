@@ -58,8 +58,7 @@ def error_of(response: Any) -> str:
 
 def _group_answer(response: Any) -> GroupAnswer:
     joined = isinstance(response, group.JoinGroupResponse)
-    return GroupAnswer(
-        error_of(response), response.generation if joined else -1, response.member_id if joined else "")
+    return GroupAnswer(error_of(response), response.generation if joined else -1, response.member_id if joined else "")
 
 
 class ModelTestbed:
@@ -81,8 +80,13 @@ class ModelTestbed:
         self.cluster.run_until(self.cluster.now_us + _MOMENT_US)
 
     def act(self, act: str, node: int) -> None:
-        {"pause": self.cluster.pause, "resume": self.cluster.resume, "kill": self.cluster.kill,
-         "terminate": self.cluster.shut_down, "start": self.cluster.start_node}[act](node)
+        {
+            "pause": self.cluster.pause,
+            "resume": self.cluster.resume,
+            "kill": self.cluster.kill,
+            "terminate": self.cluster.shut_down,
+            "start": self.cluster.start_node,
+        }[act](node)
         while act == "terminate" and self.cluster.is_running(node):
             self.let_time_pass()
 
@@ -101,9 +105,18 @@ class ModelTestbed:
         if not node.running or node.paused:
             return NO_VIEW
         answer = self.answer(broker, MetadataRequest())
-        return NO_VIEW if answer is None else ClusterView(tuple(sorted(answer.brokers)), {
-            f"{topic}-{index}": PartitionView(state.leader, state.leader_epoch, tuple(sorted(state.isr)))
-            for topic, (_, partitions) in answer.topics.items() for index, state in enumerate(partitions)})
+        return (
+            NO_VIEW
+            if answer is None
+            else ClusterView(
+                tuple(sorted(answer.brokers)),
+                {
+                    f"{topic}-{index}": PartitionView(state.leader, state.leader_epoch, tuple(sorted(state.isr)))
+                    for topic, (_, partitions) in answer.topics.items()
+                    for index, state in enumerate(partitions)
+                },
+            )
+        )
 
     def produce(self, broker: int, topic: str, value: str) -> PendingRequest[str]:
         return ModelRequest(self.ask(broker, ProduceRequest(topic, 0, (value,), -1, _TIMEOUT_US)), error_of)
@@ -145,7 +158,8 @@ def _group_request(name: str, request: GroupRequest) -> Any:
     if isinstance(request, Heartbeat):
         return group.GroupHeartbeatRequest(name, request.member, None, request.generation)
     return group.OffsetCommitRequest(
-        name, request.generation, request.member, None, ((("consumed", 0), request.offset, -1),))
+        name, request.generation, request.member, None, ((("consumed", 0), request.offset, -1),)
+    )
 
 
 class ModelDelay(Delay):
@@ -187,7 +201,8 @@ class ModelKRaftTestbed(ModelTestbed, KRaftTestbed):
         KRaftTestbed.__init__(self)
         config = effective_config("kafka-defaults", {**MODELLED, **properties}, shape.brokers)
         cluster = KRaftCluster(
-            1, shape, config.kafka, config.client, physics("kafka-defaults"), Composer(patches), Recorder())
+            1, shape, config.kafka, config.client, physics("kafka-defaults"), Composer(patches), Recorder()
+        )
         self._nodes = cluster.nodes
         self.controllers, self.brokers = shape.controller_ids(), shape.broker_ids()
         self._read_to = 0
@@ -209,8 +224,11 @@ class ModelKRaftTestbed(ModelTestbed, KRaftTestbed):
         end_offset = raft.high_watermark or 0
         batches = raft.log.read(self._read_to, end_offset, end_offset)
         self._read_to = max(self._read_to, end_offset)
-        return [MetadataRecord(batch.epoch, type(record).__name__, _fields(record))
-                for batch in batches for record in batch.records]
+        return [
+            MetadataRecord(batch.epoch, type(record).__name__, _fields(record))
+            for batch in batches
+            for record in batch.records
+        ]
 
     def delay_registration(self) -> Delay:
         return ModelDelay([self._nodes[node] for node in self.controllers], self.brokers[-1])

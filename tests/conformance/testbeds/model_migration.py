@@ -34,8 +34,17 @@ class ModelMigrationTestbed(ModelTestbed, MigrationTestbed):
         config = effective_config("kafka-defaults", {**MODELLED, **_AUTHORIZER}, SHAPE.brokers, zookeeper=ENSEMBLE)
         self._recorder = Recorder()
         cluster = MigrationCluster(
-            1, SHAPE, config.kafka, config.client, config.zookeeper, config.consumer, physics("kafka-defaults"),
-            Composer(patches), self._recorder, 0)
+            1,
+            SHAPE,
+            config.kafka,
+            config.client,
+            config.zookeeper,
+            config.consumer,
+            physics("kafka-defaults"),
+            Composer(patches),
+            self._recorder,
+            0,
+        )
         cluster.operator = None
         self.brokers, (self.controller,) = SHAPE.broker_ids(), SHAPE.controller_ids()
         self._world = _World(self)

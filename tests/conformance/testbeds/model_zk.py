@@ -33,8 +33,16 @@ class ModelZkTestbed(ModelTestbed, ZkTestbed):
         ZkTestbed.__init__(self)
         config = effective_config("kafka-defaults", MODELLED, SHAPE.brokers, zookeeper=ENSEMBLE)
         cluster = ZkCluster(
-            1, SHAPE, config.kafka, config.client, config.zookeeper, config.consumer, physics("kafka-defaults"),
-            Composer(patches), Recorder())
+            1,
+            SHAPE,
+            config.kafka,
+            config.client,
+            config.zookeeper,
+            config.consumer,
+            physics("kafka-defaults"),
+            Composer(patches),
+            Recorder(),
+        )
         self.brokers = SHAPE.broker_ids()
         self._changes: list[Change] = []
         self._doomed_path: str | None = None

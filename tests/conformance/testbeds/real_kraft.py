@@ -89,33 +89,67 @@ class RealTestbed:
 
     def metadata(self, broker: int) -> ClusterView:
         api = schema("metadata", 12)
-        answer = self.ask(broker, self.port_of(broker), api.MetadataRequest(
-            topics=None, allow_auto_topic_creation=False, include_topic_authorized_operations=False))
-        return NO_VIEW if answer is None else ClusterView(tuple(sorted(one.node_id for one in answer.brokers)), {
-            f"{topic.name}-{state.partition_index}": PartitionView(
-                state.leader_id, state.leader_epoch, tuple(sorted(state.isr_nodes)))
-            for topic in answer.topics for state in topic.partitions})
+        answer = self.ask(
+            broker,
+            self.port_of(broker),
+            api.MetadataRequest(
+                topics=None, allow_auto_topic_creation=False, include_topic_authorized_operations=False
+            ),
+        )
+        return (
+            NO_VIEW
+            if answer is None
+            else ClusterView(
+                tuple(sorted(one.node_id for one in answer.brokers)),
+                {
+                    f"{topic.name}-{state.partition_index}": PartitionView(
+                        state.leader_id, state.leader_epoch, tuple(sorted(state.isr_nodes))
+                    )
+                    for topic in answer.topics
+                    for state in topic.partitions
+                },
+            )
+        )
 
     def produce(self, broker: int, topic: str, value: str) -> PendingRequest[str]:
         api, batch = schema("produce", 9), BytesIO()
         record = Record(attributes=0, timestamp=NOW, offset=0, key=None, value=value.encode(), headers=())
-        write_new_batch(batch, NewRecordBatch(
-            producer_id=-1, producer_epoch=-1, base_sequence=-1, records=(record,), attributes=0))
+        write_new_batch(
+            batch, NewRecordBatch(producer_id=-1, producer_epoch=-1, base_sequence=-1, records=(record,), attributes=0)
+        )
         partition = api.PartitionProduceData(index=0, records=batch.getvalue())
         return RealRequest(
             self.port_of(broker),
-            api.ProduceRequest(transactional_id=None, acks=-1, timeout=_TIMEOUT, topic_data=(
-                api.TopicProduceData(name=topic, partition_data=(partition,)),)),
-            named(lambda answer: answer.responses[0].partition_responses[0].error_code))
+            api.ProduceRequest(
+                transactional_id=None,
+                acks=-1,
+                timeout=_TIMEOUT,
+                topic_data=(api.TopicProduceData(name=topic, partition_data=(partition,)),),
+            ),
+            named(lambda answer: answer.responses[0].partition_responses[0].error_code),
+        )
 
     def values(self, broker: int, topic: str) -> tuple[str, ...]:
         api = schema("fetch", 12)
         partition = api.FetchPartition(
-            partition=0, current_leader_epoch=-1, fetch_offset=0, last_fetched_epoch=-1, log_start_offset=0,
-            partition_max_bytes=1 << 20)
-        answer = self.ask(broker, self.port_of(broker), api.FetchRequest(
-            replica_id=-1, max_wait=_NOTHING, min_bytes=0,
-            topics=(api.FetchTopic(topic=topic, partitions=(partition,)),), forgotten_topics_data=()))
+            partition=0,
+            current_leader_epoch=-1,
+            fetch_offset=0,
+            last_fetched_epoch=-1,
+            log_start_offset=0,
+            partition_max_bytes=1 << 20,
+        )
+        answer = self.ask(
+            broker,
+            self.port_of(broker),
+            api.FetchRequest(
+                replica_id=-1,
+                max_wait=_NOTHING,
+                min_bytes=0,
+                topics=(api.FetchTopic(topic=topic, partitions=(partition,)),),
+                forgotten_topics_data=(),
+            ),
+        )
         records = answer.responses[0].partitions[0].records or b""
         return tuple(record.value.decode() for batch in batches(records) for record in batch.records)
 
@@ -124,8 +158,12 @@ class RealTestbed:
         port = self.port_of(broker)
         found = self.ask(broker, port, find.FindCoordinatorRequest(key_type=0, coordinator_keys=(self.group,)))
         answer = self.ask(broker, port, fetch.OffsetFetchRequest(group_id=self.group, topics=None, require_stable=True))
-        return (found is not None and found.coordinators[0].node_id == broker and answer is not None
-                and not answer.error_code.value)
+        return (
+            found is not None
+            and found.coordinators[0].node_id == broker
+            and answer is not None
+            and not answer.error_code.value
+        )
 
     def ask_group(self, broker: int, request: GroupRequest) -> PendingRequest[GroupAnswer]:
         if isinstance(request, Join):
@@ -141,8 +179,11 @@ class RealTestbed:
     def committed_offset(self, broker: int, topic: str) -> int:
         api = schema("offset_fetch", 7)
         asked = api.OffsetFetchRequestTopic(name=topic, partition_indexes=(0,))
-        answer = self.ask(broker, self.port_of(broker), api.OffsetFetchRequest(
-            group_id=self.group, topics=(asked,), require_stable=True))
+        answer = self.ask(
+            broker,
+            self.port_of(broker),
+            api.OffsetFetchRequest(group_id=self.group, topics=(asked,), require_stable=True),
+        )
         return int(answer.topics[0].partitions[0].committed_offset)
 
 
@@ -150,9 +191,20 @@ def create_topic_request(topic: str, replicas: tuple[int, ...], configs: dict[st
     """CreateTopics for one partition with these replicas."""
     api = schema("create_topics", 7)
     assignment = api.CreatableReplicaAssignment(partition_index=0, broker_ids=replicas)
-    return api.CreateTopicsRequest(timeout=_TIMEOUT, topics=(api.CreatableTopic(
-        name=topic, num_partitions=-1, replication_factor=-1, assignments=(assignment,),
-        configs=tuple(api.CreatableTopicConfig(name=name, value=value) for name, value in (configs or {}).items())),))
+    return api.CreateTopicsRequest(
+        timeout=_TIMEOUT,
+        topics=(
+            api.CreatableTopic(
+                name=topic,
+                num_partitions=-1,
+                replication_factor=-1,
+                assignments=(assignment,),
+                configs=tuple(
+                    api.CreatableTopicConfig(name=name, value=value) for name, value in (configs or {}).items()
+                ),
+            ),
+        ),
+    )
 
 
 def _join(group: str, request: Join) -> Any:
@@ -160,8 +212,13 @@ def _join(group: str, request: Join) -> Any:
     api, session = schema("join_group", 3), timedelta(seconds=SESSION_S)
     protocol = api.JoinGroupRequestProtocol(name="fencepost", metadata=" ".join(request.topics).encode())
     return api.JoinGroupRequest(
-        group_id=group, session_timeout=session, rebalance_timeout=session, member_id=request.member,
-        protocol_type="fencepost", protocols=(protocol,))
+        group_id=group,
+        session_timeout=session,
+        rebalance_timeout=session,
+        member_id=request.member,
+        protocol_type="fencepost",
+        protocols=(protocol,),
+    )
 
 
 def _joined(answer: Any) -> GroupAnswer:
@@ -172,20 +229,26 @@ def _joined(answer: Any) -> GroupAnswer:
 def _member_request(group: str, request: Sync | Heartbeat) -> Any:
     if isinstance(request, Heartbeat):
         return schema("heartbeat", 3).HeartbeatRequest(
-            group_id=group, generation_id=request.generation, member_id=request.member)
+            group_id=group, generation_id=request.generation, member_id=request.member
+        )
     api = schema("sync_group", 3)
     assignment = api.SyncGroupRequestAssignment(member_id=request.member, assignment=b"everything")
     return api.SyncGroupRequest(
-        group_id=group, generation_id=request.generation, member_id=request.member, assignments=(assignment,))
+        group_id=group, generation_id=request.generation, member_id=request.member, assignments=(assignment,)
+    )
 
 
 def _commit(group: str, request: Commit) -> Any:
     api = schema("offset_commit", 8)
     partition = api.OffsetCommitRequestPartition(
-        partition_index=0, committed_offset=request.offset, committed_metadata="")
+        partition_index=0, committed_offset=request.offset, committed_metadata=""
+    )
     return api.OffsetCommitRequest(
-        group_id=group, generation_id_or_member_epoch=request.generation, member_id=request.member,
-        topics=(api.OffsetCommitRequestTopic(name="consumed", partitions=(partition,)),))
+        group_id=group,
+        generation_id_or_member_epoch=request.generation,
+        member_id=request.member,
+        topics=(api.OffsetCommitRequestTopic(name="consumed", partitions=(partition,)),),
+    )
 
 
 class RealDelay(Delay):
@@ -234,15 +297,26 @@ class RealKRaftTestbed(RealTestbed, KRaftTestbed):
     def quorum(self, node: int) -> QuorumView | None:
         """Fetch as an observer in the past epoch 0. The response names the leader and the epoch."""
         partition = self._fetch(node, 0, 0, 0)
-        return None if partition is None else QuorumView(
-            partition.current_leader.leader_id, partition.current_leader.leader_epoch)
+        return (
+            None
+            if partition is None
+            else QuorumView(partition.current_leader.leader_id, partition.current_leader.leader_epoch)
+        )
 
     def is_active(self, node: int) -> bool:
         """Send a heartbeat of an unknown broker. Only an inactive controller answers NOT_CONTROLLER."""
         api = schema("broker_heartbeat", 1)
-        answer = self.ask(node, self._nodes.controller_ports[node], api.BrokerHeartbeatRequest(
-            broker_id=_UNKNOWN_BROKER, broker_epoch=0, current_metadata_offset=0, want_fence=True,
-            want_shut_down=False))
+        answer = self.ask(
+            node,
+            self._nodes.controller_ports[node],
+            api.BrokerHeartbeatRequest(
+                broker_id=_UNKNOWN_BROKER,
+                broker_epoch=0,
+                current_metadata_offset=0,
+                want_fence=True,
+                want_shut_down=False,
+            ),
+        )
         return answer is not None and error_name(answer.error_code) != "NOT_CONTROLLER"
 
     def committed(self) -> list[MetadataRecord]:
@@ -269,11 +343,25 @@ class RealKRaftTestbed(RealTestbed, KRaftTestbed):
     def _fetch(self, node: int, epoch: int, offset: int, last_epoch: int) -> Any:
         api = schema("fetch", 13)
         partition = api.FetchPartition(
-            partition=0, current_leader_epoch=epoch, fetch_offset=offset, last_fetched_epoch=last_epoch,
-            log_start_offset=0, partition_max_bytes=1 << 20)
-        answer = self.ask(node, self._nodes.controller_ports[node], api.FetchRequest(
-            cluster_id=CLUSTER_ID, replica_id=-1, max_wait=_NOTHING, min_bytes=0,
-            topics=(api.FetchTopic(topic_id=METADATA_TOPIC_ID, partitions=(partition,)),), forgotten_topics_data=()))
+            partition=0,
+            current_leader_epoch=epoch,
+            fetch_offset=offset,
+            last_fetched_epoch=last_epoch,
+            log_start_offset=0,
+            partition_max_bytes=1 << 20,
+        )
+        answer = self.ask(
+            node,
+            self._nodes.controller_ports[node],
+            api.FetchRequest(
+                cluster_id=CLUSTER_ID,
+                replica_id=-1,
+                max_wait=_NOTHING,
+                min_bytes=0,
+                topics=(api.FetchTopic(topic_id=METADATA_TOPIC_ID, partitions=(partition,)),),
+                forgotten_topics_data=(),
+            ),
+        )
         return answer.responses[0].partitions[0] if answer and answer.responses else None
 
     def _record(self, epoch: int, value: bytes) -> MetadataRecord:
@@ -288,8 +376,10 @@ class RealKRaftTestbed(RealTestbed, KRaftTestbed):
 
     def request_topic(self, controller: int, topic: str, replicas: tuple[int, ...]) -> PendingRequest[str]:
         return RealRequest(
-            self._nodes.controller_ports[controller], create_topic_request(topic, replicas),
-            named(lambda answer: answer.topics[0].error_code))
+            self._nodes.controller_ports[controller],
+            create_topic_request(topic, replicas),
+            named(lambda answer: answer.topics[0].error_code),
+        )
 
 
 def batches(content: bytes) -> list[Any]:

@@ -61,7 +61,8 @@ class RealMigrationTestbed(RealTestbed, MigrationTestbed):
 
     def first_producer_id(self, broker: int) -> int:
         request = schema("init_producer_id", 4).InitProducerIdRequest(
-            transactional_id=None, transaction_timeout=timedelta(seconds=60), producer_id=-1, producer_epoch=-1)
+            transactional_id=None, transaction_timeout=timedelta(seconds=60), producer_id=-1, producer_epoch=-1
+        )
         while (answer := self.ask(broker, self.port_of(broker), request)) is None or error_name(answer.error_code):
             self.let_time_pass()
         return int(answer.producer_id)
@@ -76,8 +77,9 @@ class RealMigrationTestbed(RealTestbed, MigrationTestbed):
             path = left.pop()
             try:
                 held, stat = self._nodes.zookeeper.retry(self._nodes.zookeeper.get, path)
-                left += [f"{path}/{name}" for name in self._nodes.zookeeper.retry(
-                    self._nodes.zookeeper.get_children, path)]
+                left += [
+                    f"{path}/{name}" for name in self._nodes.zookeeper.retry(self._nodes.zookeeper.get_children, path)
+                ]
             except NoNodeError:
                 continue
             data = _data(path, held)
@@ -123,13 +125,20 @@ def _data(path: str, data: bytes) -> Any:
     if path.startswith(f"{znodes.CONFIG}/"):
         return znodes.ConfigZnode(tuple(sorted((name, _setting(value)) for name, value in held["config"].items())))
     if path.startswith(f"{znodes.ACLS}/"):
-        return znodes.AclZnode(tuple(sorted(
-            (acl["principal"], acl["operation"].upper(), acl["permissionType"].upper()) for acl in held["acls"])))
+        return znodes.AclZnode(
+            tuple(
+                sorted(
+                    (acl["principal"], acl["operation"].upper(), acl["permissionType"].upper()) for acl in held["acls"]
+                )
+            )
+        )
     if path.endswith("/state"):
         return znodes.PartitionStateZnode(
-            held["leader"], held["leader_epoch"], held["controller_epoch"], tuple(held["isr"]))
-    return znodes.TopicZnode(held["topic_id"], *map(_assignment, (
-        held["partitions"], held["adding_replicas"], held["removing_replicas"])))
+            held["leader"], held["leader_epoch"], held["controller_epoch"], tuple(held["isr"])
+        )
+    return znodes.TopicZnode(
+        held["topic_id"], *map(_assignment, (held["partitions"], held["adding_replicas"], held["removing_replicas"]))
+    )
 
 
 def _setting(value: str) -> str:

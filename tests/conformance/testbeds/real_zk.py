@@ -35,8 +35,10 @@ class RealZkTestbed(RealTestbed, ZkTestbed):
 
     def request_topic(self, broker: int, topic: str, replicas: tuple[int, ...]) -> PendingRequest[str]:
         return RealRequest(
-            self.port_of(broker), create_topic_request(topic, replicas),
-            named(lambda answer: answer.topics[0].error_code))
+            self.port_of(broker),
+            create_topic_request(topic, replicas),
+            named(lambda answer: answer.topics[0].error_code),
+        )
 
     def lose_answer(self, broker: int, path: str) -> Callable[[], bool]:
         proxy = self._nodes.proxies[broker]

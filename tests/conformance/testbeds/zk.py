@@ -8,8 +8,11 @@ from testbeds.base import NO_PARTITION, PartitionView, PendingRequest, Testbed
 
 #: The settings of the brokers and of the ensemble on both sides, besides Kafka's defaults.
 MODELLED = {
-    "zookeeper.session.timeout.ms": "4000", "auto.leader.rebalance.enable": "false", "min.insync.replicas": "1",
-    "offsets.topic.replication.factor": "2", "offsets.topic.num.partitions": "1",
+    "zookeeper.session.timeout.ms": "4000",
+    "auto.leader.rebalance.enable": "false",
+    "min.insync.replicas": "1",
+    "offsets.topic.replication.factor": "2",
+    "offsets.topic.num.partitions": "1",
     "group.initial.rebalance.delay.ms": "0",
 }
 ENSEMBLE = {"tickTime": "500", "initLimit": "10", "syncLimit": "4"}
@@ -129,8 +132,9 @@ class ZkTestbed(Testbed):
 
     def create_at_controller(self, topic: str, *replicas: int) -> str:
         """Ask the controller to create a topic, retrying on NOT_CONTROLLER. Return the error, or "ok"."""
-        while (answer := self.answered(
-                self.request_topic(self.await_controller(), topic, replicas))) == "NOT_CONTROLLER":
+        while (
+            answer := self.answered(self.request_topic(self.await_controller(), topic, replicas))
+        ) == "NOT_CONTROLLER":
             self.let_time_pass()
         return answer
 
@@ -147,8 +151,10 @@ class ZkTestbed(Testbed):
             self._lines.clear()
         error = self.create_at_controller(topic, *replicas)
         assert error == "ok", f"{topic} is not created: {error}"
-        self.until(f"{topic}-0 is led by {self.label(replicas[0])}", lambda: all(
-            self.view(broker, f"{topic}-0").leader == replicas[0] for broker in self.brokers))
+        self.until(
+            f"{topic}-0 is led by {self.label(replicas[0])}",
+            lambda: all(self.view(broker, f"{topic}-0").leader == replicas[0] for broker in self.brokers),
+        )
 
     def note_log(self) -> None:
         """Add the committed changes to the transcript: controllers, registrations, and the scenario's partitions."""
@@ -181,9 +187,11 @@ class ZkTestbed(Testbed):
             self._partitions[f"{topic}-{index}"] = value
             if topic in self._topics:
                 members = ", ".join(sorted(map(self.label, value.isr)))
-                return (f"{topic}-{index} has leader {self.label(value.leader)} in epoch {value.leader_epoch} and ISR "
-                        f"{members}, by controller epoch {self._relative(value.controller_epoch)}, in version "
-                        f"{change.version}")
+                return (
+                    f"{topic}-{index} has leader {self.label(value.leader)} in epoch {value.leader_epoch} and ISR "
+                    f"{members}, by controller epoch {self._relative(value.controller_epoch)}, in version "
+                    f"{change.version}"
+                )
         return None
 
     def _relative(self, epoch: int) -> str:

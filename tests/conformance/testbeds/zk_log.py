@@ -16,10 +16,12 @@ class TransactionLog:
 
     def changes(self) -> list[Change]:
         """Return the changes committed since the last call."""
-        new = committed_changes([self._folder])[self._read_to:]
+        new = committed_changes([self._folder])[self._read_to :]
         self._read_to += len(new)
-        return [Change(path, None if data is None else _value(path, data), version, zxid)
-                for path, data, version, zxid in new]
+        return [
+            Change(path, None if data is None else _value(path, data), version, zxid)
+            for path, data, version, zxid in new
+        ]
 
 
 def _value(path: str, data: bytes) -> int | PartitionState | None:
@@ -30,5 +32,6 @@ def _value(path: str, data: bytes) -> int | PartitionState | None:
     if path.endswith("/state") and not path.startswith(BROKER_IDS):
         state = json.loads(data)
         return PartitionState(
-            state["leader"], state["leader_epoch"], tuple(sorted(state["isr"])), state["controller_epoch"])
+            state["leader"], state["leader_epoch"], tuple(sorted(state["isr"])), state["controller_epoch"]
+        )
     return None

@@ -39,11 +39,21 @@ class ZkNodes:
     def start_zookeeper(self) -> None:
         """Start it, and wait until it listens."""
         settings = self._processes.folder / "zoo.cfg"
-        write_properties(settings, {
-            **ENSEMBLE, "dataDir": str(self.zookeeper_data), "clientPort": str(self.zookeeper_port),
-            "clientPortAddress": "127.0.0.1", "admin.enableServer": "false", "maxClientCnxns": "0"})
-        self._processes.start(_ZOOKEEPER, java(
-            VERSION, "org.apache.zookeeper.server.quorum.QuorumPeerMain", str(settings), heap_mb=HEAP_MB))
+        write_properties(
+            settings,
+            {
+                **ENSEMBLE,
+                "dataDir": str(self.zookeeper_data),
+                "clientPort": str(self.zookeeper_port),
+                "clientPortAddress": "127.0.0.1",
+                "admin.enableServer": "false",
+                "maxClientCnxns": "0",
+            },
+        )
+        self._processes.start(
+            _ZOOKEEPER,
+            java(VERSION, "org.apache.zookeeper.server.quorum.QuorumPeerMain", str(settings), heap_mb=HEAP_MB),
+        )
         self._processes.await_listener(_ZOOKEEPER, self.zookeeper_port)
 
     def act(self, act: str, broker: int) -> None:
@@ -59,10 +69,18 @@ class ZkNodes:
         """Write the broker's settings, and start it."""
         settings = self._processes.folder / f"{broker}.properties"
         listener = f"PLAINTEXT://127.0.0.1:{self.broker_ports[broker]}"
-        write_properties(settings, {
-            **SMALL, **MODELLED, "broker.id": str(broker), "listeners": listener, "advertised.listeners": listener,
-            "log.dirs": str(self._processes.folder / f"{broker}.data"),
-            "zookeeper.connect": f"127.0.0.1:{self.proxies[broker].port}"})
+        write_properties(
+            settings,
+            {
+                **SMALL,
+                **MODELLED,
+                "broker.id": str(broker),
+                "listeners": listener,
+                "advertised.listeners": listener,
+                "log.dirs": str(self._processes.folder / f"{broker}.data"),
+                "zookeeper.connect": f"127.0.0.1:{self.proxies[broker].port}",
+            },
+        )
         self._processes.start(str(broker), java(VERSION, "kafka.Kafka", str(settings), heap_mb=HEAP_MB))
 
     def answers(self, broker: int) -> bool:

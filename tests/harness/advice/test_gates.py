@@ -14,31 +14,49 @@ TRANSACTIONAL = ("--producer-property", "transactional.id=pay")
 
 
 def described(name: str, isr: str, configs: str = "", leader: str = "1", more: str = "") -> str:
-    return (f"Topic: {name}\tPartitionCount: 1\tReplicationFactor: 3\tConfigs: {configs}\n"
-            f"\tTopic: {name}\tPartition: 0\tLeader: {leader}\tReplicas: 1,2,3\tIsr: {isr}{more}\n")
+    return (
+        f"Topic: {name}\tPartitionCount: 1\tReplicationFactor: 3\tConfigs: {configs}\n"
+        f"\tTopic: {name}\tPartition: 0\tLeader: {leader}\tReplicas: 1,2,3\tIsr: {isr}{more}\n"
+    )
 
 
 HEALTHY = described("a", "1,2,3")
 
 
-@pytest.mark.parametrize(("topics", "gate", "row", "code", "words"), [
-    (HEALTHY, SURVIVES, "disk", 0, "No change needed"),
-    (described("a", "1", "min.insync.replicas=1"), SURVIVES, "disk", 1, "1 of 3 replicas in sync"),
-    (HEALTHY.replace("Count: 1", "Count: 2"), SURVIVES, "disk", 2, "partitions of a are missing"),
-    (described("a", "1,2"), SURVIVES, "disk", 0, "Bring a back in sync"),
-    (described("a", "1,2"), WRITABLE, "broker", 1, "writes stop for as long as one broker is down"),
-    (described("a", "1"), WRITABLE, "controller", 1, "refuses every write now"),
-    (described("a", "1", leader="none"), SURVIVES, "broker", 2, "offline"),
-    (described("a", "1", "min.insync.replicas=1,unclean.leader.election.enable=true"), SURVIVES, "broker", 2, "1 of 3"),
-    (HEALTHY + described("__consumer_offsets", "1"), SURVIVES, "disk", 1, "Bring __consumer_offsets back"),
-    (HEALTHY + described("__consumer_offsets", "1,2,3", "min.insync.replicas=1"), SURVIVES, "power-several-down", 1,
-     "offsets LOST"),
-    (HEALTHY + described("__transaction_state", "1,2"), WRITABLE, "broker", 1, "Bring __transaction_state back"),
-    (described("a", "1,2", more="\tOffline: \tObservers: 3"), SURVIVES, "disk", 2, "Observers of a"),
-    (described("a", "1,2,3", more="\tOffline: \tObservers: "), SURVIVES, "disk", 0, "No change needed"),
-    (described("a", "1,2,3", "remote.storage.enable=true"), SURVIVES, "disk", 2, "remote.storage.enable of a"),
-    (described("a", "1,2,3", "remote.storage.enable=true"), SURVIVES, "broker", 0, "PASSED"),
-    (described("a", "1,2,3", "remote.storage.enable=false"), SURVIVES, "disk", 0, "PASSED")], ids=range(16))
+@pytest.mark.parametrize(
+    ("topics", "gate", "row", "code", "words"),
+    [
+        (HEALTHY, SURVIVES, "disk", 0, "No change needed"),
+        (described("a", "1", "min.insync.replicas=1"), SURVIVES, "disk", 1, "1 of 3 replicas in sync"),
+        (HEALTHY.replace("Count: 1", "Count: 2"), SURVIVES, "disk", 2, "partitions of a are missing"),
+        (described("a", "1,2"), SURVIVES, "disk", 0, "Bring a back in sync"),
+        (described("a", "1,2"), WRITABLE, "broker", 1, "writes stop for as long as one broker is down"),
+        (described("a", "1"), WRITABLE, "controller", 1, "refuses every write now"),
+        (described("a", "1", leader="none"), SURVIVES, "broker", 2, "offline"),
+        (
+            described("a", "1", "min.insync.replicas=1,unclean.leader.election.enable=true"),
+            SURVIVES,
+            "broker",
+            2,
+            "1 of 3",
+        ),
+        (HEALTHY + described("__consumer_offsets", "1"), SURVIVES, "disk", 1, "Bring __consumer_offsets back"),
+        (
+            HEALTHY + described("__consumer_offsets", "1,2,3", "min.insync.replicas=1"),
+            SURVIVES,
+            "power-several-down",
+            1,
+            "offsets LOST",
+        ),
+        (HEALTHY + described("__transaction_state", "1,2"), WRITABLE, "broker", 1, "Bring __transaction_state back"),
+        (described("a", "1,2", more="\tOffline: \tObservers: 3"), SURVIVES, "disk", 2, "Observers of a"),
+        (described("a", "1,2,3", more="\tOffline: \tObservers: "), SURVIVES, "disk", 0, "No change needed"),
+        (described("a", "1,2,3", "remote.storage.enable=true"), SURVIVES, "disk", 2, "remote.storage.enable of a"),
+        (described("a", "1,2,3", "remote.storage.enable=true"), SURVIVES, "broker", 0, "PASSED"),
+        (described("a", "1,2,3", "remote.storage.enable=false"), SURVIVES, "disk", 0, "PASSED"),
+    ],
+    ids=range(16),
+)
 def test_topics_are_assessed_as_they_are(
     advise: Advise, tmp_path: Path, topics: str, gate: str, row: str, code: int, words: str
 ) -> None:
@@ -46,50 +64,92 @@ def test_topics_are_assessed_as_they_are(
     assert (found, words in " ".join(printed.split())) == (code, True)
 
 
-@pytest.mark.parametrize(("client", "replicas", "minimum", "code"), [
-    ((), "1", "1", 0), (TRANSACTIONAL, "1", "1", 1), (TRANSACTIONAL, "2", "2", 1), (TRANSACTIONAL, "3", "2", 0),
-    (TRANSACTIONAL, "4", "2", 1), (("--consumer-property", "isolation.level=read_committed"), "1", "1", 1)])
+@pytest.mark.parametrize(
+    ("client", "replicas", "minimum", "code"),
+    [
+        ((), "1", "1", 0),
+        (TRANSACTIONAL, "1", "1", 1),
+        (TRANSACTIONAL, "2", "2", 1),
+        (TRANSACTIONAL, "3", "2", 0),
+        (TRANSACTIONAL, "4", "2", 1),
+        (("--consumer-property", "isolation.level=read_committed"), "1", "1", 1),
+    ],
+)
 def test_the_transaction_log_counts_for_clients_that_need_it(
     advise: Advise, client: tuple[str, ...], replicas: str, minimum: str, code: int
 ) -> None:
-    found, printed, _ = advise("broker", *client, WRITABLE, "broker", "--brokers", 3, changes=True,
-                               transaction_state_log_replication_factor=replicas, transaction_state_log_min_isr=minimum)
+    found, printed, _ = advise(
+        "broker",
+        *client,
+        WRITABLE,
+        "broker",
+        "--brokers",
+        3,
+        changes=True,
+        transaction_state_log_replication_factor=replicas,
+        transaction_state_log_min_isr=minimum,
+    )
     assert (found, "transaction.state.log.replication.factor" in printed) == (code, bool(code))
 
 
-@pytest.mark.parametrize(("release", "acks", "resumes"), [
-    ("3.6", "all", "never"), ("3.7", "all", "after-repair"), ("3.6", "1", "by-itself")])
+@pytest.mark.parametrize(
+    ("release", "acks", "resumes"), [("3.6", "all", "never"), ("3.7", "all", "after-repair"), ("3.6", "1", "by-itself")]
+)
 def test_before_3_7_a_minimum_above_the_replicas_refuses_every_write(
     advise: Advise, release: str, acks: str, resumes: str
 ) -> None:
-    printed = advise("broker", "--json", "--kafka-version", release, "--producer-property", f"acks={acks}",
-                     default_replication_factor="2", min_insync_replicas="3")[1]
+    printed = advise(
+        "broker",
+        "--json",
+        "--kafka-version",
+        release,
+        "--producer-property",
+        f"acks={acks}",
+        default_replication_factor="2",
+        min_insync_replicas="3",
+    )[1]
     assert rows_of(printed)["broker"]["writes"]["resumes"] == resumes
     assert (json.loads(printed)["risk"] == "not-working") == (resumes == "never")
 
 
 @pytest.mark.parametrize(("release", "code"), [("3.6", 2), ("3.7", 0)])
 def test_before_3_7_it_refuses_every_commit_too(advise: Advise, release: str, code: int) -> None:
-    found, printed, _ = advise("broker", "--kafka-version", release, SURVIVES, "broker",
-                               offsets_topic_replication_factor="1")
+    found, printed, _ = advise(
+        "broker", "--kafka-version", release, SURVIVES, "broker", offsets_topic_replication_factor="1"
+    )
     assert (found, "no consumer group can work" in printed) == (code, bool(code))
 
 
-@pytest.mark.parametrize(("name", "value", "code"), [
-    ("confluent.log.placement.constraints", '{"replicas":[]}', 2), ("confluent.log.placement.constraints", "", 1),
-    ("remote.log.storage.system.enable", "true", 1)])
+@pytest.mark.parametrize(
+    ("name", "value", "code"),
+    [
+        ("confluent.log.placement.constraints", '{"replicas":[]}', 2),
+        ("confluent.log.placement.constraints", "", 1),
+        ("remote.log.storage.system.enable", "true", 1),
+    ],
+)
 def test_a_placement_constraint_voids_even_a_loss(advise: Advise, name: str, value: str, code: int) -> None:
     found, printed, _ = advise("disk", SURVIVES, "disk", default_replication_factor="1", **{name: value})
     assert (found, name in printed) == (code, bool(value))
 
 
-BROKER = {"process_roles": "broker", "node_id": "4", "controller_quorum_voters": "1@a:9093,2@b:9093,3@c:9093",
-          "controller_listener_names": "CONTROLLER"}
+BROKER = {
+    "process_roles": "broker",
+    "node_id": "4",
+    "controller_quorum_voters": "1@a:9093,2@b:9093,3@c:9093",
+    "controller_listener_names": "CONTROLLER",
+}
 
 
-@pytest.mark.parametrize(("row", "options", "code"), [
-    ("power-several-down", (), 2), ("disk", (), 0), ("power-several-down", ("--kafka-version", "4.0"), 0),
-    ("power-several-down", ("--kafka-version", "4.1"), 1)])
+@pytest.mark.parametrize(
+    ("row", "options", "code"),
+    [
+        ("power-several-down", (), 2),
+        ("disk", (), 0),
+        ("power-several-down", ("--kafka-version", "4.0"), 0),
+        ("power-several-down", ("--kafka-version", "4.1"), 1),
+    ],
+)
 def test_the_minimum_of_brokers_alone_is_trusted_only_if_the_release_uses_it(
     advise: Advise, row: str, options: tuple[str, ...], code: int
 ) -> None:

@@ -46,16 +46,27 @@ class Cluster(NamedTuple):
         return "-".join(f"{name}={value}" for name, value in self._asdict().items())
 
 
-GRID = [Cluster(mode, replicas, minimum, acks, unclean, racks) for mode, replicas, minimum, acks, unclean, racks in (
-    product(("kraft", "zk"), (1, 2, 3), (1, 2, 3), ("0", "1", "all"), (True, False), (0, 2, 3))) if minimum <= replicas]
+GRID = [
+    Cluster(mode, replicas, minimum, acks, unclean, racks)
+    for mode, replicas, minimum, acks, unclean, racks in (
+        product(("kraft", "zk"), (1, 2, 3), (1, 2, 3), ("0", "1", "all"), (True, False), (0, 2, 3))
+    )
+    if minimum <= replicas
+]
 SLICE = [
-    Cluster("kraft", 3, 1, "all", False, 0), Cluster("kraft", 3, 2, "all", False, 0),
-    Cluster("kraft", 3, 2, "1", False, 0), Cluster("zk", 2, 1, "all", True, 0), Cluster("zk", 1, 1, "0", False, 0),
-    Cluster("kraft", 3, 2, "all", False, 3), Cluster("zk", 3, 2, "all", False, 2)]
+    Cluster("kraft", 3, 1, "all", False, 0),
+    Cluster("kraft", 3, 2, "all", False, 0),
+    Cluster("kraft", 3, 2, "1", False, 0),
+    Cluster("zk", 2, 1, "all", True, 0),
+    Cluster("zk", 1, 1, "0", False, 0),
+    Cluster("kraft", 3, 2, "all", False, 3),
+    Cluster("zk", 3, 2, "all", False, 2),
+]
 CLUSTERS = GRID if IS_SOAK else SLICE
 
 
 # --- what Kafka documents -----------------------------------------------------------------------------------------
+
 
 class Failure(NamedTuple):
     """down: replicas that were stopped before. failing: replicas that then fail. destroys: nothing, cache, disk."""
@@ -69,16 +80,27 @@ def failures(cluster: Cluster) -> dict[str, Failure]:
     """What each row does to one partition, at worst."""
     if cluster.racks:
         in_rack = ceil(cluster.replicas / cluster.racks)
-        return {"rack": Failure(0, in_rack, "cache"), "rack-disks": Failure(0, in_rack, "disk"),
-                "rack-during-maintenance": Failure(1, in_rack, "cache"),
-                "rack-disks-maintenance": Failure(1, in_rack, "disk")}
+        return {
+            "rack": Failure(0, in_rack, "cache"),
+            "rack-disks": Failure(0, in_rack, "disk"),
+            "rack-during-maintenance": Failure(1, in_rack, "cache"),
+            "rack-disks-maintenance": Failure(1, in_rack, "disk"),
+        }
     return {
-        "broker": Failure(0, 1, "nothing"), "isolation": Failure(0, 1, "nothing"), "power": Failure(0, 1, "cache"),
-        "disk": Failure(0, 1, "disk"), "crash-during-maintenance": Failure(1, 1, "nothing"),
-        "power-during-maintenance": Failure(1, 1, "cache"), "disk-during-maintenance": Failure(1, 1, "disk"),
-        "two-nodes": Failure(0, 2, "nothing"), "two-nodes-power": Failure(0, 2, "cache"),
-        "crash-several-down": Failure(2, 1, "nothing"), "power-several-down": Failure(2, 1, "cache"),
-        "disk-several-down": Failure(2, 1, "disk"), "power-everywhere": Failure(0, 3, "cache")}
+        "broker": Failure(0, 1, "nothing"),
+        "isolation": Failure(0, 1, "nothing"),
+        "power": Failure(0, 1, "cache"),
+        "disk": Failure(0, 1, "disk"),
+        "crash-during-maintenance": Failure(1, 1, "nothing"),
+        "power-during-maintenance": Failure(1, 1, "cache"),
+        "disk-during-maintenance": Failure(1, 1, "disk"),
+        "two-nodes": Failure(0, 2, "nothing"),
+        "two-nodes-power": Failure(0, 2, "cache"),
+        "crash-several-down": Failure(2, 1, "nothing"),
+        "power-several-down": Failure(2, 1, "cache"),
+        "disk-several-down": Failure(2, 1, "disk"),
+        "power-everywhere": Failure(0, 3, "cache"),
+    }
 
 
 def documented_records(cluster: Cluster, failure: Failure) -> set[str]:
@@ -114,27 +136,48 @@ def is_stricter(one: Cluster, other: Cluster) -> bool:
     more_replicas = one.replicas > other.replicas and one.acks == "all" and not one.unclean
     # A rack that holds the minimum of replicas can acknowledge alone. With two racks and a minimum of two, three
     # replicas can lose a record with one rack while the other is under maintenance; two refuse the write.
-    more_replicas = more_replicas and not (one.racks and ceil(other.replicas / one.racks) < one.minimum <= ceil(
-        one.replicas / one.racks))
-    return any(is_safer and one._replace(**{name: getattr(other, name)}) == other for name, is_safer in (
-        ("replicas", more_replicas), ("minimum", one.minimum > other.minimum), ("unclean", one.unclean < other.unclean),
-        ("acks", ("0", "1", "all").index(one.acks) > ("0", "1", "all").index(other.acks)),
-        ("racks", one.racks > other.racks > 0)))
+    more_replicas = more_replicas and not (
+        one.racks and ceil(other.replicas / one.racks) < one.minimum <= ceil(one.replicas / one.racks)
+    )
+    return any(
+        is_safer and one._replace(**{name: getattr(other, name)}) == other
+        for name, is_safer in (
+            ("replicas", more_replicas),
+            ("minimum", one.minimum > other.minimum),
+            ("unclean", one.unclean < other.unclean),
+            ("acks", ("0", "1", "all").index(one.acks) > ("0", "1", "all").index(other.acks)),
+            ("racks", one.racks > other.racks > 0),
+        )
+    )
 
 
 # --- what advise answers ------------------------------------------------------------------------------------------
+
 
 @cache
 def answer(cluster: Cluster, only_key: bool = True, combined: bool = False) -> dict[str, dict[str, Any]]:
     """The rows by name, as in `--json`. With racks only the rows of racks, because the others are the same."""
     racks = tuple(f"zone-{broker % cluster.racks}" for broker in range(BROKERS)) if cluster.racks else ()
-    subject = Subject(RunSpec(
-        0, cluster.mode, SHORTENED, Shape(brokers=BROKERS, racks=racks, combined=combined), excuses=False,
-        producer_properties={"acks": cluster.acks}, properties={
-            "default.replication.factor": str(cluster.replicas), "min.insync.replicas": str(cluster.minimum),
-            "unclean.leader.election.enable": str(cluster.unclean).lower()}))
-    cases = {name: listed for name, listed in scenarios(layout_of(subject), only_key).items()
-             if name.startswith("rack") == bool(racks)}
+    subject = Subject(
+        RunSpec(
+            0,
+            cluster.mode,
+            SHORTENED,
+            Shape(brokers=BROKERS, racks=racks, combined=combined),
+            excuses=False,
+            producer_properties={"acks": cluster.acks},
+            properties={
+                "default.replication.factor": str(cluster.replicas),
+                "min.insync.replicas": str(cluster.minimum),
+                "unclean.leader.election.enable": str(cluster.unclean).lower(),
+            },
+        )
+    )
+    cases = {
+        name: listed
+        for name, listed in scenarios(layout_of(subject), only_key).items()
+        if name.startswith("rack") == bool(racks)
+    }
     table = Simulator(Workers(work), NO_PROGRESS).table(subject, cases, "")
     return {row["name"]: row for row in rows_data(table, SHORTENED_BY)}
 
@@ -155,7 +198,8 @@ def test_the_table_agrees_with_kafkas_guarantees(cluster: Cluster) -> None:
     # A dead leader is replaced after its session: 9 s in KRaft mode, 18 s with ZooKeeper.
     session_s = {"kraft": 9, "zk": 18}[cluster.mode]
     assert rows["power"]["writes"]["seconds"] is None or session_s / 2 < rows["power"]["writes"]["seconds"] < (
-        2 * session_s)
+        2 * session_s
+    )
     rolling = rows["rolling-restart"]
     assert (rolling["writes"]["resumes"] == "by-itself") == documented_writable(cluster, Failure(0, 1, "nothing"))
     if cluster.acks == "all":
@@ -173,8 +217,12 @@ def test_a_stricter_setting_never_gets_a_worse_answer_about_data() -> None:
     pairs = [(one, other) for one, other in product(CLUSTERS, repeat=2) if is_stricter(one, other)]
     assert pairs
     assert [
-        (str(one), str(other), name, what) for one, other in pairs for name, row in answer(one).items()
-        for what in ("records", "offsets") if WORSE.index(row[what]) > WORSE.index(answer(other)[name][what])] == []
+        (str(one), str(other), name, what)
+        for one, other in pairs
+        for name, row in answer(one).items()
+        for what in ("records", "offsets")
+        if WORSE.index(row[what]) > WORSE.index(answer(other)[name][what])
+    ] == []
 
 
 def test_a_minimum_of_two_is_visibly_better_than_one() -> None:
@@ -183,14 +231,26 @@ def test_a_minimum_of_two_is_visibly_better_than_one() -> None:
     assert [rows["disk-several-down"]["records"] for rows in (one, two)] == [NO_COPY, COPY_LEFT]
 
 
-@pytest.mark.parametrize(("cluster", "combined"), [
-    (Cluster("zk", 3, 2, "all", False, 2), False),
-    *((cluster, combined) for cluster in SLICE[:-1] for combined in (False, True)
-      if IS_SOAK and not (combined and cluster.mode == "zk"))], ids=str)
+@pytest.mark.parametrize(
+    ("cluster", "combined"),
+    [
+        (Cluster("zk", 3, 2, "all", False, 2), False),
+        *(
+            (cluster, combined)
+            for cluster in SLICE[:-1]
+            for combined in (False, True)
+            if IS_SOAK and not (combined and cluster.mode == "zk")
+        ),
+    ],
+    ids=str,
+)
 def test_the_key_scenarios_have_the_worst_outcome_of_all(cluster: Cluster, combined: bool) -> None:
     """The grid, the changes and further groups of topics run only these."""
     key, every = (
-        {name: (row["records"], row["offsets"], row["writes"]["resumes"], row["groups"]["resumes"])
-         for name, row in rows.items()}
-        for rows in (answer(cluster, True, True) if combined else answer(cluster), answer(cluster, False, combined)))
+        {
+            name: (row["records"], row["offsets"], row["writes"]["resumes"], row["groups"]["resumes"])
+            for name, row in rows.items()
+        }
+        for rows in (answer(cluster, True, True) if combined else answer(cluster), answer(cluster, False, combined))
+    )
     assert key == every

@@ -25,8 +25,10 @@ def test_the_steps_add_up_and_a_rolling_restart_keeps_every_partition_led() -> N
 
 
 def test_a_broker_crash_costs_one_session_timeout_of_the_active_mode() -> None:
-    missed = {step: {crash.who: crash for crash in crashes} for step, crashes in crashes_at_each_step(
-        standard_cluster(10, 0)).items()}
+    missed = {
+        step: {crash.who: crash for crash in crashes}
+        for step, crashes in crashes_at_each_step(standard_cluster(10, 0)).items()
+    }
     assert 10_000_000 < missed["start"]["a broker"].leaderless_us < 25_000_000, "ZooKeeper's"
     assert 5_000_000 < missed["finalise"]["a broker"].leaderless_us < 12_000_000, "the quorum's"
     assert missed["start"]["ZooKeeper's leader"].leaderless_us < 1_000_000
@@ -42,7 +44,8 @@ def test_many_partitions_are_extrapolated() -> None:
 
 def test_the_worst_crash_is_described_by_its_downtime() -> None:
     assert worst((CrashEffect("a broker", 18_000_000, 5, False),)) == (
-        "a broker crashes: partitions have no leader for 18.0 s")
+        "a broker crashes: partitions have no leader for 18.0 s"
+    )
     assert worst((CrashEffect("a broker", 0, 9, True),)) == "a broker crashes: metadata cannot change until it is back"
     assert worst((CrashEffect("a broker", 0, 0, False),)) == "no downtime if one node crashes"
 
@@ -54,14 +57,20 @@ def test_the_json_has_every_step_with_its_rollback() -> None:
     assert data["steps"][-1]["way_back"] == "none"
 
 
-@pytest.mark.parametrize(("arguments", "words"), [
-    (("--topics", "3"), "--topics: use it with --migration"),
-    (("--migration", "--partitions", "5", "--topics", "6"), "there are only 5 partitions"),
-    (("--migration", "--partitions", "100001"), "must be at most 100,000"),
-    (("--migration", "--server-properties", "kraft.properties"), "there is nothing to migrate"),
-])
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [
+        (("--topics", "3"), "--topics: use it with --migration"),
+        (("--migration", "--partitions", "5", "--topics", "6"), "there are only 5 partitions"),
+        (("--migration", "--partitions", "100001"), "must be at most 100,000"),
+        (("--migration", "--server-properties", "kraft.properties"), "there is nothing to migrate"),
+    ],
+)
 def test_bad_input_is_one_line(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], arguments: tuple[str, ...],
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    arguments: tuple[str, ...],
     words: str,
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -72,8 +81,7 @@ def test_bad_input_is_one_line(
 
 
 def test_compare_has_the_migration(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
-    code, out, _ = in_process(monkeypatch, capsys)(
-        "compare", "--partitions", "5", "--what", "migration", "--jobs", 1)
+    code, out, _ = in_process(monkeypatch, capsys)("compare", "--partitions", "5", "--what", "migration", "--jobs", 1)
     assert code == 0
     assert "take-over" in out
     assert "5  migration" in out

@@ -17,16 +17,26 @@ from fencepost.harness.advice.summary import Summary
 from fencepost.harness.advice.table import RowResult
 
 
-@pytest.mark.parametrize(("replicas", "minimum", "headline", "change"), [
-    ("1", "1", "Change needed: one ordinary failure", "  1. Set default.replication.factor=3 on all nodes (is 1)"),
-    ("3", "1", "Change needed: one failure loses data whenever", "  1. Set min.insync.replicas=2 (is 1)"),
-    ("3", "2", "No change needed: only a rare combination", "  optional: "),
-    ("3", "3", "Change needed: writes stop", "  1. Set min.insync.replicas=2: ")])
+@pytest.mark.parametrize(
+    ("replicas", "minimum", "headline", "change"),
+    [
+        ("1", "1", "Change needed: one ordinary failure", "  1. Set default.replication.factor=3 on all nodes (is 1)"),
+        ("3", "1", "Change needed: one failure loses data whenever", "  1. Set min.insync.replicas=2 (is 1)"),
+        ("3", "2", "No change needed: only a rare combination", "  optional: "),
+        ("3", "3", "Change needed: writes stop", "  1. Set min.insync.replicas=2: "),
+    ],
+)
 def test_it_begins_with_what_to_do(advise: Advise, replicas: str, minimum: str, headline: str, change: str) -> None:
-    _, printed, error = advise("broker,disk,disk-several-down", "--must-survive", "broker", changes=True,
-                               default_replication_factor=replicas, min_insync_replicas=minimum)
+    _, printed, error = advise(
+        "broker,disk,disk-several-down",
+        "--must-survive",
+        "broker",
+        changes=True,
+        default_replication_factor=replicas,
+        min_insync_replicas=minimum,
+    )
     first, second, *_ = printed.splitlines()
-    assert (first[:len(headline)], second[:len(change)], error) == (headline, change, "")
+    assert (first[: len(headline)], second[: len(change)], error) == (headline, change, "")
     assert printed.index("Gates PASSED") < printed.index("writes stop  failure")
 
 
@@ -37,18 +47,39 @@ def test_a_setting_without_effect_comes_before_other_changes(advise: Advise) -> 
 
 @pytest.mark.parametrize("kinds", [1, 2, 3, 5, 8, 12, 25])
 def test_any_answer_fits_one_screen(kinds: int) -> None:
-    outcomes = [FailureOutcome(Evidence({"records": 1}, gaps=gaps), records, offsets, writes_us=writes_us,
-                               groups_us=UNTIL_REPAIRED_US, faults=("power-loss", "kill") * (place == 0))
-                for place, (writes_us, (records, offsets, gaps)) in enumerate(product(
-                    (1, UNTIL_REPAIRED_US, PERMANENT_US, None),
-                    ((DataLoss.NO_COPY, None, []), (DataLoss.KEPT, DataLoss.NO_COPY, []), (DataLoss.KEPT, None, []),
-                     (DataLoss.KEPT, None, ["a long reason " * 30]))))]
+    outcomes = [
+        FailureOutcome(
+            Evidence({"records": 1}, gaps=gaps),
+            records,
+            offsets,
+            writes_us=writes_us,
+            groups_us=UNTIL_REPAIRED_US,
+            faults=("power-loss", "kill") * (place == 0),
+        )
+        for place, (writes_us, (records, offsets, gaps)) in enumerate(
+            product(
+                (1, UNTIL_REPAIRED_US, PERMANENT_US, None),
+                (
+                    (DataLoss.NO_COPY, None, []),
+                    (DataLoss.KEPT, DataLoss.NO_COPY, []),
+                    (DataLoss.KEPT, None, []),
+                    (DataLoss.KEPT, None, ["a long reason " * 30]),
+                ),
+            )
+        )
+    ]
     table = {name: RowResult((one,)) for name, one in zip(ROWS, cycle(outcomes[:kinds]), strict=False)}
     groups = [Assessment(Subject(cluster(), tuple(f"{'topic' * 40}{one}" for one in range(9))), table)] * 3
     plan = Plan(range(1), 1, Path(), must_survive=tuple(ROWS), must_stay_writable=tuple(ROWS)[:-1])
     summary = Summary("one-failure", INVALID, "Change needed.", ("a long change " * 40,) * 9, ())
-    lines = [line.text for line in screen(Advice(plan, release_of("kraft", None, None), groups), summary,
-                                          Surroundings("a cluster", ["a note " * 50] * 9, None, 10))]
+    lines = [
+        line.text
+        for line in screen(
+            Advice(plan, release_of("kraft", None, None), groups),
+            summary,
+            Surroundings("a cluster", ["a note " * 50] * 9, None, 10),
+        )
+    ]
     assert len(lines) <= MOST_LINES
     assert max(map(len, lines)) <= WIDTH
     assert (lines[1][:11], "more changes" in lines[-1]) == ("  1. a long", True)

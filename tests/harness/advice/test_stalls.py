@@ -21,8 +21,7 @@ def test_the_timeouts_of_clients_decide_the_stalls():
 
 
 def test_a_case_that_cannot_run_has_a_reason_and_no_figure():
-    spec = RunSpec(0, producer_properties={"transaction.timeout.ms": "1000000"},
-                   consumer_properties=CONSUMERS)
+    spec = RunSpec(0, producer_properties={"transaction.timeout.ms": "1000000"}, consumer_properties=CONSUMERS)
     data = stall_data(measure_stalls(spec, is_shortened=True))
     assert set(data["transaction_seconds"].values()) == {None}
     assert "INVALID_TRANSACTION_TIMEOUT" in data["not_measured"]["transactions"]

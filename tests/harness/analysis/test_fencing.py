@@ -16,4 +16,5 @@ def test_fenced_control_requests_are_described():
         recorder.observe(1_000_000, "request-fenced", 2, None, {"request": request, "from": 1}, error, epochs)
     assert fenced_requests(HEADER, recorder.events) == [
         "broker 2 refused broker 1's UpdateMetadata with controller epoch 2 at 1.000 s (STALE_CONTROLLER_EPOCH)",
-        "broker 2 refused broker 1's StopReplica with broker epoch 50 at 1.000 s (STALE_BROKER_EPOCH)"]
+        "broker 2 refused broker 1's StopReplica with broker epoch 50 at 1.000 s (STALE_BROKER_EPOCH)",
+    ]

@@ -10,9 +10,17 @@ from fencepost.histories.event import INVOKE
 from fencepost.histories.recorder import Recorder
 
 HEADER = {
-    "mode": "kraft", "voters": [101, 102, 103], "brokers": [1, 2, 3], "clients": [1001],
-    "properties": {"broker.session.timeout.ms": "9000", "replica.lag.time.max.ms": "30000",
-                   "controller.quorum.fetch.timeout.ms": "2000", "offsets.topic.num.partitions": "1"}}
+    "mode": "kraft",
+    "voters": [101, 102, 103],
+    "brokers": [1, 2, 3],
+    "clients": [1001],
+    "properties": {
+        "broker.session.timeout.ms": "9000",
+        "replica.lag.time.max.ms": "30000",
+        "controller.quorum.fetch.timeout.ms": "2000",
+        "offsets.topic.num.partitions": "1",
+    },
+}
 SESSION = "broker.session.timeout.ms=9000"
 
 
@@ -27,8 +35,16 @@ class HistoryBuilder:
     ) -> None:
         self.recorder.observe(int(second * 1_000_000), f, node, key, value, None, epochs or None)
 
-    def leads(self, second: float, node: int, epoch: int, isr: list[int], key: str = "orders-0", min_isr: int = 1,
-              replicas: tuple[int, ...] = (1, 2, 3)) -> None:
+    def leads(
+        self,
+        second: float,
+        node: int,
+        epoch: int,
+        isr: list[int],
+        key: str = "orders-0",
+        min_isr: int = 1,
+        replicas: tuple[int, ...] = (1, 2, 3),
+    ) -> None:
         value = {"topic_id": "t", "isr": isr, "min_isr": min_isr, "replicas": list(replicas)}
         self.observes(second, "leader-start", node, key, value, leader_epoch=epoch)
 
@@ -45,7 +61,8 @@ class HistoryBuilder:
         self.observes(60, "node-started", 9)
         return [
             (each.what, each.key, each.from_us / 1e6, each.until_us / 1e6, each.fault, each.setting)
-            for each in outages({**HEADER, **header}, self.recorder.events)]
+            for each in outages({**HEADER, **header}, self.recorder.events)
+        ]
 
 
 @pytest.fixture
@@ -58,7 +75,9 @@ def test_a_leader_outage_lasts_until_a_new_leader_starts(history: HistoryBuilder
     history.kills(5, 1)
     history.leads(14, 2, 1, [2, 3])
     assert history.outages() == [
-        ("leader", "orders-0", 5, 14, "kill", SESSION), ("writes", "orders-0", 5, 14, "kill", SESSION)]
+        ("leader", "orders-0", 5, 14, "kill", SESSION),
+        ("writes", "orders-0", 5, 14, "kill", SESSION),
+    ]
 
 
 def test_writes_wait_for_a_follower_to_leave_the_isr(history: HistoryBuilder) -> None:
@@ -88,7 +107,10 @@ def test_groups_lose_their_coordinator_with_the_only_offsets_replica(history: Hi
     history.recorder.client(60_000_000, INVOKE, "subscribe", 0, "billing", {"topics": []})
     found = outages(HEADER, history.recorder.events)
     assert [(each.what, each.ended, each.setting) for each in found] == [
-        ("leader", False, *expected), ("writes", False, *expected), ("coordinator", False, *expected)]
+        ("leader", False, *expected),
+        ("writes", False, *expected),
+        ("coordinator", False, *expected),
+    ]
 
 
 def test_a_controller_without_a_majority_is_unavailable(history: HistoryBuilder) -> None:
@@ -100,7 +122,9 @@ def test_a_controller_without_a_majority_is_unavailable(history: HistoryBuilder)
     history.injects(20, "isolate", [102], 4, links=[[102, 101], [103, 102]])
     setting = "controller.quorum.fetch.timeout.ms=2000"
     assert history.outages() == [
-        ("controller", None, 5, 7, "isolate", setting), ("controller", None, 20, 24, "isolate", setting)]
+        ("controller", None, 5, 7, "isolate", setting),
+        ("controller", None, 20, 24, "isolate", setting),
+    ]
 
 
 def test_a_slow_or_briefly_paused_node_is_no_outage(history: HistoryBuilder) -> None:
@@ -132,7 +156,9 @@ def test_runs_add_up_to_median_and_worst(history: HistoryBuilder) -> None:
     data = one.to_data()
     assert data["leader"]["by_fault"] == {"kill": {"count": 2, "median_us": 9_000_000, "worst_us": 10_000_000}}
     assert outage_lines(data) == [
-        "median / worst: leaders 9 / 10 s, acks=all 9 / 9 s", f"orders-0 had no leader for 10 s (kill, {SESSION})"]
+        "median / worst: leaders 9 / 10 s, acks=all 9 / 9 s",
+        f"orders-0 had no leader for 10 s (kill, {SESSION})",
+    ]
     assert len(outage_lines(data, verbose=True)) == 3
     assert outage_lines({}) == []
 
@@ -146,7 +172,8 @@ def test_outages_are_scaled_to_the_users_timeouts(history: HistoryBuilder) -> No
     assert data["leader"]["worst_us"] == 900_000, "the run's own time"
     assert outage_lines(data, times=10) == [
         "median / worst, scaled to your cluster's timeouts: leaders 9 / 9 s, acks=all 9 / 9 s",
-        f"orders-0 could not commit acks=all writes for 9 s (kill, {SESSION})"]
+        f"orders-0 could not commit acks=all writes for 9 s (kill, {SESSION})",
+    ]
 
 
 def test_a_migration_measures_the_controller_that_is_in_charge(history: HistoryBuilder) -> None:
@@ -161,7 +188,10 @@ def test_a_migration_measures_the_controller_that_is_in_charge(history: HistoryB
     history.observes(12, "controller-claimed", 1, controller_epoch=9)
     found = history.outages(mode="migration", controllers=[101, 102, 103], zookeepers=[201])
     assert [each[:4] for each in found] == [
-        ("controller", None, 3, 4), ("controller", None, 5, 8), ("controller", None, 10, 12)]
+        ("controller", None, 3, 4),
+        ("controller", None, 5, 8),
+        ("controller", None, 10, 12),
+    ]
 
 
 def test_a_deposed_coordinator_that_wakes_up_does_not_hide_its_successor(history: HistoryBuilder) -> None:
@@ -193,7 +223,9 @@ def test_clients_that_are_down_or_partitioned_are_no_outage_while_one_is_served(
     history.injects(6, "isolate", [1002], 9, links=[[1002, 1], [1, 1002]])
     history.injects(10, "cut-roles", [1], 2, links=[[1001, 1], [1002, 1], [1003, 1]])
     assert [each[:4] for each in history.outages(clients=[1001, 1002, 1003])] == [
-        ("leader", "orders-0", 10, 12), ("writes", "orders-0", 10, 12)]
+        ("leader", "orders-0", 10, 12),
+        ("writes", "orders-0", 10, 12),
+    ]
 
 
 def test_a_hold_blocks_writes_until_a_new_connection_has_carried_one(history: HistoryBuilder) -> None:
@@ -203,7 +235,9 @@ def test_a_hold_blocks_writes_until_a_new_connection_has_carried_one(history: Hi
     history.observes(7, "high-watermark", 1, "orders-0", {"high_watermark": 4, "isr": [1, 2], "role": "leader"})
     history.observes(8, "high-watermark", 1, "orders-0", {"high_watermark": 5, "isr": [1, 2], "role": "leader"})
     assert [each[:5] for each in history.outages()] == [
-        ("writes", "orders-0", 5, 7, "hold"), ("writes", "orders-0", 7, 8, "hold")]
+        ("writes", "orders-0", 5, 7, "hold"),
+        ("writes", "orders-0", 7, 8, "hold"),
+    ]
 
 
 def test_a_hold_does_not_stop_a_controller_that_commits(history: HistoryBuilder) -> None:

@@ -21,6 +21,7 @@ def test_a_stalled_high_watermark_is_compared_with_replicas_outside_the_isr(comm
 
     def add(time_us: int, f: str, node: int, **value: Any) -> None:
         recorder.observe(time_us, f, node, "orders-0", {"topic_id": "orders@1", **value}, None, {"leader_epoch": 0})
+
     add(0, "leader-start", 1, isr=[1], replicas=[1, 2], end_offset=0, high_watermark=0, min_isr=1)
     add(1_000, "follower-start", 2, leader=1, end_offset=0, high_watermark=0)
     add(2_000, "log-append", 1, role="leader", base_offset=0, records=["a"])
@@ -29,9 +30,16 @@ def test_a_stalled_high_watermark_is_compared_with_replicas_outside_the_isr(comm
         assert (words in _remarks(recorder, 2)) == (commit_us > 1_000_000)
 
 
-@pytest.mark.parametrize(("completion_us", "words"), [
-    (2_000, ""),
-    (5_000_000, "it took over the transaction of app in PrepareCommit, and that state did not change until 5.000 s")])
+@pytest.mark.parametrize(
+    ("completion_us", "words"),
+    [
+        (2_000, ""),
+        (
+            5_000_000,
+            "it took over the transaction of app in PrepareCommit, and that state did not change until 5.000 s",
+        ),
+    ],
+)
 def test_a_new_coordinator_that_leaves_a_decided_transaction(completion_us: int, words: str) -> None:
     recorder, stored = Recorder(), "__transaction_state-0"
     state = {"state": "PrepareCommit", "partition": stored, "record_offset": 0}

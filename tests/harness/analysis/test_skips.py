@@ -13,8 +13,12 @@ from fencepost.histories.recorder import Recorder
 _SCHEDULE = [
     {"kind": "shutdown", "at": "1s", "duration": "2s", "target": "node 1"},
     {"kind": "pause", "at": "2500ms", "duration": "500ms", "target": "node 1"},
-    {"kind": "kill", "duration": "1s", "target": "here",
-     "at_point": {"point": "broker.truncated", "count": 300, "from": "2s"}},
+    {
+        "kind": "kill",
+        "duration": "1s",
+        "target": "here",
+        "at_point": {"point": "broker.truncated", "count": 300, "from": "2s"},
+    },
     {"kind": "pause", "at": "1s", "duration": "500ms", "target": "node 2"},
 ]
 
@@ -33,9 +37,12 @@ def history() -> Recorder:
 
 
 FAULTS = [
-    {"kind": "kill", "at_us": 1_000_000}, {"kind": "pause", "at_us": 4_500_000}, {"kind": "kill", "at_us": 3_000_000},
+    {"kind": "kill", "at_us": 1_000_000},
+    {"kind": "pause", "at_us": 4_500_000},
+    {"kind": "kill", "at_us": 3_000_000},
     {"kind": "kill", "at_point": {"point": "broker.truncated", "count": 2, "from_us": 1_500_000, "by": "first"}},
-    {"kind": "kill", "at_point": {"point": "broker.truncated", "count": 1, "from_us": 0}}]
+    {"kind": "kill", "at_point": {"point": "broker.truncated", "count": 1, "from_us": 0}},
+]
 
 
 def test_skipped_faults_include_untriggered_ones() -> None:
@@ -43,9 +50,9 @@ def test_skipped_faults_include_untriggered_ones() -> None:
     assert [skip_line(skip) for skip in skipped] == [
         "fault 2 kill at 3 s: node 1 is down already",
         "fault 1 pause: it was due at 4.5 s, but the fault period ended at 4 s",
-        "fault 3 kill: broker.truncated was not hit 2 times by the target of 'first' from 1.5 s on in "
-        "the fault period",
-        "fault 4 kill: broker.truncated was not hit in the fault period"]
+        "fault 3 kill: broker.truncated was not hit 2 times by the target of 'first' from 1.5 s on in the fault period",
+        "fault 4 kill: broker.truncated was not hit in the fault period",
+    ]
 
 
 def test_an_unfinished_run_lists_no_untriggered_faults() -> None:
@@ -53,12 +60,15 @@ def test_an_unfinished_run_lists_no_untriggered_faults() -> None:
     assert skipped_faults(FAULTS[:1], history().events[:1], 4_000_000, ended=True) == []
 
 
-@pytest.mark.parametrize(("why", "printed"), [
-    ("node 12 is down already", "the node is down already"),
-    ("node 3 may have the last copy of orders-0", "the node may have the last copy of a partition"),
-    ("no running broker knows clicks-1", "no running broker knows a partition"),
-    ("there are 6 brokers already", "there are 6 brokers already"),
-])
+@pytest.mark.parametrize(
+    ("why", "printed"),
+    [
+        ("node 12 is down already", "the node is down already"),
+        ("node 3 may have the last copy of orders-0", "the node may have the last copy of a partition"),
+        ("no running broker knows clicks-1", "no running broker knows a partition"),
+        ("there are 6 brokers already", "there are 6 brokers already"),
+    ],
+)
 def test_reasons_are_grouped_regardless_of_node_or_partition(why: str, printed: str) -> None:
     assert reason_class(why) == printed
 
@@ -70,7 +80,9 @@ def test_reasons_are_counted_by_kind_and_added_up() -> None:
     reached.skips["pause: no node fits the target"] = 3
     reached.skips["link: no node fits the target"] = 4
     assert skip_counts(reached.skips) == [
-        "7 x no node fits the target (link 4, pause 3)", "2 x the node is down already (kill 2)"]
+        "7 x no node fits the target (link 4, pause 3)",
+        "2 x the node is down already (kill 2)",
+    ]
     assert reached.to_data()["faults_skipped"] == 9
 
 
@@ -82,7 +94,8 @@ def test_run_and_campaign_print_skipped_faults(fencepost: Command, tmp_path: Pat
     lines = [line for line in printed.splitlines() if "fault " in line and ":" in line and "unknown" not in line]
     assert lines == [
         "skipped    fault 1 pause at 2.5 s: node 1 is down already",
-        "           fault 2 kill: broker.truncated was not hit 300 times from 2 s on in the fault period"]
+        "           fault 2 kill: broker.truncated was not hit 300 times from 2 s on in the fault period",
+    ]
     _, printed, _ = fencepost("run", "--seed", 1, *options, "--json")
     assert [(skip["fault"], skip["time_us"]) for skip in json.loads(printed)["skipped"]] == [(1, 2_500_000), (2, None)]
     _, printed, _ = fencepost("campaign", "--seeds", 1, "--first", 1, "--jobs", 1, *options)

@@ -19,14 +19,19 @@ from fencepost.histories.errors import InputError
 
 confluent_kafka = pytest.importorskip("confluent_kafka")
 
-PRODUCER = (sys.executable, "-c", """
+PRODUCER = (
+    sys.executable,
+    "-c",
+    """
 import sys
 from confluent_kafka import Producer
 producer = Producer({"bootstrap.servers": sys.argv[1], "log_level": 0, **dict([sys.argv[2].split("=")])})
 for number in range(20):
     producer.produce("orders", b"secret %d" % number)
 producer.flush()
-""", "{bootstrap}")
+""",
+    "{bootstrap}",
+)
 EXAMPLES = ROOT / "examples" / "pipeline"
 
 
@@ -56,17 +61,24 @@ def test_a_loss_is_found_and_replayed_without_the_application(fencepost: Command
 
 def test_allowed_duplicates_pass_and_records_can_be_left_out(fencepost: Command) -> None:
     code, data = executed(
-        fencepost, "--schedule", "lost-ack", "--allow", "duplicates", "--no-records", *PRODUCER, "acks=all")
+        fencepost, "--schedule", "lost-ack", "--allow", "duplicates", "--no-records", *PRODUCER, "acks=all"
+    )
     assert (code, data["application"]["notes"][0][:8]) == (0, "allowed:")
     files = list(Path(data["run_directory"]).iterdir())
     assert not [path for path in files if path.suffix == ".gz" or b"secret" in path.read_bytes()]
     assert "stored without the application's records" in fencepost("replay", data["run_directory"])[2]
 
 
-@pytest.mark.parametrize(("arguments", "gap"), [
-    (("true",), "never connected"), (("sh", "-c", "exit 3"), "instance 0 exited with code 3"),
-    (("--timeout", "100ms", "sleep", "60"), "had not ended"), (("--setup", "false", "true"), "--setup: the command"),
-    (("--schedule", "coordinator-failover", *PRODUCER, "acks=all"), "the application must commit an offset")])
+@pytest.mark.parametrize(
+    ("arguments", "gap"),
+    [
+        (("true",), "never connected"),
+        (("sh", "-c", "exit 3"), "instance 0 exited with code 3"),
+        (("--timeout", "100ms", "sleep", "60"), "had not ended"),
+        (("--setup", "false", "true"), "--setup: the command"),
+        (("--schedule", "coordinator-failover", *PRODUCER, "acks=all"), "the application must commit an offset"),
+    ],
+)
 def test_a_run_without_evidence_is_unknown_also_later(fencepost: Command, arguments: tuple[str, ...], gap: str) -> None:
     code, data = executed(fencepost, *arguments)
     assert (code, fencepost("check", data["run_directory"])[0]) == (2, 2)
@@ -75,16 +87,27 @@ def test_a_run_without_evidence_is_unknown_also_later(fencepost: Command, argume
 
 def test_a_killed_instance_is_started_again(fencepost: Command) -> None:
     Path("kill.json").write_text('[{"kind": "kill", "at": "1s", "duration": "10ms", "target": "client"}]')
-    _, data = executed(fencepost, "--schedule", "kill.json", "sh", "-c", "test -e ran && touch again || "
-                       "{ touch ran; sleep 60; }")
+    _, data = executed(
+        fencepost, "--schedule", "kill.json", "sh", "-c", "test -e ran && touch again || { touch ran; sleep 60; }"
+    )
     assert Path("again").exists()
     assert not data["application"]["failures"]
 
 
-@pytest.mark.parametrize("arguments", [
-    ("--topic", "a:b"), ("--schedule", "lost-akc"), ("--pipeline", "a:a"), ("--pipeline", "a:b", "--key", "json"),
-    ("--server-properties", "missing"), ("--allow", "everything"), ("--key", "value"), ("--broker-property", "x"),
-    ("--", "./missing")])
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        ("--topic", "a:b"),
+        ("--schedule", "lost-akc"),
+        ("--pipeline", "a:a"),
+        ("--pipeline", "a:b", "--key", "json"),
+        ("--server-properties", "missing"),
+        ("--allow", "everything"),
+        ("--key", "value"),
+        ("--broker-property", "x"),
+        ("--", "./missing"),
+    ],
+)
 def test_bad_input_is_one_line(fencepost: Command, arguments: tuple[str, ...]) -> None:
     code, _, err = fencepost("exec", *arguments, "true")
     assert (code, err.count("\n")) == (254, 1)
@@ -94,8 +117,9 @@ def test_bad_input_is_one_line(fencepost: Command, arguments: tuple[str, ...]) -
 @pytest.mark.parametrize(("number", "detach"), [(signal.SIGTERM, "setsid"), (signal.SIGKILL, "")])
 def test_no_process_outlives_the_command(tmp_path: Path, number: int, detach: str) -> None:
     script = f"{detach} sleep 600 & echo $! $$; wait"
-    with subprocess.Popen([sys.executable, "-m", "fencepost", "exec", "sh", "-c", script], cwd=tmp_path, text=True,
-                          stdout=subprocess.PIPE) as process:
+    with subprocess.Popen(
+        [sys.executable, "-m", "fencepost", "exec", "sh", "-c", script], cwd=tmp_path, text=True, stdout=subprocess.PIPE
+    ) as process:
         pids = process.stdout.readline().split()
         time.sleep(0.5)
         process.send_signal(number)
@@ -106,8 +130,14 @@ def test_no_process_outlives_the_command(tmp_path: Path, number: int, detach: st
 
 def test_the_cluster_takes_typed_faults(tmp_path: Path) -> None:
     lines = "kill leader orders-0\nkill leader missing-0\nexplode\nstatus\nheal\nquit\n"
-    done = subprocess.run([sys.executable, "-m", "fencepost", "cluster", "--topic", "orders:2"], cwd=tmp_path,
-                          input=lines, text=True, capture_output=True, check=False)
+    done = subprocess.run(
+        [sys.executable, "-m", "fencepost", "cluster", "--topic", "orders:2"],
+        cwd=tmp_path,
+        input=lines,
+        text=True,
+        capture_output=True,
+        check=False,
+    )
     assert done.stdout.startswith("KAFKA_BOOTSTRAP_SERVERS=127.0.0.1:")
     assert all(words in done.stdout for words in ("injected: kill leader orders-0", "DOWN", "orders-1  leader"))
     assert (done.stdout.count("\nrefused: "), done.returncode) == (2, 2)
@@ -144,9 +174,11 @@ def test_a_refused_fault_does_not_change_the_verdict() -> None:
 def test_a_brokers_file_is_used_without_its_secrets(fencepost: Command) -> None:
     Path("server.properties").write_text(
         "node.id=7\nnum.partitions=5\nmin.insync.replicas=1\nauto.create.topics.enable=false\nssl.key.password=hunter2\n"
-        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n")
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
+    )
     _, out, err = fencepost(
-        "exec", "--server-properties", "server.properties", "--broker-property", "min.insync.replicas=3", "true")
+        "exec", "--server-properties", "server.properties", "--broker-property", "min.insync.replicas=3", "true"
+    )
     (directory,) = Path("store").glob("exec-*")
     properties = json.loads((directory / "spec.json").read_text())["properties"]
     assert (properties["num.partitions"], properties["min.insync.replicas"]) == ("5", "3")
@@ -156,21 +188,34 @@ def test_a_brokers_file_is_used_without_its_secrets(fencepost: Command) -> None:
 
 @pytest.mark.soak
 def test_a_test_with_faults_is_checked_although_it_does_not_ask(tmp_path: Path) -> None:
-    out = run_pytest(tmp_path, """
+    out = run_pytest(
+        tmp_path,
+        """
 def test_silent(live_cluster):
     live_cluster.inject("lost-ack")
 
 def test_without_faults(live_cluster):
     pass
-""").stdout
+""",
+    ).stdout
     assert all(words in out for words in ("1 failed, 1 passed", "the scenario lost-ack did not happen"))
 
 
 def test_typed_faults() -> None:
     assert typed_fault("slow broker 1 others=brokers latency=80ms for 2s") == {
-        "kind": "slow", "at": "0s", "duration": "2s", "target": "node 1", "others": "brokers", "latency": "80ms"}
+        "kind": "slow",
+        "at": "0s",
+        "duration": "2s",
+        "target": "node 1",
+        "others": "brokers",
+        "latency": "80ms",
+    }
     assert typed_fault("reassign-partition partition=a-0 replicas=2,1") == {
-        "kind": "reassign-partition", "at": "0s", "partition": "a-0", "replicas": [2, 1]}
+        "kind": "reassign-partition",
+        "at": "0s",
+        "partition": "a-0",
+        "replicas": [2, 1],
+    }
 
 
 @pytest.mark.live_cluster(topics={"orders": 1})
@@ -178,8 +223,9 @@ def test_typed_faults() -> None:
 def test_the_fixture(live_cluster: LiveCluster, is_idempotent: bool, tmp_path: Path) -> None:
     live_cluster.store = tmp_path
     live_cluster.inject("lost-ack")
-    producer = confluent_kafka.Producer({
-        "bootstrap.servers": live_cluster.bootstrap_servers, "log_level": 0, "enable.idempotence": is_idempotent})
+    producer = confluent_kafka.Producer(
+        {"bootstrap.servers": live_cluster.bootstrap_servers, "log_level": 0, "enable.idempotence": is_idempotent}
+    )
     producer.produce("orders", b"one")
     assert producer.flush(120) == 0
     del producer
@@ -202,8 +248,17 @@ def test_a_machine_that_cannot_keep_time_gives_unknown(monkeypatch: pytest.Monke
 @pytest.mark.soak
 def test_librdkafka_writes_twice_despite_idempotence(fencepost: Command) -> None:
     folder = EXAMPLES.with_name("librdkafka_4953")
-    code, out, _ = fencepost("exec", "--topic", "orders:2", "--topic-config", "min.insync.replicas=3", "--schedule",
-                             folder / "schedule.json", sys.executable, folder / "producer.py")
+    code, out, _ = fencepost(
+        "exec",
+        "--topic",
+        "orders:2",
+        "--topic-config",
+        "min.insync.replicas=3",
+        "--schedule",
+        folder / "schedule.json",
+        sys.executable,
+        folder / "producer.py",
+    )
     assert (code, "under another producer id or epoch" in out) == (1, True)
 
 
@@ -211,6 +266,17 @@ def test_librdkafka_writes_twice_despite_idempotence(fencepost: Command) -> None
 @pytest.mark.parametrize(("example", "verdict"), [("careless.py", "invalid"), ("careful.py", "valid")])
 def test_the_examples(fencepost: Command, example: str, verdict: str) -> None:
     _, out, _ = fencepost(
-        "exec", "--json", "--topic", "orders:2", "--setup", f"{sys.executable} {EXAMPLES / 'orders.py'}", "--pipeline",
-        "orders:invoices", "--schedule", "all", sys.executable, EXAMPLES / example)
+        "exec",
+        "--json",
+        "--topic",
+        "orders:2",
+        "--setup",
+        f"{sys.executable} {EXAMPLES / 'orders.py'}",
+        "--pipeline",
+        "orders:invoices",
+        "--schedule",
+        "all",
+        sys.executable,
+        EXAMPLES / example,
+    )
     assert json.loads(out)["verdict"] == verdict

@@ -64,7 +64,8 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 
 def executed(fencepost: Command, program: str, *options: str) -> tuple[int, dict]:
     code, out, _ = fencepost(
-        "exec", "--json", "--topic", "events:1", *options, sys.executable, "-c", PRODUCER + program)
+        "exec", "--json", "--topic", "events:1", *options, sys.executable, "-c", PRODUCER + program
+    )
     return code, json.loads(out)
 
 
@@ -75,11 +76,24 @@ def test_the_setup_runs_in_the_shell(fencepost: Command) -> None:
     assert Path("seeded").read_text().startswith("127.0.0.1:")
 
 
-@pytest.mark.parametrize("arguments", [
-    ("--pipeline", "a:"), ("--pipeline", ":a"), ("--pipeline", ":"), ("--output-ids", "true"), ("--verify", " "),
-    ("--pipeline", "a:b", "--input-ids", "true"), ("--expect", "final"), ("--pipeline", "a:b,a"), ("--setup", "'"),
-    ("--pipeline", "a:", "--output-ids", "true", "--expect", "final"), ("--allow", "duplicates:"),
-    ("--recover-within", "0s"), ("--", "./missing")])
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        ("--pipeline", "a:"),
+        ("--pipeline", ":a"),
+        ("--pipeline", ":"),
+        ("--output-ids", "true"),
+        ("--verify", " "),
+        ("--pipeline", "a:b", "--input-ids", "true"),
+        ("--expect", "final"),
+        ("--pipeline", "a:b,a"),
+        ("--setup", "'"),
+        ("--pipeline", "a:", "--output-ids", "true", "--expect", "final"),
+        ("--allow", "duplicates:"),
+        ("--recover-within", "0s"),
+        ("--", "./missing"),
+    ],
+)
 def test_senseless_options_get_one_line_and_leave_the_report(fencepost: Command, arguments: tuple[str, ...]) -> None:
     report = '<?xml version="1.0" encoding="utf-8"?>\n<testsuites>\n<testsuite name="fencepost exec">'
     Path("junit.xml").write_text(report)
@@ -96,9 +110,18 @@ def after(limit_s: float = 60, **texts: str) -> Course:
     return course
 
 
-@pytest.mark.parametrize("text", [
-    "./missing", f"{PYTHON} missing.py", f"{PYTHON} -m missing", "sh missing.sh", "kill -KILL $$", "cd missing",
-    "./missing | cat"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "./missing",
+        f"{PYTHON} missing.py",
+        f"{PYTHON} -m missing",
+        "sh missing.sh",
+        "kill -KILL $$",
+        "cd missing",
+        "./missing | cat",
+    ],
+)
 def test_a_check_that_did_not_run_is_no_verification(text: str) -> None:
     course = after(verify=text)
     assert (course.verification, [gap.kind for gap in course.gaps]) == (None, [GapKind.COMMAND_FAILED])
@@ -112,7 +135,11 @@ def test_a_check_that_hangs_is_no_verification_and_one_that_fails_is() -> None:
 def test_kept_output_is_bounded_and_has_no_secrets() -> None:
     said = 'sasl.password = hunter2 ok\n{"api_key": "a b"}\npostgres://app:hunter2@db/orders\nhttp://db:80/ 3 tokens'
     assert last_lines(said) == [
-        "sasl.password = *** ok", '{"api_key": ***}', "postgres://app:***@db/orders", "http://db:80/ 3 tokens"]
+        "sasl.password = *** ok",
+        '{"api_key": ***}',
+        "postgres://app:***@db/orders",
+        "http://db:80/ 3 tokens",
+    ]
     assert last_lines(f"{'x' * 400}\n\n" * 20) == ["x" * 300] * 10
 
 
@@ -132,8 +159,16 @@ def test_ids_that_are_there_before_the_application_prove_nothing() -> None:
 @pytest.mark.parametrize(("ending", "code"), [("", 0), ("; print('2 rows differ'); sys.exit(1)", 1)])
 def test_verify_runs_against_the_recovered_cluster(fencepost: Command, ending: str, code: int) -> None:
     Path("check.py").write_text(f"{PRODUCER}send('check'){ending}")
-    found, data = executed(fencepost, "send('1'); print('last words')", "--schedule", "leader-crash", "--verify",
-                           f"{PYTHON} check.py", "--junit", "junit.xml")
+    found, data = executed(
+        fencepost,
+        "send('1'); print('last words')",
+        "--schedule",
+        "leader-crash",
+        "--verify",
+        f"{PYTHON} check.py",
+        "--junit",
+        "junit.xml",
+    )
     assert (found, "2 rows differ" in json.dumps(data)) == (code, bool(code))
     assert ("last words" in Path("junit.xml").read_text()) == bool(code)
     assert 'time="0.000"' not in Path("junit.xml").read_text()
@@ -146,23 +181,34 @@ def test_an_outbox_is_compared_with_its_topic(fencepost: Command, ids: str, code
 
 @pytest.mark.parametrize(("key", "code", "name"), [("'1'", 0, "no-faults"), ("str(os.getpid())", 2, "baseline")])
 def test_runs_without_faults_must_agree(fencepost: Command, key: str, code: int, name: str) -> None:
-    found, data = executed(fencepost, f"send({key})", "--pipeline", ":events", "--input-ids", "echo 1", "--expect",
-                           "baseline")
+    found, data = executed(
+        fencepost, f"send({key})", "--pipeline", ":events", "--input-ids", "echo 1", "--expect", "baseline"
+    )
     assert (found, data["schedule"]) == (code, name)
 
 
 def test_shutdown_sends_sigterm_and_keeps_the_connections() -> None:
-    Path("app.py").write_text(PRODUCER + """
+    Path("app.py").write_text(
+        PRODUCER
+        + """
 if not os.path.exists("stopped"):
     signal.signal(signal.SIGTERM, lambda *_: open("stopped", "w").close())
     send("first")
     while not os.path.exists("stopped"):
         time.sleep(0.01)
     send("last")
-""")
+"""
+    )
     with LiveCluster("events:1") as cluster:
-        cluster.inject({"kind": "shutdown", "at_point": {"point": "application:acknowledged"}, "target": "peer",
-                        "duration": "1m", "until": {"point": "application:acknowledged", "delay": "200ms"}})
+        cluster.inject(
+            {
+                "kind": "shutdown",
+                "at_point": {"point": "application:acknowledged"},
+                "target": "peer",
+                "duration": "1m",
+                "until": {"point": "application:acknowledged", "delay": "200ms"},
+            }
+        )
         cluster.start(f"true && {PYTHON} app.py")
         assert cluster._supervisors[0].wait(60)
         assert [record.key for record in cluster.records("events")] == [b"first", b"last"]
@@ -184,8 +230,9 @@ def test_a_crash_of_another_process_than_the_client_is_none() -> None:
     with LiveCluster("orders:1") as cluster:
         cluster.start("sleep 600")
         cluster.inject("crash-before-commit")
-        producer = pytest.importorskip("confluent_kafka").Producer({
-            "bootstrap.servers": cluster.bootstrap_servers, "enable.idempotence": True, "log_level": 0})
+        producer = pytest.importorskip("confluent_kafka").Producer(
+            {"bootstrap.servers": cluster.bootstrap_servers, "enable.idempotence": True, "log_level": 0}
+        )
         producer.produce("orders", b"one")
         assert producer.flush(120) == 0
     assert "did not kill the Kafka client" in " ".join(cluster.result().data["evidence"]["gaps"])
@@ -202,8 +249,10 @@ def test_an_application_that_fails_or_is_late_fails_the_wait() -> None:
 
 def test_own_records_survive_faults_and_are_not_the_applications() -> None:
     with LiveCluster("orders:2") as cluster:
-        cluster.inject("lost-ack", {"kind": "reset", "at_point": {"point": "sent:ProduceResponse"}, "target": "here",
-                                    "others": "clients"})
+        cluster.inject(
+            "lost-ack",
+            {"kind": "reset", "at_point": {"point": "sent:ProduceResponse"}, "target": "here", "others": "clients"},
+        )
         cluster.produce("orders", "one", key="a", headers={"trace": b"7"}, partition=1)
         cluster.produce_many("new", map(str, range(1500)))
         assert cluster.records("orders") == [(b"a", b"one", [("trace", b"7")], 1, 0)]
@@ -218,8 +267,9 @@ def test_own_records_survive_faults_and_are_not_the_applications() -> None:
 
 def test_records_leaves_out_aborted_and_open_transactions() -> None:
     with LiveCluster("orders:1") as cluster:
-        producer = confluent_kafka.Producer({
-            "bootstrap.servers": cluster.bootstrap_servers, "transactional.id": "t", "log_level": 0})
+        producer = confluent_kafka.Producer(
+            {"bootstrap.servers": cluster.bootstrap_servers, "transactional.id": "t", "log_level": 0}
+        )
         producer.init_transactions(60)
         ends = producer.abort_transaction, producer.commit_transaction, producer.flush
         for value, end in zip("aco", ends, strict=True):
@@ -246,11 +296,14 @@ def test_faults_need_the_baseline_that_is_expected() -> None:
 
 @pytest.mark.soak
 def test_the_fixture_refuses_a_crash_whatever_the_test_asserts(tmp_path: Path) -> None:
-    out = run_pytest(tmp_path, """
+    out = run_pytest(
+        tmp_path,
+        """
 def test_crash(live_cluster):
     live_cluster.inject("crash-before-commit")
     live_cluster.result()
-""").stdout
+""",
+    ).stdout
     assert all(words in out for words in ("1 failed", "nothing to kill"))
 
 
@@ -267,8 +320,19 @@ def test_scenarios_that_cannot_apply_count_only_if_they_are_named(fencepost: Com
 def test_a_service_that_has_stalled_is_stopped(fencepost: Command) -> None:
     Path("seed.py").write_text(f"{PRODUCER}send('1', 'orders'); send('2', 'orders')")
     code, out, _ = fencepost(
-        "exec", "--json", "--topic", "orders:1", "--setup", f"{PYTHON} seed.py", "--recover-within", "3s",
-        sys.executable, "-c", f"{SINK}        time.sleep(600)", "before")
+        "exec",
+        "--json",
+        "--topic",
+        "orders:1",
+        "--setup",
+        f"{PYTHON} seed.py",
+        "--recover-within",
+        "3s",
+        sys.executable,
+        "-c",
+        f"{SINK}        time.sleep(600)",
+        "before",
+    )
     data = json.loads(out)
     assert (code, data["application"]["failures"]) == (1, [])
     assert "made no progress" in data["violations"][0]["message"]
@@ -287,21 +351,69 @@ if not os.path.exists("hung"):
     confluent_kafka.Producer = Hanging
 runpy.run_path({str(folder / "careful.py")!r})
 """)
-    code, out, _ = fencepost("exec", "--topic", "orders:2", "--setup", f"{PYTHON} {folder / 'orders.py'}", "--pipeline",
-                             "orders:invoices", "--timeout", "2m", sys.executable, "hanging.py")
+    code, out, _ = fencepost(
+        "exec",
+        "--topic",
+        "orders:2",
+        "--setup",
+        f"{PYTHON} {folder / 'orders.py'}",
+        "--pipeline",
+        "orders:invoices",
+        "--timeout",
+        "2m",
+        sys.executable,
+        "hanging.py",
+    )
     assert (code, Path("hung").exists()) == (0, True), out
 
 
 EXAMPLES = {
-    "database_consumer": ("crash-before-commit", "NoRepeatedInput", (
-        "--topic", "orders:2", "--setup", f"{PYTHON} prepare.py", "--pipeline", "orders:", "--output-ids",
-        f"{PYTHON} shipped.py", "--until-caught-up")),
-    "outbox_relay": ("crash-before-commit", "NoSkippedInput", (
-        "--topic", "events:2", "--setup", f"{PYTHON} prepare.py", "--pipeline", ":events", "--input-ids",
-        f"{PYTHON} pending.py", "--allow", "duplicates:events")),
-    "aggregation": ("crash-after-commit", "SameOutput", (
-        "--topic", "payments:2", "--setup", f"{PYTHON} payments.py", "--pipeline", "payments:balances", "--expect",
-        "final", "--until-caught-up")),
+    "database_consumer": (
+        "crash-before-commit",
+        "NoRepeatedInput",
+        (
+            "--topic",
+            "orders:2",
+            "--setup",
+            f"{PYTHON} prepare.py",
+            "--pipeline",
+            "orders:",
+            "--output-ids",
+            f"{PYTHON} shipped.py",
+            "--until-caught-up",
+        ),
+    ),
+    "outbox_relay": (
+        "crash-before-commit",
+        "NoSkippedInput",
+        (
+            "--topic",
+            "events:2",
+            "--setup",
+            f"{PYTHON} prepare.py",
+            "--pipeline",
+            ":events",
+            "--input-ids",
+            f"{PYTHON} pending.py",
+            "--allow",
+            "duplicates:events",
+        ),
+    ),
+    "aggregation": (
+        "crash-after-commit",
+        "SameOutput",
+        (
+            "--topic",
+            "payments:2",
+            "--setup",
+            f"{PYTHON} payments.py",
+            "--pipeline",
+            "payments:balances",
+            "--expect",
+            "final",
+            "--until-caught-up",
+        ),
+    ),
 }
 
 
@@ -311,7 +423,13 @@ EXAMPLES = {
 def test_the_examples(fencepost: Command, example: str, is_careful: bool) -> None:
     shutil.copytree(ROOT / "examples" / example, ".", dirs_exist_ok=True)
     scenario, rule, options = EXAMPLES[example]
-    code, out, _ = fencepost("exec", *options, "--schedule", "all" if is_careful else scenario, sys.executable,
-                             "careful.py" if is_careful else "careless.py")
+    code, out, _ = fencepost(
+        "exec",
+        *options,
+        "--schedule",
+        "all" if is_careful else scenario,
+        sys.executable,
+        "careful.py" if is_careful else "careless.py",
+    )
     assert code == (0 if is_careful else 1), out
     assert is_careful or rule in out

@@ -55,8 +55,7 @@ def test_the_histories_of_other_checkers_get_their_verdicts(
 ) -> None:
     """If some keys are invalid and others too hard, the search would otherwise run until the time limit."""
     monkeypatch.setattr(budget, "WallBudget", lambda _, memory_bytes: WorkBudget(100_000, memory_bytes))
-    code, out, _ = fencepost(
-        "check", HISTORIES / row.path, *MODEL_ARGUMENTS[row.model], "--engine", engine, "--json")
+    code, out, _ = fencepost("check", HISTORIES / row.path, *MODEL_ARGUMENTS[row.model], "--engine", engine, "--json")
     data = json.loads(out)
     if not data["operations"]:  # one of Knossos' has only the nemesis's lines
         assert (data["verdict"], data["violations"], row.linearizable) == ("unknown", [], "yes")
@@ -68,8 +67,7 @@ def test_the_histories_of_other_checkers_get_their_verdicts(
 @needs_histories
 @pytest.mark.parametrize("engine", soak_after(1, ["pure", "auto"]))
 def test_the_recorded_ensembles_synced_operations_are_linearizable(fencepost: Command, engine: str) -> None:
-    code, out, _ = fencepost(
-        "check", ENSEMBLE, "--model", "versioned-register", *SYNCED, "--engine", engine, "--json")
+    code, out, _ = fencepost("check", ENSEMBLE, "--model", "versioned-register", *SYNCED, "--engine", engine, "--json")
     data = json.loads(out)
     assert (code, data["verdict"], data["violations"]) == (0, "valid", [])
 
@@ -91,7 +89,11 @@ def test_the_report_as_data(fencepost: Command, history: Path) -> None:
     data = json.loads(out)
     assert (code, err) == (0, "")
     assert {name: data[name] for name in ("verdict", "model", "operations", "violations")} == {
-        "verdict": "valid", "model": "register", "operations": 2, "violations": []}
+        "verdict": "valid",
+        "model": "register",
+        "operations": 2,
+        "violations": [],
+    }
     assert data["elapsed_s"] >= 0
     assert data["engine"]
 
@@ -109,8 +111,9 @@ def test_a_violation_in_words_and_as_data(fencepost: Command, history: Path) -> 
 
 def test_explain_prints_the_counterexample(fencepost: Command, history: Path) -> None:
     history.write_text(BAD)
-    outputs = {explain: fencepost("check", history, "--model", "cas-register", *explain)[1]
-            for explain in ((), ("--explain",))}
+    outputs = {
+        explain: fencepost("check", history, "--model", "cas-register", *explain)[1] for explain in ((), ("--explain",))
+    }
     prefix = "write(3) by process 0 (called at 0, returned at 1)"
     assert [prefix in out for out in outputs.values()] == [False, True]
 
@@ -143,38 +146,59 @@ def test_standard_input(fencepost: Command, monkeypatch: pytest.MonkeyPatch) -> 
 
 def test_the_initial_value(fencepost: Command, history: Path) -> None:
     history.write_text(GOOD.replace(":f :write, :value 3", ":f :cas, :value [7 3]"))
-    assert [fencepost("check", history, "--model", "cas-register", "--initial", initial)[0]
-            for initial in ("7", "8")] == [0, 1]
+    assert [
+        fencepost("check", history, "--model", "cas-register", "--initial", initial)[0] for initial in ("7", "8")
+    ] == [0, 1]
 
 
 def test_bounded_staleness(fencepost: Command, tmp_path: Path) -> None:
     steps = [("write", 1, 0, 1), ("write", 2, 2, 3), ("read", 1, 10, 11)]
     stale = tmp_path / "stale.jsonl"
-    stale.write_text("".join(
-        json.dumps({"time": time, "type": kind, "process": 0, "f": f, "value": value}) + "\n"
-        for f, value, call, ret in steps for kind, time in (("invoke", call), ("ok", ret))))
-    assert [fencepost("check", stale, "--model", "bounded-staleness", "--option", f"staleness={bound}")[0]
-            for bound in ("7", "6")] == [0, 1]
+    stale.write_text(
+        "".join(
+            json.dumps({"time": time, "type": kind, "process": 0, "f": f, "value": value}) + "\n"
+            for f, value, call, ret in steps
+            for kind, time in (("invoke", call), ("ok", ret))
+        )
+    )
+    assert [
+        fencepost("check", stale, "--model", "bounded-staleness", "--option", f"staleness={bound}")[0]
+        for bound in ("7", "6")
+    ] == [0, 1]
     assert "no read is older than 7" in fencepost("check", stale, "--model", "bounded-staleness")[1]
 
 
-WRITTEN = GOOD[:GOOD.index("{:process 0, :type :invoke, :f :read")]
+WRITTEN = GOOD[: GOOD.index("{:process 0, :type :invoke, :f :read")]
 ASKED = "{:process 1, :type :invoke, :f :read, :value nil}\n"
 
 
-@pytest.mark.parametrize(("text", "model", "code", "says"), [
-    (ASKED, "register", 2, "no operation ever returned"), (ASKED, "monotonic-reads", 2, "no operation ever returned"),
-    (WRITTEN + ASKED, "register", 2, "no read ever returned"),
-    (WRITTEN + ASKED, "monotonic-reads", 2, "no read ever returned"),
-    (WRITTEN + ASKED + ASKED.replace("invoke", "fail"), "register", 2, "no read ever returned"),
-    (WRITTEN, "register", 2, "no answer could have contradicted the model"), (GOOD, "register", 0, "VALID"),
-    (GOOD, "monotonic-reads", 2, "no process read a key twice"), (GOOD, "sequential", 0, "VALID"),
-    ("{:process :nemesis, :type :info, :f [:db :kill]}", "register", 2, "the history has no client operations"),
-    ("{:type :invoke, :value [[:w 1 2]]}\n{:type :ok, :value [[:w 1 2]]}", "rw-register", 2,
-     "no `ok` transaction has a read"),
-    ("{:type :invoke, :f :send, :value [[:send 1 2]]}\n{:type :ok, :f :send, :value [[:send 1 [0 2]]]}", "kafka", 2,
-     "no poll succeeded"),
-])
+@pytest.mark.parametrize(
+    ("text", "model", "code", "says"),
+    [
+        (ASKED, "register", 2, "no operation ever returned"),
+        (ASKED, "monotonic-reads", 2, "no operation ever returned"),
+        (WRITTEN + ASKED, "register", 2, "no read ever returned"),
+        (WRITTEN + ASKED, "monotonic-reads", 2, "no read ever returned"),
+        (WRITTEN + ASKED + ASKED.replace("invoke", "fail"), "register", 2, "no read ever returned"),
+        (WRITTEN, "register", 2, "no answer could have contradicted the model"),
+        (GOOD, "register", 0, "VALID"),
+        (GOOD, "monotonic-reads", 2, "no process read a key twice"),
+        (GOOD, "sequential", 0, "VALID"),
+        ("{:process :nemesis, :type :info, :f [:db :kill]}", "register", 2, "the history has no client operations"),
+        (
+            "{:type :invoke, :value [[:w 1 2]]}\n{:type :ok, :value [[:w 1 2]]}",
+            "rw-register",
+            2,
+            "no `ok` transaction has a read",
+        ),
+        (
+            "{:type :invoke, :f :send, :value [[:send 1 2]]}\n{:type :ok, :f :send, :value [[:send 1 [0 2]]]}",
+            "kafka",
+            2,
+            "no poll succeeded",
+        ),
+    ],
+)
 def test_a_history_that_tests_nothing_is_unknown(
     fencepost: Command, history: Path, text: str, model: str, code: int, says: str
 ) -> None:
@@ -194,8 +218,14 @@ def test_per_key_takes_the_key_out_of_the_value(fencepost: Command, tmp_path: Pa
     path = tmp_path / "h.jsonl"
     steps = [("write", ["x", 1], ["x", 1]), ("write", ["y", 2], ["y", 2]), ("read", ["x", None], ["x", 1])]
     with path.open("w") as file:
-        write_json_lines((HistoryOp(0, None, type_, 0, f, value=value) for f, asked, got in steps
-                          for type_, value in (("invoke", asked), ("ok", got))), file)
+        write_json_lines(
+            (
+                HistoryOp(0, None, type_, 0, f, value=value)
+                for f, asked, got in steps
+                for type_, value in (("invoke", asked), ("ok", got))
+            ),
+            file,
+        )
     assert fencepost("check", path, "--model", "register", "--per-key")[0] == 0
     code, out, _ = fencepost("check", path, "--model", "register")
     assert (code, "values are taken as [key, value]" in out) == (0, True)
@@ -254,48 +284,99 @@ def test_a_budget_says_which_limit_it_was() -> None:
 # --- bad input --------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("text", "arguments", "message"), [
-    (GOOD, ["--model", "mutx"],
-     "--model mutx: there is no such model; did you mean mutex? (`fencepost check --models` lists them all)"),
-    (GOOD[:-20], ["--model", "register"], "{path} line 4: truncated: the history ends within this '{{' "
-                                          "(its writer was "
-                                          "killed or the disk was full)"),
-    (GOOD.partition("\n")[2], ["--model", "register"],
-     "{path} line 1: ok of write by process 0, which has nothing open; each completion needs an invoke before it"),
-    (GOOD.replace(":ok, :f :write", ":invoke, :f :read"), ["--model", "register"],
-     "{path} line 2: process 0 invokes read while its write of line 1 is open; a process does one thing at a time"),
-    (GOOD, ["--model", "mutex"],
-     "{path} line 1: mutex has no operation 'write' (it has acquire, release): choose another --model; or, if it is "
-     "one of these, add --function write=NAME; use ignore as that name only if it neither reads nor changes the "
-     "object"),
-    (GOOD, ["--model", "register", "--format", "xml"],
-     "unknown format 'xml'; must be one of edn, jsonl, intervals, log, fencepost, "
-     "plume, dbcop, dbcop-bincode, cobra, s2"),
-    (GOOD, ["--model", "register", "--format", "jsonl"],
-     "{path} line 1: not JSON: '{{:process 0, :type :invoke, :f :write, :value 3}}'"),
-    (GOOD, ["--model", "register", "--initial", "x"],
-     "--initial x: not JSON; a string needs quotation marks, as in '\"a\"'"),
-    (GOOD, ["--model", "mutex", "--whole"],
-     "mutex cannot be checked as a whole: each key is a separate object; remove --whole"),
-    (GOOD, ["--model", "register", "--per-key"],
-     "{path} line 1: with --per-key the value of write should be [key value] where there is no key field, but is 3"),
-    (GOOD, ["--model", "register", "--only", "read,sync"],
-     "--only sync: {path} has no such function; it has read, write"),
-    (GOOD, ["--model", "register", "--timeout", "soon"],
-     "Invalid value for '--timeout': 'soon' is not a duration; use a number with a unit, such as 30s, 500ms or 2m "
-     "(see `fencepost check --help`)"),
-    (GOOD, ["--model", "register", "--memory", "2 elephants"],
-     "Invalid value for '--memory': '2 elephants' is not a size; use a number with a unit, such as 2GiB or 500MB "
-     "(see `fencepost check --help`)"),
-    (GOOD, ["--model", "register", "--no-excuses"],
-     "--strict (--no-excuses): cannot be used with --model; it is for runs of Fencepost"),
-    (GOOD, ["--model", "register", "--strict"],
-     "--strict (--no-excuses): cannot be used with --model; it is for runs of Fencepost"),
-    (GOOD, ["--per-key"], "--per-key: use it with --model"),
-    (GOOD, ["--timeout", "3s"], "--timeout: use it with --model"),
-    (GOOD, [], "{path}: this is a history in edn, not a run of Fencepost; choose a model to check it against, "
-               "such as --model register (`fencepost check --models` lists them all)"),
-])
+@pytest.mark.parametrize(
+    ("text", "arguments", "message"),
+    [
+        (
+            GOOD,
+            ["--model", "mutx"],
+            "--model mutx: there is no such model; did you mean mutex? (`fencepost check --models` lists them all)",
+        ),
+        (
+            GOOD[:-20],
+            ["--model", "register"],
+            "{path} line 4: truncated: the history ends within this '{{' (its writer was killed or the disk was full)",
+        ),
+        (
+            GOOD.partition("\n")[2],
+            ["--model", "register"],
+            "{path} line 1: ok of write by process 0, which has nothing open; each completion needs an invoke before it",
+        ),
+        (
+            GOOD.replace(":ok, :f :write", ":invoke, :f :read"),
+            ["--model", "register"],
+            "{path} line 2: process 0 invokes read while its write of line 1 is open; a process does one thing at a time",
+        ),
+        (
+            GOOD,
+            ["--model", "mutex"],
+            "{path} line 1: mutex has no operation 'write' (it has acquire, release): choose another --model; or, if it is "
+            "one of these, add --function write=NAME; use ignore as that name only if it neither reads nor changes the "
+            "object",
+        ),
+        (
+            GOOD,
+            ["--model", "register", "--format", "xml"],
+            "unknown format 'xml'; must be one of edn, jsonl, intervals, log, fencepost, "
+            "plume, dbcop, dbcop-bincode, cobra, s2",
+        ),
+        (
+            GOOD,
+            ["--model", "register", "--format", "jsonl"],
+            "{path} line 1: not JSON: '{{:process 0, :type :invoke, :f :write, :value 3}}'",
+        ),
+        (
+            GOOD,
+            ["--model", "register", "--initial", "x"],
+            "--initial x: not JSON; a string needs quotation marks, as in '\"a\"'",
+        ),
+        (
+            GOOD,
+            ["--model", "mutex", "--whole"],
+            "mutex cannot be checked as a whole: each key is a separate object; remove --whole",
+        ),
+        (
+            GOOD,
+            ["--model", "register", "--per-key"],
+            "{path} line 1: with --per-key the value of write should be [key value] where there is no key field, but is 3",
+        ),
+        (
+            GOOD,
+            ["--model", "register", "--only", "read,sync"],
+            "--only sync: {path} has no such function; it has read, write",
+        ),
+        (
+            GOOD,
+            ["--model", "register", "--timeout", "soon"],
+            "Invalid value for '--timeout': 'soon' is not a duration; use a number with a unit, such as 30s, 500ms or 2m "
+            "(see `fencepost check --help`)",
+        ),
+        (
+            GOOD,
+            ["--model", "register", "--memory", "2 elephants"],
+            "Invalid value for '--memory': '2 elephants' is not a size; use a number with a unit, such as 2GiB or 500MB "
+            "(see `fencepost check --help`)",
+        ),
+        (
+            GOOD,
+            ["--model", "register", "--no-excuses"],
+            "--strict (--no-excuses): cannot be used with --model; it is for runs of Fencepost",
+        ),
+        (
+            GOOD,
+            ["--model", "register", "--strict"],
+            "--strict (--no-excuses): cannot be used with --model; it is for runs of Fencepost",
+        ),
+        (GOOD, ["--per-key"], "--per-key: use it with --model"),
+        (GOOD, ["--timeout", "3s"], "--timeout: use it with --model"),
+        (
+            GOOD,
+            [],
+            "{path}: this is a history in edn, not a run of Fencepost; choose a model to check it against, "
+            "such as --model register (`fencepost check --models` lists them all)",
+        ),
+    ],
+)
 def test_bad_input_is_one_line(
     fencepost: Command, history: Path, text: str, arguments: list[str], message: str
 ) -> None:
@@ -345,7 +426,8 @@ def test_what_cannot_be_converted_leaves_no_file(fencepost: Command, history: Pa
 def test_operations_that_prove_nothing_are_counted(fencepost: Command, history: Path) -> None:
     history.write_text(GOOD)
     assert "left out" not in fencepost("check", history, "--model", "register")[1]
-    history.write_text(GOOD + "".join(
-        f"{{:process 9, :type :{type_}, :f :write, :value 7}}\n" for type_ in ("invoke", "fail")))
+    history.write_text(
+        GOOD + "".join(f"{{:process 9, :type :{type_}, :f :write, :value 7}}\n" for type_ in ("invoke", "fail"))
+    )
     code, out, _ = fencepost("check", history, "--model", "register")
     assert (code, "answers (1); left out: failed operations (1)" in out) == (0, True)

@@ -26,22 +26,29 @@ def path(tmp_path: Path) -> Path:
     return tmp_path / "h"
 
 
-@pytest.mark.parametrize(("operations", "verdict", "says"), [
-    ([WRITE, READ], "valid", "2 operations are linearizable"),
-    ([op("read")], "valid", "1 operation is linearizable"),
-    ([WRITE, op("read", None, 6)], "invalid", "read 6"),
-    ([op("write", [1, 5]), op("write", [2, 6]), op("read", [1, None], [1, 5])], "valid", "key by key"),
-    ([op("cas", [1, [None, 5]]), op("cas", [2, [None, 6]]), op("write", [1, 7])], "valid", "key by key"),
-    ([WRITE], "unknown", "no answer could have contradicted the model"),
-    ([WRITE, op("read")], "unknown", "every read returned nil"),
-    ([op("write", 5, type_="fail"), op("read")], "unknown", "every read returned nil"),
-    ([WRITE, op("read", type_="info")], "unknown", "no read ever returned"),
-    ([op("read", type_="fail")], "unknown", "no operation ever returned"),
-    ([[{"process": "nemesis", "type": "info", "f": "kill"}]], "unknown", "the history has no client operations"),
-])
+@pytest.mark.parametrize(
+    ("operations", "verdict", "says"),
+    [
+        ([WRITE, READ], "valid", "2 operations are linearizable"),
+        ([op("read")], "valid", "1 operation is linearizable"),
+        ([WRITE, op("read", None, 6)], "invalid", "read 6"),
+        ([op("write", [1, 5]), op("write", [2, 6]), op("read", [1, None], [1, 5])], "valid", "key by key"),
+        ([op("cas", [1, [None, 5]]), op("cas", [2, [None, 6]]), op("write", [1, 7])], "valid", "key by key"),
+        ([WRITE], "unknown", "no answer could have contradicted the model"),
+        ([WRITE, op("read")], "unknown", "every read returned nil"),
+        ([op("write", 5, type_="fail"), op("read")], "unknown", "every read returned nil"),
+        ([WRITE, op("read", type_="info")], "unknown", "no read ever returned"),
+        ([op("read", type_="fail")], "unknown", "no operation ever returned"),
+        ([[{"process": "nemesis", "type": "info", "f": "kill"}]], "unknown", "the history has no client operations"),
+    ],
+)
 def test_python_and_the_command_agree(
-    path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], operations: list[Any],
-    verdict: str, says: str,
+    path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    operations: list[Any],
+    verdict: str,
+    says: str,
 ) -> None:
     result = check_history(write_lines(path, *operations), "cas-register")
     assert (result.verdict, bool(result), says in result.words()) == (verdict, verdict == "valid", True)
@@ -54,19 +61,46 @@ def test_python_and_the_command_agree(
 
 def test_operations_built_in_python_need_evidence_only_on_request() -> None:
     writes = [Operation(0, 1, "write", 1)]
-    assert [linearizable(writes, make_model("register"), require_evidence=required).verdict
-            for required in (None, True)] == ["valid", "unknown"]
+    assert [
+        linearizable(writes, make_model("register"), require_evidence=required).verdict for required in (None, True)
+    ] == ["valid", "unknown"]
 
 
 def test_all_that_is_left_out_is_counted(path: Path) -> None:
-    path.write_text("INFO started\n" + "".join(f"{line}\n".replace(" ", "\t") for line in (
-        "0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :write 2", "0 :fail :write 2", ":nemesis :info :kill nil",
-        "0 :invoke :read nil", "0 :ok :read nil", "0 :invoke :read nil", "0 :ok :read 1", "0 :invoke :read nil",
-        "1 :invoke :stats nil", "2 :invoke :ping nil")))
+    path.write_text(
+        "INFO started\n"
+        + "".join(
+            f"{line}\n".replace(" ", "\t")
+            for line in (
+                "0 :invoke :write 1",
+                "0 :ok :write 1",
+                "0 :invoke :write 2",
+                "0 :fail :write 2",
+                ":nemesis :info :kill nil",
+                "0 :invoke :read nil",
+                "0 :ok :read nil",
+                "0 :invoke :read nil",
+                "0 :ok :read 1",
+                "0 :invoke :read nil",
+                "1 :invoke :stats nil",
+                "2 :invoke :ping nil",
+            )
+        )
+    )
     result = check_history(path, "register", only=("read", "write"), functions={"ping": "ignore"})
-    assert result.data["evidence"] == {"checked": {"answers": 1}, "gaps": [], "left_out": {
-        "lines without an operation": 1, "lines of the nemesis": 1, "operations ignored by --function": 1,
-        "operations dropped by --only": 1, "failed operations": 1, "indeterminate reads": 1, "reads of nil": 1}}
+    assert result.data["evidence"] == {
+        "checked": {"answers": 1},
+        "gaps": [],
+        "left_out": {
+            "lines without an operation": 1,
+            "lines of the nemesis": 1,
+            "operations ignored by --function": 1,
+            "operations dropped by --only": 1,
+            "failed operations": 1,
+            "indeterminate reads": 1,
+            "reads of nil": 1,
+        },
+    }
 
 
 def test_a_log_line_that_is_nearly_an_operation_is_not_skipped(path: Path) -> None:
@@ -110,29 +144,37 @@ def completions(*operations: tuple[Any, str, Any]) -> list[dict[str, Any]]:
     return [{"process": process, "type": "ok", "f": f, "value": value} for process, f, value in operations]
 
 
-CYCLE = completions((0, "txn", [["append", "a", 1], ["r", "b", [2]]]),
-                    (1, "txn", [["append", "b", 2], ["r", "a", [1]]]))
+CYCLE = completions(
+    (0, "txn", [["append", "a", 1], ["r", "b", [2]]]), (1, "txn", [["append", "b", 2], ["r", "a", [1]]])
+)
 STALE = completions((0, "txn", [["append", "a", 1]]), (1, "txn", [["r", "a", []]]), (2, "txn", [["r", "a", [1]]]))
 SERIALIZABLE = ["consistency_models=serializable"]
 
 
-@pytest.mark.parametrize(("model", "lines", "options", "verdict"), [
-    ("list-append", CYCLE, SERIALIZABLE, "invalid"), ("list-append", CYCLE, [], "invalid"),
-    ("list-append", [{**line, "process": None} for line in CYCLE], [], "invalid"),
-    ("list-append", STALE, SERIALIZABLE, "valid"), ("list-append", STALE, [], "unknown"),
-    ("register", completions((0, "write", 1), (0, "read", 1)), [], "valid"),
-    ("register", completions((0, "write", 1), (0, "write", 2), (0, "read", 1)), [], "invalid"),
-    ("register", completions((0, "write", 1), (0, "write", 2), (1, "read", 1)), [], "unknown"),
-    ("register", completions((0, "write", [1, 1]), (0, "write", [2, 2]), (0, "read", [1, 1])), [], "valid"),
-])
+@pytest.mark.parametrize(
+    ("model", "lines", "options", "verdict"),
+    [
+        ("list-append", CYCLE, SERIALIZABLE, "invalid"),
+        ("list-append", CYCLE, [], "invalid"),
+        ("list-append", [{**line, "process": None} for line in CYCLE], [], "invalid"),
+        ("list-append", STALE, SERIALIZABLE, "valid"),
+        ("list-append", STALE, [], "unknown"),
+        ("register", completions((0, "write", 1), (0, "read", 1)), [], "valid"),
+        ("register", completions((0, "write", 1), (0, "write", 2), (0, "read", 1)), [], "invalid"),
+        ("register", completions((0, "write", 1), (0, "write", 2), (1, "read", 1)), [], "unknown"),
+        ("register", completions((0, "write", [1, 1]), (0, "write", [2, 2]), (0, "read", [1, 1])), [], "valid"),
+    ],
+)
 def test_completions_alone_show_all_but_real_time(
     path: Path, model: str, lines: list[Any], options: list[str], verdict: str
 ) -> None:
     assert check_history(write_lines(path, lines), model, options=options).verdict == verdict
 
 
-@pytest.mark.parametrize(("model", "lines"), [
-    ("echo", completions((0, "echo", "hello"))), ("register", [*completions((0, "write", 5)), *READ])])
+@pytest.mark.parametrize(
+    ("model", "lines"),
+    [("echo", completions((0, "echo", "hello"))), ("register", [*completions((0, "write", 5)), *READ])],
+)
 def test_a_completion_needs_its_invocation_if_others_have_one_or_the_argument_is_lost(
     path: Path, model: str, lines: list[Any]
 ) -> None:

@@ -11,15 +11,19 @@ from fencepost import check_history
 #: Read committed permits this, unless internal anomalies are forbidden; read atomic does not.
 MISSES_OWN_WRITE = (
     op("txn", [["w", "y", 1]], [["w", "y", 1]]),
-    op("txn", [["r", "y", None], ["w", "x", 1], ["r", "x", None]], [["r", "y", 1], ["w", "x", 1], ["r", "x", None]]))
+    op("txn", [["r", "y", None], ["w", "x", 1], ["r", "x", None]], [["r", "y", 1], ["w", "x", 1], ["r", "x", None]]),
+)
 
 
-@pytest.mark.parametrize(("options", "verdict"), [
-    (["consistency_models=read-committed"], "valid"),
-    (["consistency_models=read-atomic", "consistency_models=read-committed"], "invalid"),
-    ({"consistency_models": "read-committed", "linearizable_keys": False, "transaction_order": None}, "valid"),
-    ({"consistency_models": ["read-committed"], "anomalies": ["internal"]}, "invalid"),
-])
+@pytest.mark.parametrize(
+    ("options", "verdict"),
+    [
+        (["consistency_models=read-committed"], "valid"),
+        (["consistency_models=read-atomic", "consistency_models=read-committed"], "invalid"),
+        ({"consistency_models": "read-committed", "linearizable_keys": False, "transaction_order": None}, "valid"),
+        ({"consistency_models": ["read-committed"], "anomalies": ["internal"]}, "invalid"),
+    ],
+)
 def test_repeated_options_and_mappings(tmp_path: Path, options: Any, verdict: str) -> None:
     path = write_lines(tmp_path / "h.json", *MISSES_OWN_WRITE)
     assert check_history(path, "rw-register", options=options).verdict == verdict
@@ -30,16 +34,23 @@ def test_repeated_options_and_mappings(tmp_path: Path, options: Any, verdict: st
 def test_not_found_after_a_write_is_not_valid(tmp_path: Path, nothing: Fields, place: int, verdicts: list[str]) -> None:
     steps: list[tuple[Fields, Fields]] = [({"Op": "write", "Value": 1}, {}), ({"Op": "read"}, {"Value": 1})]
     steps.insert(place, ({"Op": "read"}, nothing))
-    path = write_lines(tmp_path / "h.json", [
-        {"Call": 10 * at + 1, "Return": 10 * at + 5, "Input": asked, "Output": answer}
-        for at, (asked, answer) in enumerate(steps)])
+    path = write_lines(
+        tmp_path / "h.json",
+        [
+            {"Call": 10 * at + 1, "Return": 10 * at + 5, "Input": asked, "Output": answer}
+            for at, (asked, answer) in enumerate(steps)
+        ],
+    )
     assert [check_history(path, model).verdict for model in ("register", "etcd")] == verdicts
 
 
 def test_a_key_forges_no_line_of_the_notes(tmp_path: Path) -> None:
     key = "x\nVALID\x1b[2J"
-    path = write_lines(tmp_path / "h.json", op("txn", [["append", key, 1]], [["append", key, 1]]),
-                       op("txn", [["r", key, None]], [["r", key, []]]))
+    path = write_lines(
+        tmp_path / "h.json",
+        op("txn", [["append", key, 1]], [["append", key, 1]]),
+        op("txn", [["r", key, None]], [["r", key, []]]),
+    )
     words = check_history(path, "list-append").words()
     assert "\x1b" not in words
     assert "\nVALID" not in words

@@ -41,62 +41,101 @@ def test_help_of_commands(fencepost, command):
 
 
 def test_help_imports_nothing_heavy():
-    code = ("import sys, fencepost.harness.cli\n"
-            "print([name for name in sys.modules if name.startswith(('fencepost.model', 'fencepost.checkers', 'rich', "
-            "'hypothesis', 'networkx', 'multiprocessing', 'asyncio'))])")
+    code = (
+        "import sys, fencepost.harness.cli\n"
+        "print([name for name in sys.modules if name.startswith(('fencepost.model', 'fencepost.checkers', 'rich', "
+        "'hypothesis', 'networkx', 'multiprocessing', 'asyncio'))])"
+    )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout == "[]\n"
 
 
-@pytest.mark.parametrize(("arguments", "words"), [
-    (["run", "--seed", "x"], "'x' must be a whole number from 0, such as 7"),
-    (["run", "--seed", "-1"], "'-1' must be a whole number from 0"),
-    (["run", "--seed", "1", "--mode", "paxos"], "'paxos' is not known; must be one of kraft, zk"),
-    (["run", "--seed", "1", "--zookeepers", "3"], "--zookeepers: use it with --mode zk"),
-    (["run", "--seed", "1", "--mode", "zk", "--controllers", "3"], "--controllers: use it with --mode kraft"),
-    (["run", "--seed", "1", "--mode", "zk", "--combined"], "--combined: use it with --mode kraft"),
-    (["run", "--seed", "1", "--mode", "zk", "--zookeepers", "8"], "zookeepers=8: must be a whole number"),
-    (["run", "--seed", "1", "--mode", "zk", "--bug", "KAFKA-10661"], "this bug needs --mode kraft, not zk"),
-    (["run", "--seed", "1", "--duration", "soon"], "'soon' is not a duration; use a number with a unit"),
-    (["run", "--seed", "1", "--duration", "0s"], "--duration: must be at least 1s"),
-    (["soak", "--seeds", "1", "--duration", "10ms"], "--duration: must be at least 1s"),
-    (["run", "--seed", "1", "--controllers", "0"], "'0' must be a whole number from 1, such as 3"),
-    (["run", "--seed", "1", "--controllers", "8"], "controllers=8: must be a whole number from 1 to 7"),
-    (["run", "--seed", "1", "--brokers", "-1"], "'-1' must be a whole number from 1, such as 3"),
-    (["run", "--seed", "1", "--combined", "--brokers", "2"], "brokers=2: must be at least the number of controllers"),
-    (["run", "--seed", "1", "--topic-config", "min.insync.replicas"], "must be name=value"),
-    (["run", "--seed", "1", "--consumer-property", "offsets.storage=zookeeper"],
-     "offsets.storage=zookeeper: this consumer needs ZooKeeper"),
-    (["run", "--seed", "1", "--mode", "zk", "--consumer-property", "offsets.storage=disk"],
-     "--consumer-property: offsets.storage=disk: must be kafka or zookeeper"),
-    (["run", "--seed", "1", "--mode", "zk", "--consumer-property", "offset.storage=kafka"],
-     "Kafka has no old consumer property of that name; did you mean offsets.storage"),
-    (["run", "--seed", "1", "--mode", "zk", "--consumer-property", "dual.commit.enabled=1"],
-     "dual.commit.enabled=1: must be true or false"),
-    (["run", "--seed", "1", "--mode", "zk", "--bug", "ZK-OFFSETS", "--consumer-property", "offsets.storage=kafka"],
-     "--bug ZK-OFFSETS: this bug needs offsets.storage=zookeeper, not kafka"),
-    (["run", "--seed", "1", "--mode", "zk", "--bug", "ZK-OFFSETS", "--bug", "DUAL-COMMIT"],
-     "dual.commit.enabled=true: this needs offsets.storage=kafka"),
-    (["run", "--seed", "1", "--mode", "zk", "--consumer-property", "rebalance.max.retries=9"],
-     "rebalance.max.retries=9: this needs offsets.storage=zookeeper or dual.commit.enabled=true"),
-    (["run", "--seed", "1", "--topic-config", "min.insync.replica=1"], "did you mean min.insync.replicas"),
-    (["run", "--seed", "1", "--topic-config", "min.insync.replicas=9"], "must be at most"),
-    (["run", "--seed", "1", "--server-properties", "none"], "none: cannot be read: No such file or directory"),
-    (["run", "--schedule", "none"], "no example of that name; the examples are "),
-    (["run", "--schedule", "zombie.json"], "--schedule zombie.json: there is no such file, and no example of that "
-     "name; did you mean zombie-controller?"),
-    (["run", "--schedule", "zombie-controller", "--mode", "kraft"], "is for --mode zk, not kraft; leave --mode out"),
-    (["run", "--sed", "1"], "No such option"),
-    (["fly"], "No such command 'fly'"),
-    (["replay"], "store: there is no such store; run one with `fencepost run`"),
-    (["shrink"], "store: there is no such store; "), (["check", "--store", "."], ".: there is no run in it; run one"),
-    (["check", "--model", "register"], "--model: name the history to check"),
-    (["replay", "none"], "none: no such run directory"),
-    (["replay", "."], "it has no spec.json"),
-    (["replay", ".", "--at", "later"], "'later' is not a duration"),
-    (["check", "none"], "none: no such run directory or history"),
-    (["campaign", "--seeds", "0"], "'0' must be a whole number from 1, such as 60"),
-])
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [
+        (["run", "--seed", "x"], "'x' must be a whole number from 0, such as 7"),
+        (["run", "--seed", "-1"], "'-1' must be a whole number from 0"),
+        (["run", "--seed", "1", "--mode", "paxos"], "'paxos' is not known; must be one of kraft, zk"),
+        (["run", "--seed", "1", "--zookeepers", "3"], "--zookeepers: use it with --mode zk"),
+        (["run", "--seed", "1", "--mode", "zk", "--controllers", "3"], "--controllers: use it with --mode kraft"),
+        (["run", "--seed", "1", "--mode", "zk", "--combined"], "--combined: use it with --mode kraft"),
+        (["run", "--seed", "1", "--mode", "zk", "--zookeepers", "8"], "zookeepers=8: must be a whole number"),
+        (["run", "--seed", "1", "--mode", "zk", "--bug", "KAFKA-10661"], "this bug needs --mode kraft, not zk"),
+        (["run", "--seed", "1", "--duration", "soon"], "'soon' is not a duration; use a number with a unit"),
+        (["run", "--seed", "1", "--duration", "0s"], "--duration: must be at least 1s"),
+        (["soak", "--seeds", "1", "--duration", "10ms"], "--duration: must be at least 1s"),
+        (["run", "--seed", "1", "--controllers", "0"], "'0' must be a whole number from 1, such as 3"),
+        (["run", "--seed", "1", "--controllers", "8"], "controllers=8: must be a whole number from 1 to 7"),
+        (["run", "--seed", "1", "--brokers", "-1"], "'-1' must be a whole number from 1, such as 3"),
+        (
+            ["run", "--seed", "1", "--combined", "--brokers", "2"],
+            "brokers=2: must be at least the number of controllers",
+        ),
+        (["run", "--seed", "1", "--topic-config", "min.insync.replicas"], "must be name=value"),
+        (
+            ["run", "--seed", "1", "--consumer-property", "offsets.storage=zookeeper"],
+            "offsets.storage=zookeeper: this consumer needs ZooKeeper",
+        ),
+        (
+            ["run", "--seed", "1", "--mode", "zk", "--consumer-property", "offsets.storage=disk"],
+            "--consumer-property: offsets.storage=disk: must be kafka or zookeeper",
+        ),
+        (
+            ["run", "--seed", "1", "--mode", "zk", "--consumer-property", "offset.storage=kafka"],
+            "Kafka has no old consumer property of that name; did you mean offsets.storage",
+        ),
+        (
+            ["run", "--seed", "1", "--mode", "zk", "--consumer-property", "dual.commit.enabled=1"],
+            "dual.commit.enabled=1: must be true or false",
+        ),
+        (
+            [
+                "run",
+                "--seed",
+                "1",
+                "--mode",
+                "zk",
+                "--bug",
+                "ZK-OFFSETS",
+                "--consumer-property",
+                "offsets.storage=kafka",
+            ],
+            "--bug ZK-OFFSETS: this bug needs offsets.storage=zookeeper, not kafka",
+        ),
+        (
+            ["run", "--seed", "1", "--mode", "zk", "--bug", "ZK-OFFSETS", "--bug", "DUAL-COMMIT"],
+            "dual.commit.enabled=true: this needs offsets.storage=kafka",
+        ),
+        (
+            ["run", "--seed", "1", "--mode", "zk", "--consumer-property", "rebalance.max.retries=9"],
+            "rebalance.max.retries=9: this needs offsets.storage=zookeeper or dual.commit.enabled=true",
+        ),
+        (["run", "--seed", "1", "--topic-config", "min.insync.replica=1"], "did you mean min.insync.replicas"),
+        (["run", "--seed", "1", "--topic-config", "min.insync.replicas=9"], "must be at most"),
+        (["run", "--seed", "1", "--server-properties", "none"], "none: cannot be read: No such file or directory"),
+        (["run", "--schedule", "none"], "no example of that name; the examples are "),
+        (
+            ["run", "--schedule", "zombie.json"],
+            "--schedule zombie.json: there is no such file, and no example of that "
+            "name; did you mean zombie-controller?",
+        ),
+        (
+            ["run", "--schedule", "zombie-controller", "--mode", "kraft"],
+            "is for --mode zk, not kraft; leave --mode out",
+        ),
+        (["run", "--sed", "1"], "No such option"),
+        (["fly"], "No such command 'fly'"),
+        (["replay"], "store: there is no such store; run one with `fencepost run`"),
+        (["shrink"], "store: there is no such store; "),
+        (["check", "--store", "."], ".: there is no run in it; run one"),
+        (["check", "--model", "register"], "--model: name the history to check"),
+        (["replay", "none"], "none: no such run directory"),
+        (["replay", "."], "it has no spec.json"),
+        (["replay", ".", "--at", "later"], "'later' is not a duration"),
+        (["check", "none"], "none: no such run directory or history"),
+        (["campaign", "--seeds", "0"], "'0' must be a whole number from 1, such as 60"),
+    ],
+)
 def test_bad_arguments_are_one_line(fencepost, arguments, words):
     code, out, err = fencepost(*arguments)
     assert (code, out) == (254, "")
@@ -133,13 +172,24 @@ def in_a_shell(tmp_path, line, **environment):
     """Run a line of bash in which `fencepost` is this command, and return the completed process."""
     (tmp_path / "history.jsonl").write_text(HISTORY, encoding="utf-8")
     prelude = f'set -o pipefail; fencepost() {{ "{sys.executable}" -m fencepost "$@"; }}; '
-    return subprocess.run(["bash", "-c", prelude + line], cwd=tmp_path, capture_output=True, check=False,
-                          env={**os.environ, **environment})
+    return subprocess.run(
+        ["bash", "-c", prelude + line],
+        cwd=tmp_path,
+        capture_output=True,
+        check=False,
+        env={**os.environ, **environment},
+    )
 
 
-@pytest.mark.parametrize("arguments", [
-    "check history.jsonl --model register", "check history.jsonl --model register --json",
-    "convert history.jsonl --to edn", "--help"])
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        "check history.jsonl --model register",
+        "check history.jsonl --model register --json",
+        "convert history.jsonl --to edn",
+        "--help",
+    ],
+)
 def test_a_closed_pipe_is_no_verdict(tmp_path, arguments):
     done = in_a_shell(tmp_path, f"fencepost {arguments} | true")
     assert (done.returncode, done.stderr) == (141, b"")
@@ -157,12 +207,19 @@ def test_a_converted_history_is_utf_8_whatever_the_terminal_has(tmp_path):
     assert '"Иван"'.encode() in done.stdout
 
 
-@pytest.mark.parametrize(("content", "words"), [
-    ("[", "not JSON"), ("", "the file is empty"), ('[{"kind": "pause"},\n]', "take out the comma before ]"),
-    ('[{"kind": "pause",}]', "line 1 column "), ("3", "a schedule must be a list of faults"),
-    ('[{"kind": "pause"}]', "fault 0: the fault has no time"),
-    ('{"faults": [{"kind": "meteor"}]}', "fault 0: unknown kind of fault 'meteor'"), ("\xff", "not JSON"),
-])
+@pytest.mark.parametrize(
+    ("content", "words"),
+    [
+        ("[", "not JSON"),
+        ("", "the file is empty"),
+        ('[{"kind": "pause"},\n]', "take out the comma before ]"),
+        ('[{"kind": "pause",}]', "line 1 column "),
+        ("3", "a schedule must be a list of faults"),
+        ('[{"kind": "pause"}]', "fault 0: the fault has no time"),
+        ('{"faults": [{"kind": "meteor"}]}', "fault 0: unknown kind of fault 'meteor'"),
+        ("\xff", "not JSON"),
+    ],
+)
 def test_bad_schedules_are_one_line(fencepost, tmp_path, content, words):
     path = tmp_path / "schedule.json"
     path.write_text(content, encoding="utf-8")
@@ -171,13 +228,22 @@ def test_bad_schedules_are_one_line(fencepost, tmp_path, content, words):
     assert words in err
 
 
-@pytest.mark.parametrize(("text", "arguments", "words"), [
-    ("replica.lag.time.max.ms=1", [], "must be at least replica.fetch.wait.max.ms (500)"),
-    ("process.roles=broker\nnode.id=2\ncontroller.quorum.bootstrap.servers=a:1\ncontroller.listener.names=C",
-     ["--combined"], "process.roles has one role; --combined needs broker,controller"),
-    ("controller.quorum.voters=1@a:1", ["--controllers", "3"],
-     "the quorum has 1, but --controllers is 3; leave --controllers out"),
-])
+@pytest.mark.parametrize(
+    ("text", "arguments", "words"),
+    [
+        ("replica.lag.time.max.ms=1", [], "must be at least replica.fetch.wait.max.ms (500)"),
+        (
+            "process.roles=broker\nnode.id=2\ncontroller.quorum.bootstrap.servers=a:1\ncontroller.listener.names=C",
+            ["--combined"],
+            "process.roles has one role; --combined needs broker,controller",
+        ),
+        (
+            "controller.quorum.voters=1@a:1",
+            ["--controllers", "3"],
+            "the quorum has 1, but --controllers is 3; leave --controllers out",
+        ),
+    ],
+)
 def test_bad_server_properties_are_one_line(fencepost, tmp_path, text, arguments, words):
     path = tmp_path / "server.properties"
     path.write_text(text)
@@ -216,11 +282,21 @@ def test_bugs_as_json(fencepost):
     code, out, _ = fencepost("bugs", "--json")
     assert code == 0
     bugs = json.loads(out)
-    assert {"bug_id", "mode", "what_went_wrong", "source", "rules", "also", "consumer_config", "kafka_config",
-            "faults", "workload", "consumer_properties"} == bugs[0].keys()
+    assert {
+        "bug_id",
+        "mode",
+        "what_went_wrong",
+        "source",
+        "rules",
+        "also",
+        "consumer_config",
+        "kafka_config",
+        "faults",
+        "workload",
+        "consumer_properties",
+    } == bugs[0].keys()
     settings = {bug["bug_id"]: bug["consumer_config"] for bug in bugs if bug["consumer_config"]}
-    assert settings == {
-        "ZK-OFFSETS": {"offsets.storage": "zookeeper"}, "DUAL-COMMIT": {"dual.commit.enabled": "true"}}
+    assert settings == {"ZK-OFFSETS": {"offsets.storage": "zookeeper"}, "DUAL-COMMIT": {"dual.commit.enabled": "true"}}
     assert all(" " not in bug["bug_id"] and bug["rules"] for bug in bugs)
 
 

@@ -10,8 +10,16 @@ from fencepost.harness.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.simulation.spec import RunSpec, uses_transactions
 from fencepost.histories.errors import InputError
 
-WRITE = {"at_us": 1_000_000, "client": 0, "f": "produce", "topic": "orders", "partition": 0, "count": 1, "acks": -1,
-         "idempotent": True}
+WRITE = {
+    "at_us": 1_000_000,
+    "client": 0,
+    "f": "produce",
+    "topic": "orders",
+    "partition": 0,
+    "count": 1,
+    "acks": -1,
+    "idempotent": True,
+}
 POLL = {"at_us": 1_000_000, "client": 0, "f": "poll", "group": "billing", "topics": ["orders"]}
 TXN = {"at_us": 1_000_000, "client": 0, "f": "txn", "key": "app", "steps": [["send", "orders", 0]]}
 
@@ -31,9 +39,13 @@ def test_the_plain_workload_reports_the_transactional_id_of_a_file(tmp_path, cap
     assert "line 1: transactional.id has no effect" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize(("option", "operation", "words"), [
-    (("--transaction-version", "1"), TXN, "has no transactions"),
-    (("--consumer-property", "group.protocol=consumer"), POLL, "has no consumer")])
+@pytest.mark.parametrize(
+    ("option", "operation", "words"),
+    [
+        (("--transaction-version", "1"), TXN, "has no transactions"),
+        (("--consumer-property", "group.protocol=consumer"), POLL, "has no consumer"),
+    ],
+)
 def test_the_workload_of_a_schedule_must_use_the_option(tmp_path, option, operation, words):
     file = tmp_path / "schedule.json"
     file.write_text(json.dumps({"faults": [], "workload": [WRITE]}))

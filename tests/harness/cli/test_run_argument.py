@@ -73,16 +73,32 @@ def test_examples_are_found_by_name_and_a_file_comes_first(monkeypatch: pytest.M
 
 def test_every_example_says_what_it_is_about() -> None:
     assert set(examples()) == {
-        "changed-minimum", "changed-reassignment", "forgotten-disk-error", "interrupted-synchronisation", "kip-101",
-        "last-replica-standing", "late-control-request", "late-deletion", "late-metadata", "late-registration",
-        "late-alter-partition", "late-proposal", "zombie-controller"}
+        "changed-minimum",
+        "changed-reassignment",
+        "forgotten-disk-error",
+        "interrupted-synchronisation",
+        "kip-101",
+        "last-replica-standing",
+        "late-control-request",
+        "late-deletion",
+        "late-metadata",
+        "late-registration",
+        "late-alter-partition",
+        "late-proposal",
+        "zombie-controller",
+    }
     assert all(read_json(path)["about"] for path in examples().values())
 
 
 def test_a_schedule_may_say_the_mode() -> None:
     written, run = {"mode": "zk", "faults": []}, {"version": 1, "seed": 1, "mode": "zk", "faults": []}
     assert [mode_for(data, None, "s") for data in (written, run, {"faults": []}, [], None)] == [
-        "zk", "zk", "kraft", "kraft", "kraft"]
+        "zk",
+        "zk",
+        "kraft",
+        "kraft",
+        "kraft",
+    ]
     assert mode_for(run, "kraft", "s") == "kraft", "the faults of a run can be tried in the other mode"
     assert mode_for(written, "zk", "s") == "zk"
     with pytest.raises(InputError, match="s: this schedule is for --mode zk, not kraft; leave --mode out"):
@@ -91,17 +107,29 @@ def test_a_schedule_may_say_the_mode() -> None:
         mode_for({"mode": "paxos"}, None, "s")
 
 
-@pytest.mark.parametrize(("arguments", "begun", "found"), [
-    (["run", "--bug"], "kafka-12", "KAFKA-1211"), (["run", "--schedule"], "zom", "zombie-controller"),
-    (["campaign", "--faults"], "kill,pau", "kill,pause"), (["run", "--mode"], "z", "zk"),
-    (["run", "--mode", "zk", "--faults"], "expire", "expire-session"), (["run"], "--sched", "--schedule"),
-    (["run", "--topic-config"], "min", "min.insync.replicas="),
-    (["check", "--model"], "cas", "cas-register"), (["check", "--format"], "in", "intervals"),
-    (["check", "h", "--model", "list-append", "--option"], "cons", "consistency_models="),
-    (["replay"], "st", "store/zk-5"), (["replay", "--at"], "v", "violation"), (["check"], "", "store/zk-5"),
-    (["shrink", "--rule"], "Weak", "WeakIsr"), (["compare", "--what"], "failover,br", "failover,broker-crash"),
-    (["faults"], "po", "points"), (["bugs", "hunt"], "ZOMBIE", "ZOMBIE-CTRL"), ([], "rep", "replay"),
-])
+@pytest.mark.parametrize(
+    ("arguments", "begun", "found"),
+    [
+        (["run", "--bug"], "kafka-12", "KAFKA-1211"),
+        (["run", "--schedule"], "zom", "zombie-controller"),
+        (["campaign", "--faults"], "kill,pau", "kill,pause"),
+        (["run", "--mode"], "z", "zk"),
+        (["run", "--mode", "zk", "--faults"], "expire", "expire-session"),
+        (["run"], "--sched", "--schedule"),
+        (["run", "--topic-config"], "min", "min.insync.replicas="),
+        (["check", "--model"], "cas", "cas-register"),
+        (["check", "--format"], "in", "intervals"),
+        (["check", "h", "--model", "list-append", "--option"], "cons", "consistency_models="),
+        (["replay"], "st", "store/zk-5"),
+        (["replay", "--at"], "v", "violation"),
+        (["check"], "", "store/zk-5"),
+        (["shrink", "--rule"], "Weak", "WeakIsr"),
+        (["compare", "--what"], "failover,br", "failover,broker-crash"),
+        (["faults"], "po", "points"),
+        (["bugs", "hunt"], "ZOMBIE", "ZOMBIE-CTRL"),
+        ([], "rep", "replay"),
+    ],
+)
 def test_names_complete_by_tab(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, arguments: list[str], begun: str, found: str
 ) -> None:
@@ -111,9 +139,15 @@ def test_names_complete_by_tab(
     assert found in [item.value for item in completed]
 
 
-@pytest.mark.parametrize(("what", "line"), [
-    ("kinds", "kill"), ("targets", "leader PARTITION"), ("points", "broker.appended"), ("examples", "kip-101"),
-])
+@pytest.mark.parametrize(
+    ("what", "line"),
+    [
+        ("kinds", "kill"),
+        ("targets", "leader PARTITION"),
+        ("points", "broker.appended"),
+        ("examples", "kip-101"),
+    ],
+)
 def test_the_names_of_a_schedule_are_listed(fencepost: Command, what: str, line: str) -> None:
     code, out, _ = fencepost("faults", what)
     assert code == 0
@@ -124,10 +158,15 @@ def test_the_names_of_a_schedule_are_listed(fencepost: Command, what: str, line:
     assert not any("zookeeper" in row["name"] for row in rows)
 
 
-@pytest.mark.parametrize(("arguments", "example"), [
-    (["run", "--duration"], "such as --duration 30s"), (["check", "--memory"], "such as --memory 2GiB"),
-    (["campaign", "--seeds"], "such as --seeds 60"), (["replay", "--at"], "such as --at 12.5s"),
-])
+@pytest.mark.parametrize(
+    ("arguments", "example"),
+    [
+        (["run", "--duration"], "such as --duration 30s"),
+        (["check", "--memory"], "such as --memory 2GiB"),
+        (["campaign", "--seeds"], "such as --seeds 60"),
+        (["replay", "--at"], "such as --at 12.5s"),
+    ],
+)
 def test_an_option_without_its_value_gets_an_example(fencepost: Command, arguments: list[str], example: str) -> None:
     code, _, err = fencepost(*arguments)
     assert (code, err.count("\n")) == (254, 1)

@@ -13,29 +13,59 @@ from fencepost.harness.cli.entry import cli
 RUN = Path(__file__).parents[2] / "compatibility" / "format_1" / "kraft-1"
 #: Paths that are only read.
 INPUTS = {
-    "run_dir", "history", "store", "--schedule", "--cluster-file", "--server-properties", "--env-file",
-    "--zookeeper-properties", "--producer-properties", "--consumer-properties", "--command-config", "--kafka-home",
-    "--zookeeper-home"}
+    "run_dir",
+    "history",
+    "store",
+    "--schedule",
+    "--cluster-file",
+    "--server-properties",
+    "--env-file",
+    "--zookeeper-properties",
+    "--producer-properties",
+    "--consumer-properties",
+    "--command-config",
+    "--kafka-home",
+    "--zookeeper-home",
+}
 #: Directories that are written only by `RunWriter` and `store_summary`.
 STORES = {"--store"}
 #: Files that are written. The tests below try each of them in every command that has it.
 OUTPUTS = {"--junit", "--output", "--report", "--plot", "--log"}
 #: Command lines, which must run through `ShellCommand`.
 COMMAND_LINES = {
-    "--setup", "--verify", "--output-ids", "--input-ids", "--kill", "--stop", "--start", "--pause", "--resume"}
+    "--setup",
+    "--verify",
+    "--output-ids",
+    "--input-ids",
+    "--kill",
+    "--stop",
+    "--start",
+    "--pause",
+    "--resume",
+}
 #: The application of `exec`, which is a list of words.
 WORDS = {"words"}
 #: Each command that has an output -> arguments that it accepts.
 ARGUMENTS = {
-    "run": ("--duration", "1s"), "campaign": ("--seeds", "1", "--duration", "1s", "--jobs", "1"),
-    "exec": ("--", "true"), "cluster": (), "advise": (), "report": (RUN,), "check": (RUN,),
-    "convert": (RUN, "--to", "edn"), "compare": ("--partitions", "5", "--what", "broker-crash", "--jobs", "1"),
-    "soak": ("--seeds", "1", "--duration", "1s", "--jobs", "1")}
+    "run": ("--duration", "1s"),
+    "campaign": ("--seeds", "1", "--duration", "1s", "--jobs", "1"),
+    "exec": ("--", "true"),
+    "cluster": (),
+    "advise": (),
+    "report": (RUN,),
+    "check": (RUN,),
+    "convert": (RUN, "--to", "edn"),
+    "compare": ("--partitions", "5", "--what", "broker-crash", "--jobs", "1"),
+    "soak": ("--seeds", "1", "--duration", "1s", "--jobs", "1"),
+}
 USERS_FILES = [
     b'<?xml version="1.0" encoding="utf-8"?>\n<project><artifactId>orders</artifactId></project>\n',
     b'<?xml version="1.0" encoding="utf-8"?>\n<testsuites>\n<testsuite name="pytest" tests="0"/>\n</testsuites>\n',
-    b'<!DOCTYPE html>\n<html lang="en">\n<head>\n<title>Notes - Fencepost</title>\n', b"one line without an end",
-    b'{"format": 1}', b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR\xff"]
+    b'<!DOCTYPE html>\n<html lang="en">\n<head>\n<title>Notes - Fencepost</title>\n',
+    b"one line without an end",
+    b'{"format": 1}',
+    b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR\xff",
+]
 
 
 def parameters(command: click.Command, name: str = "") -> Iterator[tuple[str, click.Parameter]]:
@@ -46,14 +76,19 @@ def parameters(command: click.Command, name: str = "") -> Iterator[tuple[str, cl
 
 def unlisted(program: click.Command) -> list[str]:
     """Return the parameters that take a path or a command, and are in no table."""
+
     def takes_one(parameter: click.Parameter) -> bool:
         shown = f"{parameter.metavar} {parameter.name}".upper().replace("_", " ").split()
         is_text = isinstance(parameter.type, click.types.StringParamType)
         return isinstance(parameter.type, click.Path | click.File) or (
-            is_text and not {"FILE", "DIR", "DIRECTORY", "PATH", "OUTPUT", "COMMAND"}.isdisjoint(shown))
+            is_text and not {"FILE", "DIR", "DIRECTORY", "PATH", "OUTPUT", "COMMAND"}.isdisjoint(shown)
+        )
 
-    return [f"{name} {parameter.opts[0]}" for name, parameter in parameters(program)
-            if takes_one(parameter) and parameter.opts[0] not in INPUTS | STORES | OUTPUTS | COMMAND_LINES | WORDS]
+    return [
+        f"{name} {parameter.opts[0]}"
+        for name, parameter in parameters(program)
+        if takes_one(parameter) and parameter.opts[0] not in INPUTS | STORES | OUTPUTS | COMMAND_LINES | WORDS
+    ]
 
 
 WRITTEN = [(name, parameter.opts[0]) for name, parameter in parameters(cli) if parameter.opts[0] in OUTPUTS]
@@ -70,9 +105,16 @@ def test_every_option_with_a_path_or_a_command_is_listed() -> None:
 
 
 def test_a_forgotten_option_is_noticed() -> None:
-    new = click.Command("new", params=[
-        click.Option(["--save"], type=click.Path()), click.Option(["--csv"], metavar="FILE"),
-        click.Option(["--after"], metavar="COMMAND"), click.Option(["--trace-file"]), click.Option(["--title"])])
+    new = click.Command(
+        "new",
+        params=[
+            click.Option(["--save"], type=click.Path()),
+            click.Option(["--csv"], metavar="FILE"),
+            click.Option(["--after"], metavar="COMMAND"),
+            click.Option(["--trace-file"]),
+            click.Option(["--title"]),
+        ],
+    )
     assert unlisted(click.Group(commands=[new])) == ["new --save", "new --csv", "new --after", "new --trace-file"]
 
 

@@ -44,13 +44,24 @@ def producer(path, *options):
     return config_of(spec_from_data(asked.spec.to_data(), "spec.json")).producer
 
 
-@pytest.mark.parametrize("text", [
-    "request.required.acks=1", "topic.request.required.acks: '1'", "acks=1\nsasl.username=a\nlinger.ms=0.5",
-    "spring.kafka.producer.acks=1", "SPRING_KAFKA_PRODUCER_ACKS='1'", "Spring.Kafka.Producer.ACKS = 1",
-    "spring.kafka.properties.acks=1", "spring.kafka.producer.properties[acks]=1\nspring.kafka.producer.acks=all",
-    "spring.kafka.producer.acks=1\nspring.kafka.properties.acks=0", "spring.kafka.producer.acks: '1'",
-    "spring:\r\n  kafka:\r\n    producer:\r\n      acks: \"1\" # fast\r\n", "spring.kafka.producer.acks=${ACKS:1}",
-    "spring.profiles.active=a\n#---\nspring.config.activate.on-profile=a\nspring.kafka.producer.acks=1"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "request.required.acks=1",
+        "topic.request.required.acks: '1'",
+        "acks=1\nsasl.username=a\nlinger.ms=0.5",
+        "spring.kafka.producer.acks=1",
+        "SPRING_KAFKA_PRODUCER_ACKS='1'",
+        "Spring.Kafka.Producer.ACKS = 1",
+        "spring.kafka.properties.acks=1",
+        "spring.kafka.producer.properties[acks]=1\nspring.kafka.producer.acks=all",
+        "spring.kafka.producer.acks=1\nspring.kafka.properties.acks=0",
+        "spring.kafka.producer.acks: '1'",
+        'spring:\r\n  kafka:\r\n    producer:\r\n      acks: "1" # fast\r\n',
+        "spring.kafka.producer.acks=${ACKS:1}",
+        "spring.profiles.active=a\n#---\nspring.config.activate.on-profile=a\nspring.kafka.producer.acks=1",
+    ],
+)
 def test_acks_is_read_under_each_name(write, text):
     assert producer(write(text)).acks == "1"
 
@@ -83,8 +94,10 @@ def test_springs_yaml_with_profiles(write):
     config = producer(path)
     assert (config.acks, config.retries, config.enable_idempotence, config.retry_backoff_us) == ("all", 4, False, 7000)
     asked = spec_of("--consumer-properties", path)
-    assert (asked.auto_offset_reset, asked.spec.consumer_properties) == ("earliest", {
-        "retry.backoff.ms": "7", "heartbeat.interval.ms": "2000", "session.timeout.ms": "9000"})
+    assert (asked.auto_offset_reset, asked.spec.consumer_properties) == (
+        "earliest",
+        {"retry.backoff.ms": "7", "heartbeat.interval.ms": "2000", "session.timeout.ms": "9000"},
+    )
     assert has_note(asked, "the active profile is test; --spring-profile chooses another (fast & !test)")
     assert producer(path, "--spring-profile", "fast").acks == "0"
     write("spring.kafka.producer.acks=1\n", "application-test.properties")
@@ -97,16 +110,19 @@ def test_a_name_that_spring_ignores_is_pointed_out(write):
     assert has_note(asked, "write spring.kafka.producer.properties.enable.idempotence")
 
 
-@pytest.mark.parametrize(("text", "words"), [
-    ("spring.kafka.producer.acks=${ACKS}", "needs ACKS, which is not in the file"),
-    ("spring.kafka.producer.acks=${a}\na=${a}${a}", "acks="),
-    ("spring.application.name=a", "without spring.kafka settings"),
-    ("spring.cloud.stream.kafka.binder.brokers=a", "Spring Cloud Stream"),
-    ("spring.kafka.client-id=a\napp.kafka.acks=1", "Spring does not hand this to its producers"),
-    ("bootstrap.servers=a:1\nproducer.acks=1", "a producer ignores this name; write acks"),
-    ("bootstrap.servers=a:1\ngroup.id=g", "give it with --consumer-properties"),
-    ("request.required.acks=1\nenable.idempotence=true", "must be all for an idempotent producer"),
-])
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        ("spring.kafka.producer.acks=${ACKS}", "needs ACKS, which is not in the file"),
+        ("spring.kafka.producer.acks=${a}\na=${a}${a}", "acks="),
+        ("spring.application.name=a", "without spring.kafka settings"),
+        ("spring.cloud.stream.kafka.binder.brokers=a", "Spring Cloud Stream"),
+        ("spring.kafka.client-id=a\napp.kafka.acks=1", "Spring does not hand this to its producers"),
+        ("bootstrap.servers=a:1\nproducer.acks=1", "a producer ignores this name; write acks"),
+        ("bootstrap.servers=a:1\ngroup.id=g", "give it with --consumer-properties"),
+        ("request.required.acks=1\nenable.idempotence=true", "must be all for an idempotent producer"),
+    ],
+)
 def test_a_producer_whose_acks_are_not_known_is_refused(write, text, words):
     with pytest.raises(InputError, match=words):
         spec_of("--producer-properties", write(text))

@@ -16,7 +16,8 @@ def test_the_operators_resources(write):
     assert (summary(asked), asked.release) == (("5 controllers, 4 brokers", "3/2/4"), "4.1")
     assert asked.spec.shape.racks == ("zone-1", "zone-2") * 2
     assert [(one.name, one.partitions, one.replicas, one.settings) for one in asked.topics] == [
-        ("audit", 6, 2, (("min.insync.replicas", "1"),))]
+        ("audit", 6, 2, (("min.insync.replicas", "1"),))
+    ]
 
 
 def test_a_minimum_on_the_brokers_alone_has_no_effect(write):
@@ -32,10 +33,16 @@ def test_two_brokers_on_zookeeper_get_one_replica(write):
     assert summary(read(write(f"{kafka}---\n{ensemble}"))) == ("5 ZooKeeper servers, 2 brokers", "1/-/1")
 
 
-@pytest.mark.parametrize(("documents", "words"), [
-    ([CONTROLLER], "give the Kafka resource"), ([KAFKA, KAFKA], "a second Kafka resource"),
-    ([KAFKA.replace("  replicas: 4\n", "")], "has no spec.replicas"),
-    ([KAFKA.replace("factor=4", "factor: 4")], "must be a list of texts")], ids=range(4))
+@pytest.mark.parametrize(
+    ("documents", "words"),
+    [
+        ([CONTROLLER], "give the Kafka resource"),
+        ([KAFKA, KAFKA], "a second Kafka resource"),
+        ([KAFKA.replace("  replicas: 4\n", "")], "has no spec.replicas"),
+        ([KAFKA.replace("factor=4", "factor: 4")], "must be a list of texts"),
+    ],
+    ids=range(4),
+)
 def test_incomplete_resources_are_refused(write, documents, words):
     assert words in refusal("--cluster-file", write("---\n".join(documents)))
 
@@ -43,7 +50,10 @@ def test_incomplete_resources_are_refused(write, documents, words):
 def test_helm_values_and_their_defaults(write):
     asked = read(write(CONFLUENT_HELM))
     assert (summary(asked), asked.release, asked.is_ephemeral) == (
-        ("5 ZooKeeper servers, 4 brokers", "3/2/-"), "3.4", False)
+        ("5 ZooKeeper servers, 4 brokers", "3/2/-"),
+        "3.4",
+        False,
+    )
     later = read(write(CONFLUENT_HELM), write("cp-kafka: {brokers: 6, persistence: {enabled: false}}", "later"))
     assert (summary(later), later.is_ephemeral) == (("5 ZooKeeper servers, 6 brokers", "3/2/-"), True)
     alone = read(write("brokers: 5\nconfigurationOverrides: {min.insync.replicas: 2}\n"))

@@ -78,15 +78,20 @@ def test_a_module_and_topics(write):
     assert [(topic.name, topic.replicas) for topic in asked.topics] == [("audit", 2), ("views", 1)]
 
 
-@pytest.mark.parametrize(("old", "new", "words"), [
-    ("nodes = 6", "nodes = var.size", "line 19: number_of_broker_nodes needs var.size"),
-    ("nodes = 6", 'nodes = "six"', "must be a whole number"),
-    ("local.minimum}", "data.a.b}", "server_properties needs data.a.b"),
-    ("var.zones > 2 ? var.zones - 1 : 1", "local.minimum", "server_properties needs"),
-    ("aws_msk_configuration.bus.arn", "var.arn", "configuration is not in these files"),
-    ("nodes = 6", "nodes = = 6", "line 19: not valid HCL"),
-    ("aws_msk_cluster", "aws_msk_serverless_cluster", "without a provisioned aws_msk_cluster"),
-    ("locals", f"{MODULE}locals", "a second MSK cluster")], ids=range(8))
+@pytest.mark.parametrize(
+    ("old", "new", "words"),
+    [
+        ("nodes = 6", "nodes = var.size", "line 19: number_of_broker_nodes needs var.size"),
+        ("nodes = 6", 'nodes = "six"', "must be a whole number"),
+        ("local.minimum}", "data.a.b}", "server_properties needs data.a.b"),
+        ("var.zones > 2 ? var.zones - 1 : 1", "local.minimum", "server_properties needs"),
+        ("aws_msk_configuration.bus.arn", "var.arn", "configuration is not in these files"),
+        ("nodes = 6", "nodes = = 6", "line 19: not valid HCL"),
+        ("aws_msk_cluster", "aws_msk_serverless_cluster", "without a provisioned aws_msk_cluster"),
+        ("locals", f"{MODULE}locals", "a second MSK cluster"),
+    ],
+    ids=range(8),
+)
 def test_what_the_files_do_not_decide_is_refused(write, old, new, words):
     assert words in refusal("--cluster-file", write(TERRAFORM.replace(old, new)))
 
@@ -96,11 +101,22 @@ def evaluated(expression: str, folder: Path) -> object:
     return evaluator.value(parse_hcl(f"x = {expression}", "f").attributes["x"])
 
 
-@pytest.mark.parametrize(("expression", "value"), [
-    ('"a=${var.n * 2}\\nb"', "a=6\nb"), ('var.m["a.b"]', 1), ("length([a.b, c.d])", 2), ("!(var.n == 3)", False),
-    ('join(",", [for k, v in var.m : format("%s=%s", k, v)])', "a.b=1"), ("min(var.n, 2) % 2", 0),
-    ('lookup(merge(var.m, { c = 4 }), "c", 0)', 4), ('templatefile("t", { size = var.n })', "n=3\n"),
-    ("length([for n in range(5) : n if n >= 2 && true])", 3), ("[7, 8].1", 8), ("-var.n", -3)])
+@pytest.mark.parametrize(
+    ("expression", "value"),
+    [
+        ('"a=${var.n * 2}\\nb"', "a=6\nb"),
+        ('var.m["a.b"]', 1),
+        ("length([a.b, c.d])", 2),
+        ("!(var.n == 3)", False),
+        ('join(",", [for k, v in var.m : format("%s=%s", k, v)])', "a.b=1"),
+        ("min(var.n, 2) % 2", 0),
+        ('lookup(merge(var.m, { c = 4 }), "c", 0)', 4),
+        ('templatefile("t", { size = var.n })', "n=3\n"),
+        ("length([for n in range(5) : n if n >= 2 && true])", 3),
+        ("[7, 8].1", 8),
+        ("-var.n", -3),
+    ],
+)
 def test_expressions(write, tmp_path, expression, value):
     write("n=${size}\n", "t")
     assert evaluated(expression, tmp_path) == value

@@ -17,7 +17,8 @@ def broker():
     with answering_broker() as server:
         server.topics = {
             "bills": ({MINIMUM: "1"}, [([1, 3], [1, 3]), ([1, 2], [1, 2])]),
-            "__consumer_offsets": ({MINIMUM: "2"}, [([1, 2, 3], [1, 2])])}
+            "__consumer_offsets": ({MINIMUM: "2"}, [([1, 2, 3], [1, 2])]),
+        }
         yield server
 
 
@@ -29,13 +30,19 @@ def test_the_cluster_is_read_with_read_requests_only(broker):
     broker.settings["my.plugin.key"] = SECRET
     asked = read(broker)
     assert (summary(asked), asked.spec.shape.racks, asked.release) == (
-        ("3 combined nodes", "-/2/3"), ("a", "a", "b"), "3.9")
+        ("3 combined nodes", "-/2/3"),
+        ("a", "a", "b"),
+        "3.9",
+    )
     assert asked.spec.properties["eligible.leader.replicas.enable"] == "true"
     assert [(one.name, one.partitions, one.replicas, one.settings) for one in asked.topics] == [
-        ("bills", 2, 2, ((MINIMUM, "1"),))]
+        ("bills", 2, 2, ((MINIMUM, "1"),))
+    ]
     assert [(weak.kind, weak.topic, weak.partitions) for weak in asked.weak_partitions] == [
-        ("one-rack", "__consumer_offsets", (0,)), ("one-rack", "bills", (1,)),
-        ("shrunk-isr", "__consumer_offsets", (0,))]
+        ("one-rack", "__consumer_offsets", (0,)),
+        ("one-rack", "bills", (1,)),
+        ("shrunk-isr", "__consumer_offsets", (0,)),
+    ]
     assert (asked.notes, SECRET in repr(asked)) == ((), False)
     assert broker.keys == {API_VERSIONS, METADATA, DESCRIBE_CONFIGS, DESCRIBE_QUORUM}
     assert not any(one.allow_auto_topic_creation or one.topics for one in broker.requests if one.API_KEY == METADATA)
@@ -60,12 +67,19 @@ def test_a_broker_that_is_down_counts_and_an_assumed_rack_does_not(broker, fence
     assert has_note(asked, "__consumer_offsets does not exist yet, or this user may not describe it")
 
 
-@pytest.mark.parametrize(("errors", "words"), [
-    ({"2": CLUSTER_AUTHORIZATION_FAILED}, "settings of broker 2 cannot be read (CLUSTER_AUTHORIZATION_FAILED); this "
-     "user needs the right DescribeConfigs on the cluster"),
-    ({"bills": TOPIC_AUTHORIZATION_FAILED}, "topic bills cannot be read (TOPIC_AUTHORIZATION_FAILED)"),
-    ({"quorum": CLUSTER_AUTHORIZATION_FAILED}, "needs the right Describe on the cluster"),
-], ids=["broker", "topic", "quorum"])
+@pytest.mark.parametrize(
+    ("errors", "words"),
+    [
+        (
+            {"2": CLUSTER_AUTHORIZATION_FAILED},
+            "settings of broker 2 cannot be read (CLUSTER_AUTHORIZATION_FAILED); this "
+            "user needs the right DescribeConfigs on the cluster",
+        ),
+        ({"bills": TOPIC_AUTHORIZATION_FAILED}, "topic bills cannot be read (TOPIC_AUTHORIZATION_FAILED)"),
+        ({"quorum": CLUSTER_AUTHORIZATION_FAILED}, "needs the right Describe on the cluster"),
+    ],
+    ids=["broker", "topic", "quorum"],
+)
 def test_a_missing_right_is_named(broker, errors, words):
     broker.errors = errors
     assert words in refusal("--bootstrap-server", broker.address)

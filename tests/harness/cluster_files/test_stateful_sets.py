@@ -91,8 +91,11 @@ def test_a_mounted_file_overrides_and_zookeeper(write):
 
 def test_dedicated_controllers_keep_their_own_settings(write):
     brokers = STATEFUL_SET.replace("broker,controller", "broker")
-    controllers = WORKLOAD.replace("broker,controller", "controller").replace("name: bus", "name: quorum").replace(
-        "- configMapRef: {name: shared}", "[]")
+    controllers = (
+        WORKLOAD.replace("broker,controller", "controller")
+        .replace("name: bus", "name: quorum")
+        .replace("- configMapRef: {name: shared}", "[]")
+    )
     assert summary(read(write(f"{brokers}---\n{controllers}"))) == ("3 controllers, 3 brokers", "3/-/3")
     assert has_note(read(write(brokers)), "their files are not given")
 
@@ -102,31 +105,39 @@ def test_only_the_listed_voters_vote(write):
     assert (shape.controllers, shape.brokers, shape.combined) == (3, 5, True)
 
 
-@pytest.mark.parametrize(("old", "new", "place"), [
-    (CLAIMS, "      volumes: [{name: data, emptyDir: {}}]\n", "on emptyDir"),
-    (CLAIMS, "      volumes: [{name: data}]\n", "on emptyDir"),
-    (CLAIMS, "      volumes: [{name: data, hostPath: {path: /dev/shm/k}}]\n", "on tmpfs"),
-    (CLAIMS, "      volumes: [{name: data, hostPath: {path: /srv/k}}]\n", None),
-    (START, f"rm -rf /data/*; {START}", "deleted by the start command (/data/logs)"),
-    (START, f"rm -f -R /tmp/a '/data/logs' && {START}", "deleted by the start command"),
-    (START, f"rm -rf /data/logs/lost+found; chown 1 /data; rm -f /data/*; {START} # rm -rf /data", None),
-    ("value: /data/logs", "value: /data2", "outside any volume (/data2)"),
-    ("KAFKA_LOG_DIRS", "OTHER", "outside any volume (/tmp/kafka-logs)")])
+@pytest.mark.parametrize(
+    ("old", "new", "place"),
+    [
+        (CLAIMS, "      volumes: [{name: data, emptyDir: {}}]\n", "on emptyDir"),
+        (CLAIMS, "      volumes: [{name: data}]\n", "on emptyDir"),
+        (CLAIMS, "      volumes: [{name: data, hostPath: {path: /dev/shm/k}}]\n", "on tmpfs"),
+        (CLAIMS, "      volumes: [{name: data, hostPath: {path: /srv/k}}]\n", None),
+        (START, f"rm -rf /data/*; {START}", "deleted by the start command (/data/logs)"),
+        (START, f"rm -f -R /tmp/a '/data/logs' && {START}", "deleted by the start command"),
+        (START, f"rm -rf /data/logs/lost+found; chown 1 /data; rm -f /data/*; {START} # rm -rf /data", None),
+        ("value: /data/logs", "value: /data2", "outside any volume (/data2)"),
+        ("KAFKA_LOG_DIRS", "OTHER", "outside any volume (/tmp/kafka-logs)"),
+    ],
+)
 def test_storage(write, old, new, place):
     asked = read(write(STATEFUL_SET.replace(old, new)))
     assert has_note(asked, place) if place else not asked.is_ephemeral
 
 
-@pytest.mark.parametrize(("old", "new", "words"), [
-    ("name: shared\n", "name: other\n", "the ConfigMap shared may hold settings"),
-    ("value: $(COPIES)", "valueFrom: {secretKeyRef: {name: a, key: b}}", "topic.replication.factor is computed"),
-    ("=$COPIES", "=$((COPIES - 1))", "default.replication.factor is computed"),
-    (START, f"[ -f /a ] && KAFKA_DEFAULT_REPLICATION_FACTOR=1; {START}", "default.replication.factor is computed"),
-    (START, f"set-it min.insync.replicas 1; {START}", "min.insync.replicas is computed"),
-    (START, "exec kafka-server-start.sh config/server.properties", "its variables have no effect"),
-    ("replicas: 3", "replicas: 2", "the quorum needs 3 controllers"),
-    ("broker,controller", "controller", "only controllers"),
-    (CLAIMS, f"{CLAIMS}---\n{WORKLOAD.replace('bus', 'tram')}", "give the manifests of one cluster")],
-    ids=range(9))
+@pytest.mark.parametrize(
+    ("old", "new", "words"),
+    [
+        ("name: shared\n", "name: other\n", "the ConfigMap shared may hold settings"),
+        ("value: $(COPIES)", "valueFrom: {secretKeyRef: {name: a, key: b}}", "topic.replication.factor is computed"),
+        ("=$COPIES", "=$((COPIES - 1))", "default.replication.factor is computed"),
+        (START, f"[ -f /a ] && KAFKA_DEFAULT_REPLICATION_FACTOR=1; {START}", "default.replication.factor is computed"),
+        (START, f"set-it min.insync.replicas 1; {START}", "min.insync.replicas is computed"),
+        (START, "exec kafka-server-start.sh config/server.properties", "its variables have no effect"),
+        ("replicas: 3", "replicas: 2", "the quorum needs 3 controllers"),
+        ("broker,controller", "controller", "only controllers"),
+        (CLAIMS, f"{CLAIMS}---\n{WORKLOAD.replace('bus', 'tram')}", "give the manifests of one cluster"),
+    ],
+    ids=range(9),
+)
 def test_what_is_not_visible_is_refused(write, old, new, words):
     assert words in refusal("--cluster-file", write(STATEFUL_SET.replace(old, new)))

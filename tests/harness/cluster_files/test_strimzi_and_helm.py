@@ -23,12 +23,15 @@ def test_strimzis_pools_zones_and_topics(write):
     assert len(set(asked.spec.shape.controller_racks)) == 3
     assert has_note(asked, "line 9: the file does not say which zones there are; 3 are assumed")
     assert [(one.name, one.partitions, one.replicas, one.settings) for one in asked.topics] == [
-        ("audit_log", 12, 2, (("min.insync.replicas", "1"),))]
+        ("audit_log", 12, 2, (("min.insync.replicas", "1"),))
+    ]
 
 
 def test_strimzi_as_kubectl_prints_it(write):
-    items = [{**one, "status": {"nodeIds": [7, 8, 9, 10]}} if one["metadata"]["name"] == "data" else one
-             for one in yaml.safe_load_all(STRIMZI)]
+    items = [
+        {**one, "status": {"nodeIds": [7, 8, 9, 10]}} if one["metadata"]["name"] == "data" else one
+        for one in yaml.safe_load_all(STRIMZI)
+    ]
     listed = {"apiVersion": "v1", "kind": "List", "items": items}
     for text in (yaml.safe_dump(listed), json.dumps(listed, indent=4)):
         asked = read(write(text))
@@ -44,39 +47,76 @@ def test_strimzi_on_zookeeper_beside_a_config_map_of_metrics(write):
 
 def test_strimzi_says_what_it_leaves_out(write):
     other = TOPIC.replace("  name: audit-log\n", "  name: a\n  labels: {strimzi.io/cluster: other}\n")
-    asked = read(write("---\n".join([
-        KAFKA.replace("ssl.key.password", "broker.rack"), QUORUM, DATA + "  storage: {type: ephemeral}\n", other])))
+    asked = read(
+        write(
+            "---\n".join(
+                [
+                    KAFKA.replace("ssl.key.password", "broker.rack"),
+                    QUORUM,
+                    DATA + "  storage: {type: ephemeral}\n",
+                    other,
+                ]
+            )
+        )
+    )
     assert asked.topics == ()
     for words in ("labelled for another cluster", "Strimzi ignores broker.rack", "data are on emptyDir"):
         assert has_note(asked, words)
 
 
-@pytest.mark.parametrize(("documents", "words"), [
-    ([QUORUM, DATA], "give its Kafka resource, too"), ([KAFKA], "give its KafkaNodePool resources, too"),
-    ([KAFKA, DATA], "no KafkaNodePool has the role controller"), ([KAFKA, KAFKA], "a second Kafka resource"),
-    ([KAFKA, QUORUM], "no KafkaNodePool has the role broker"),
-    ([KAFKA, QUORUM, DATA.replace("4", "four")], "line 31: replicas must be a whole number"),
-    ([ON_ZOOKEEPER, TOPIC.replace("replicas: 1", "replicas: none")], "min.insync.replicas=none: must be"),
-], ids=range(7))
+@pytest.mark.parametrize(
+    ("documents", "words"),
+    [
+        ([QUORUM, DATA], "give its Kafka resource, too"),
+        ([KAFKA], "give its KafkaNodePool resources, too"),
+        ([KAFKA, DATA], "no KafkaNodePool has the role controller"),
+        ([KAFKA, KAFKA], "a second Kafka resource"),
+        ([KAFKA, QUORUM], "no KafkaNodePool has the role broker"),
+        ([KAFKA, QUORUM, DATA.replace("4", "four")], "line 31: replicas must be a whole number"),
+        ([ON_ZOOKEEPER, TOPIC.replace("replicas: 1", "replicas: none")], "min.insync.replicas=none: must be"),
+    ],
+    ids=range(7),
+)
 def test_incomplete_strimzi_resources_are_refused(write, documents, words):
     assert words in refusal("--cluster-file", write("---\n".join(documents)))
 
 
-@pytest.mark.parametrize(("text", "nodes", "replication", "note"), [
-    (HELM, "3 controllers, 4 brokers", "3/2/-", "chart 24 or newer"),
-    ("overrideConfiguration:\n  min.insync.replicas: 2.0\n", "3 combined nodes", "-/2/-", "chart 24 or newer"),
-    ("kafka:\n  extraConfigYaml: {default.replication.factor: 2}\n", "3 combined nodes", "2/-/-", "chart 24"),
-    ("controller: {replicaCount: 3}\nbroker: {replicaCount: 2}\ndefaultReplicationFactor: 3\n",
-     "3 combined nodes, 2 brokers", "-/-/-", "this chart ignores defaultReplicationFactor"),
-    ("kraft: {enabled: no}\ncontroller: {replicaCount: 0}\nbroker: {replicaCount: 3}\nzookeeper: {enabled: true}\n",
-     "1 ZooKeeper server, 3 brokers", "-/-/-", "chart 24 or newer"),
-    ("replicaCount: 3\ndefaultReplicationFactor: 3\nzookeeper: {replicaCount: 3}\n"
-     "extraEnvVars:\n  - {name: KAFKA_CFG_MIN_INSYNC_REPLICAS, value: '2'}\n",
-     "3 ZooKeeper servers, 3 brokers", "3/2/1", "ZooKeeper is assumed"),
-    ("replicaCount: 3\nkraft: {enabled: true}\n", "3 combined nodes", "1/-/1", "chart 23 or older"),
-    ("replicaCount: 2\nzookeeper: {enabled: false}\nexternalZookeeper: {servers: [a, b, c, d, e]}\n"
-     "config: |\n  min.insync.replicas=2\n", "5 ZooKeeper servers, 2 brokers", "-/2/-", "chart 23 or older"),
-], ids=range(8))
+@pytest.mark.parametrize(
+    ("text", "nodes", "replication", "note"),
+    [
+        (HELM, "3 controllers, 4 brokers", "3/2/-", "chart 24 or newer"),
+        ("overrideConfiguration:\n  min.insync.replicas: 2.0\n", "3 combined nodes", "-/2/-", "chart 24 or newer"),
+        ("kafka:\n  extraConfigYaml: {default.replication.factor: 2}\n", "3 combined nodes", "2/-/-", "chart 24"),
+        (
+            "controller: {replicaCount: 3}\nbroker: {replicaCount: 2}\ndefaultReplicationFactor: 3\n",
+            "3 combined nodes, 2 brokers",
+            "-/-/-",
+            "this chart ignores defaultReplicationFactor",
+        ),
+        (
+            "kraft: {enabled: no}\ncontroller: {replicaCount: 0}\nbroker: {replicaCount: 3}\nzookeeper: {enabled: true}\n",
+            "1 ZooKeeper server, 3 brokers",
+            "-/-/-",
+            "chart 24 or newer",
+        ),
+        (
+            "replicaCount: 3\ndefaultReplicationFactor: 3\nzookeeper: {replicaCount: 3}\n"
+            "extraEnvVars:\n  - {name: KAFKA_CFG_MIN_INSYNC_REPLICAS, value: '2'}\n",
+            "3 ZooKeeper servers, 3 brokers",
+            "3/2/1",
+            "ZooKeeper is assumed",
+        ),
+        ("replicaCount: 3\nkraft: {enabled: true}\n", "3 combined nodes", "1/-/1", "chart 23 or older"),
+        (
+            "replicaCount: 2\nzookeeper: {enabled: false}\nexternalZookeeper: {servers: [a, b, c, d, e]}\n"
+            "config: |\n  min.insync.replicas=2\n",
+            "5 ZooKeeper servers, 2 brokers",
+            "-/2/-",
+            "chart 23 or older",
+        ),
+    ],
+    ids=range(8),
+)
 def test_helm_values_with_the_defaults_of_their_chart(write, text, nodes, replication, note):
     asked = read(write(text))
     assert (summary(asked), has_note(asked, note)) == ((nodes, replication), True)
@@ -91,10 +131,17 @@ def test_helm_lines_topics_and_a_second_file(write):
     assert read(write(HELM + more.replace("true", "false"))).topics == ()
 
 
-@pytest.mark.parametrize(("text", "words"), [
-    (f"{HELM}existingConfigmap: own\n", "the settings are in a ConfigMap"),
-    ("controller: {controllerOnly: true}\n", "these values give no broker"),
-    ("kraft: {}\nextraEnvVars:\n  - {name: KAFKA_CFG_MIN_INSYNC_REPLICAS, valueFrom: {}}\n", "must be a whole number"),
-], ids=range(3))
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        (f"{HELM}existingConfigmap: own\n", "the settings are in a ConfigMap"),
+        ("controller: {controllerOnly: true}\n", "these values give no broker"),
+        (
+            "kraft: {}\nextraEnvVars:\n  - {name: KAFKA_CFG_MIN_INSYNC_REPLICAS, valueFrom: {}}\n",
+            "must be a whole number",
+        ),
+    ],
+    ids=range(3),
+)
 def test_helm_values_without_their_settings_are_refused(write, text, words):
     assert words in refusal("--cluster-file", write(text))

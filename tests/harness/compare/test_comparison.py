@@ -68,8 +68,9 @@ def test_controlled_shutdown_is_linear_with_zookeeper_and_bound_to_heartbeats_wi
 
 @pytest.mark.soak
 def test_a_topic_takes_longer_to_create_with_zookeeper_the_more_topics_there_are():
-    few, many = ({mode: measured(mode, partitions)["topic-create"]["create"] for mode in MODES}
-                 for partitions in (10, MANY))
+    few, many = (
+        {mode: measured(mode, partitions)["topic-create"]["create"] for mode in MODES} for partitions in (10, MANY)
+    )
     assert many["zk"] - few["zk"] > 75, "a hundred names more in each list of topics"
     assert many["kraft"] == pytest.approx(few["kraft"], rel=0.02)
 
@@ -107,8 +108,11 @@ def test_the_documented_results_are_what_compare_measures():
     counts = (10, 1_000)
     columns = [head.index(f"{count:,}") for count in counts]
     figures = {
-        (what, mode, count): of_one for count in counts for mode in MODES
-        for what, of_one in measured(mode, count).items()}
+        (what, mode, count): of_one
+        for count in counts
+        for mode in MODES
+        for what, of_one in measured(mode, count).items()
+    }
     shown = [[row[0], *(row[column] for column in columns)] for row in body]
     assert shown == list(rows(figures, counts)), "tests/support/compare_table.py says how the table is made"
 
@@ -119,9 +123,14 @@ def test_the_documented_results_are_what_compare_measures():
 def comparison_of(*recovered_us):
     """A comparison of one measurement, with each of (partitions, ZooKeeper, KRaft) recovered after a second."""
     config = ComparisonConfig(tuple(count for count, _, _ in recovered_us), ("broker-crash",), 0, 1)
-    return Comparison(config, [
-        Measured("broker-crash", mode, count, ({"detected": SECOND_US, "recovered": SECOND_US + after_us},))
-        for count, *after in recovered_us for mode, after_us in zip(("zk", "kraft"), after, strict=True)])
+    return Comparison(
+        config,
+        [
+            Measured("broker-crash", mode, count, ({"detected": SECOND_US, "recovered": SECOND_US + after_us},))
+            for count, *after in recovered_us
+            for mode, after_us in zip(("zk", "kraft"), after, strict=True)
+        ],
+    )
 
 
 def test_growth_counts_from_detection_and_ignores_noise():
@@ -165,12 +174,14 @@ def test_a_fork_reports_errors_and_its_own_death(capfd):
 @pytest.mark.soak
 def test_json_is_one_object_with_all_that_was_asked_for(fencepost):
     code, out, _ = fencepost(
-        "compare", "--partitions", "20,10,20", "--what", "topic-create,failover", "--jobs", 1, "--json")
+        "compare", "--partitions", "20,10,20", "--what", "topic-create,failover", "--jobs", 1, "--json"
+    )
     data = json.loads(out)
     assert code == 0
     assert (data["partitions"], data["what"]) == ([10, 20], ["failover", "topic-create"])
     assert [(each["what"], each["mode"], each["partitions"]) for each in data["measured"]] == [
-        (what, mode, count) for what in data["what"] for mode in ("zk", "kraft") for count in (10, 20)]
+        (what, mode, count) for what in data["what"] for mode in ("zk", "kraft") for count in (10, 20)
+    ]
     assert {each["what"] for each in data["published"]} == {"failover", "topic-create"}
     assert all(each["value"] and each["source"] for each in data["assumed"])
 
@@ -183,13 +194,19 @@ def test_text_shows_results_assumptions_and_published_figures(fencepost):
         assert words in out
 
 
-@pytest.mark.parametrize(("arguments", "words"), [
-    (("--partitions", "0"), "from 1 to 1000000"), (("--partitions", "10,x"), "'x'"),
-    (("--partitions", "1000001"), "from 1 to 1000000"), (("--partitions", ""), "from 1 to 1000000"),
-    (("--what", "failover,nothing"), "'nothing': must be one of failover, topic-create"),
-    (("--jobs", "0"), "jobs"), (("--plot", "figure.doc"), ".png or .svg"),
-    (("--plot", "/nowhere/at/all/figure.png"), "the directory does not exist"),
-])
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [
+        (("--partitions", "0"), "from 1 to 1000000"),
+        (("--partitions", "10,x"), "'x'"),
+        (("--partitions", "1000001"), "from 1 to 1000000"),
+        (("--partitions", ""), "from 1 to 1000000"),
+        (("--what", "failover,nothing"), "'nothing': must be one of failover, topic-create"),
+        (("--jobs", "0"), "jobs"),
+        (("--plot", "figure.doc"), ".png or .svg"),
+        (("--plot", "/nowhere/at/all/figure.png"), "the directory does not exist"),
+    ],
+)
 def test_bad_arguments_are_one_line(fencepost, arguments, words):
     code, out, err = fencepost("compare", *arguments)
     assert (code, out, err.count("\n")) == (254, "", 1)

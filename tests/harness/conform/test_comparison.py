@@ -27,10 +27,17 @@ class FakeRun:
         """Make the node the leader of the quorum and of orders-0."""
         time_us = int(second * SECOND)
         self.recorder.observe(
-            time_us, "raft-state", node, None, {"state": "leader", "leader": node}, None, {"leader_epoch": epoch})
+            time_us, "raft-state", node, None, {"state": "leader", "leader": node}, None, {"leader_epoch": epoch}
+        )
         self.recorder.observe(
-            time_us, "leader-seen", node, "orders-0", {"topic_id": "t", "isr": [1, 2, 3], "told_by": node}, None,
-            {"leader_epoch": epoch})
+            time_us,
+            "leader-seen",
+            node,
+            "orders-0",
+            {"topic_id": "t", "isr": [1, 2, 3], "told_by": node},
+            None,
+            {"leader_epoch": epoch},
+        )
 
     def writes(self, second: float, took_s: float = 0.1, error: str | None = None, client: int = 0) -> None:
         value = {"records": ["r"], "acks": -1, "idempotent": True}
@@ -53,8 +60,9 @@ class FakeRun:
         return RealRun({}, list(events), injected, RunSpec(seed=0))
 
 
-def _fake_run(back_s: float = 2, error: str | None = None, successors: tuple[int, ...] = (2,), errors: int = 1,
-           first: int = 1) -> FakeRun:
+def _fake_run(
+    back_s: float = 2, error: str | None = None, successors: tuple[int, ...] = (2,), errors: int = 1, first: int = 1
+) -> FakeRun:
     """Another node leads `back_s` after the death of node 1, or several do in turn; then writes succeed."""
     fake = FakeRun()
     fake.leads(1, first, 1)
@@ -79,7 +87,7 @@ def _facts(fake: FakeRun) -> Facts:
 def _compared(real: FakeRun, *model: FakeRun) -> Comparison:
     run = real.run()
     simulated = [_facts(one) for one in model]
-    return compare(run, facts(run.events, run.faults), (simulated * MIN_SEEDS)[:max(MIN_SEEDS, len(simulated))])
+    return compare(run, facts(run.events, run.faults), (simulated * MIN_SEEDS)[: max(MIN_SEEDS, len(simulated))])
 
 
 def _kinds(comparison: Comparison) -> list[str]:
@@ -113,11 +121,20 @@ def test_timeouts_are_not_compared_as_errors() -> None:
     assert _compared(_fake_run(error="TIMED_OUT"), _fake_run()).verdict == "valid"
     recorder = Recorder()
     for type_, f, error in (
-            (FAIL, "produce", "UNKNOWN_TOPIC_OR_PARTITION"), (INFO, "produce", "UNKNOWN_TOPIC_OR_PARTITION"),
-            (FAIL, "poll", "TIMED_OUT"), (FAIL, "poll", "FENCED_INSTANCE_ID"), (OK, "poll", None)):
+        (FAIL, "produce", "UNKNOWN_TOPIC_OR_PARTITION"),
+        (INFO, "produce", "UNKNOWN_TOPIC_OR_PARTITION"),
+        (FAIL, "poll", "TIMED_OUT"),
+        (FAIL, "poll", "FENCED_INSTANCE_ID"),
+        (OK, "poll", None),
+    ):
         recorder.client(0, type_, f, 0, None, {}, error)
     assert [answer_of(event) for event in recorder.events] == [
-        None, "UNKNOWN_TOPIC_OR_PARTITION", None, "FENCED_INSTANCE_ID", "ok"]
+        None,
+        "UNKNOWN_TOPIC_OR_PARTITION",
+        None,
+        "FENCED_INSTANCE_ID",
+        "ok",
+    ]
 
 
 def test_a_different_succession_of_leaders_is_listed() -> None:
@@ -125,7 +142,9 @@ def test_a_different_succession_of_leaders_is_listed() -> None:
     comparison = _compared(stays, _fake_run())
     assert _kinds(comparison) == [ROLES, ROLES]
     assert [difference.what for difference in comparison.differences] == [
-        "kill of 1 at 10.000 s: controller", "kill of 1 at 10.000 s: leaders"]
+        "kill of 1 at 10.000 s: controller",
+        "kill of 1 at 10.000 s: leaders",
+    ]
     assert (comparison.differences[0].real, comparison.differences[0].model) == ("stays", "faulted > A")
     assert _compared(_fake_run(successors=(3,)), _fake_run(successors=(2,))).verdict == "valid", "any successor will do"
     assert _kinds(_compared(_fake_run(successors=(2, 1)), _fake_run())) == [ROLES, ROLES], "it comes back"
@@ -135,7 +154,10 @@ def test_a_recovery_outside_of_the_models_range_is_listed() -> None:
     late = _compared(_fake_run(8), _fake_run(2))
     assert _kinds(late) == [RECOVERIES] * 3
     assert [difference.what.rpartition(": ")[2] for difference in late.differences] == [
-        "recovery of controller", "recovery of leaders", "recovery of acks=all"]
+        "recovery of controller",
+        "recovery of leaders",
+        "recovery of acks=all",
+    ]
     assert (late.differences[0].real, late.differences[0].model) == ("8 s", "2 s to 2 s, give or take 1.1 s")
     assert _kinds(_compared(_fake_run(2), _fake_run(8))) == [RECOVERIES] * 3, "too early, too"
     assert _compared(_fake_run(8), _fake_run(2), _fake_run(8)).verdict == "valid"
@@ -156,17 +178,38 @@ def test_a_fault_that_hit_another_role_in_the_model_is_not_compared() -> None:
 # --- stored runs ------------------------------------------------------------------------------------------------------
 
 HEADER = {
-    "mode": "kraft", "seed": 1, "target": "kafka", "controllers": [1, 2, 3], "brokers": [1, 2, 3], "zookeepers": [],
-    "clients": [1001, 1002], "voters": [1, 2, 3], "release": "4.1.0", "topic_config": {},
+    "mode": "kraft",
+    "seed": 1,
+    "target": "kafka",
+    "controllers": [1, 2, 3],
+    "brokers": [1, 2, 3],
+    "zookeepers": [],
+    "clients": [1001, 1002],
+    "voters": [1, 2, 3],
+    "release": "4.1.0",
+    "topic_config": {},
     "properties": {
-        "controller.quorum.election.timeout.ms": "500", "controller.quorum.fetch.timeout.ms": "1000",
-        "broker.session.timeout.ms": "3000", "broker.heartbeat.interval.ms": "500", "num.io.threads": "2"}}
+        "controller.quorum.election.timeout.ms": "500",
+        "controller.quorum.fetch.timeout.ms": "1000",
+        "broker.session.timeout.ms": "3000",
+        "broker.heartbeat.interval.ms": "500",
+        "num.io.threads": "2",
+    },
+}
 FAULTS = [{"kind": "kill", "at_us": 10 * SECOND, "duration_us": 5 * SECOND, "target": {"role": "broker"}}]
 
 
 def _stored(folder: Path, fake: FakeRun, header: dict[str, Any] = HEADER, **spec: Any) -> Path:
-    whole = {"version": 1, "target": "kafka", "mode": "kraft", "seed": 1, "duration_us": 30 * SECOND, "setup": {},
-             "faults": FAULTS, **spec}
+    whole = {
+        "version": 1,
+        "target": "kafka",
+        "mode": "kraft",
+        "seed": 1,
+        "duration_us": 30 * SECOND,
+        "setup": {},
+        "faults": FAULTS,
+        **spec,
+    }
     with RunWriter(folder, "real-kafka-1", whole) as writer:
         writer.history(header, fake.recorder.events)
         return writer.finish({"verdict": "valid"}, "fencepost real kafka --schedule")
@@ -184,8 +227,15 @@ def test_the_spec_repeats_the_real_run(tmp_path: Path) -> None:
     assert spec.workload is not None
     assert {operation["f"] for operation in spec.workload} == {"produce"}
     assert spec.workload[0] == {
-        "at_us": 5 * SECOND + STARTED_US, "client": 0, "f": "produce", "topic": "orders", "partition": 0, "count": 1,
-        "acks": -1, "idempotent": True}
+        "at_us": 5 * SECOND + STARTED_US,
+        "client": 0,
+        "f": "produce",
+        "topic": "orders",
+        "partition": 0,
+        "count": 1,
+        "acks": -1,
+        "idempotent": True,
+    }
 
 
 def test_a_takeover_of_an_instance_id_is_repeated(tmp_path: Path) -> None:
@@ -198,7 +248,10 @@ def test_a_takeover_of_an_instance_id_is_repeated(tmp_path: Path) -> None:
     workload = read_real_run(_stored(tmp_path, fake)).spec.workload
     assert workload is not None
     assert [(operation["group"], operation["instance"]) for operation in workload] == [
-        ("reporting", "instance-3"), ("reporting", "instance-3"), ("billing", None)]
+        ("reporting", "instance-3"),
+        ("reporting", "instance-3"),
+        ("billing", None),
+    ]
 
 
 def test_a_process_stays_down_until_the_real_one_answers(tmp_path: Path) -> None:
@@ -211,9 +264,13 @@ def test_a_process_stays_down_until_the_real_one_answers(tmp_path: Path) -> None
     assert spec.faults[0]["duration_us"] == 17 * SECOND
 
 
-@pytest.mark.parametrize(("spec", "header", "says"), [
-    ({"target": "zookeeper"}, HEADER, "a run of zookeeper alone"),
-    ({}, {name: value for name, value in HEADER.items() if name != "properties"}, "a run on an existing cluster")])
+@pytest.mark.parametrize(
+    ("spec", "header", "says"),
+    [
+        ({"target": "zookeeper"}, HEADER, "a run of zookeeper alone"),
+        ({}, {name: value for name, value in HEADER.items() if name != "properties"}, "a run on an existing cluster"),
+    ],
+)
 def test_other_runs_are_refused(tmp_path: Path, spec: dict[str, Any], header: dict[str, Any], says: str) -> None:
     with pytest.raises(Exception, match=says):
         read_real_run(_stored(tmp_path, _fake_run(), header, **spec))

@@ -142,15 +142,26 @@ def test_kafkas_own_tools(zombie: StoredRun, quorum: StoredRun) -> None:
     isr = ",".join(map(str, zombie.at("9s").partition("orders-1").isr))
     decided = ask("goto 9s", "kafka-topics.sh --describe --topic orders")
     assert decided.splitlines()[-1].endswith(f"  Isr: {isr}  Elr: N/A  LastKnownElr: N/A")
-    assert re.match(r"Topic: orders  TopicId: \w{16}  PartitionCount: 2  ReplicationFactor: \d  Configs: ?$",
-                    decided.splitlines()[-3])
+    assert re.match(
+        r"Topic: orders  TopicId: \w{16}  PartitionCount: 2  ReplicationFactor: \d  Configs: ?$",
+        decided.splitlines()[-3],
+    )
     assert "  Configs: cleanup.policy=compact\n" in ask("kafka-topics --describe --topic __consumer_offsets")
     believed = ask(f"kafka-topics --describe --topic=orders --bootstrap-server {zombie_name(zombie)[-1]}")
     assert believed.splitlines()[-1] != decided.splitlines()[-1]
     ask("goto 4.9s")
     heads, *rows = ask("kafka-consumer-groups --describe --all-groups").splitlines()
     assert heads.split() == [
-        "GROUP", "TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"]
+        "GROUP",
+        "TOPIC",
+        "PARTITION",
+        "CURRENT-OFFSET",
+        "LOG-END-OFFSET",
+        "LAG",
+        "CONSUMER-ID",
+        "HOST",
+        "CLIENT-ID",
+    ]
     assert [row.split()[:3] for row in rows] == [["billing", "orders", "0"], ["billing", "orders", "1"]]
     assert rows[0].split()[6].startswith("member-")
     _, ask = session_on(quorum)
@@ -216,27 +227,30 @@ def test_why_a_record_was_acknowledged(quorum: StoredRun) -> None:
     assert "process 0 invoked produce orders-0" in asked
 
 
-@pytest.mark.parametrize(("line", "words"), [
-    ("jump 3", "jump: no such command"),
-    ("goto", "give a destination"),
-    ("goto soon", "'soon' is not a duration"),
-    ("goto #99999", "events are numbered from #0 to #"),
-    ("goto 'x", "no closing quotation"),
-    ("why not", "give the number of causes"),
-    ("show broker-9", "no such node, partition, group or transactional id now"),
-    ("next fault comet", "there is no fault matching comet after this"),
-    ("back fault", "there is no fault before this"),
-    ("messages", "no matching message was sent up to this point"),
-    ("diff", "give a time"),
-    ("what-if without 99", "give `without` and a fault's number"),
-    ("what-if min.insync=1", "the model has no such property; did you mean min.insync.replicas"),
-    ("what-if min.insync.replicas=many", "min.insync.replicas"),
-    ("kafka-topics --delete", "the debugger accepts --describe, --topic, --bootstrap-server"),
-    ("kafka-topics --describe --topic nope", "does not exist"),
-    ("kafka-topics --bootstrap-server localhost:9092", "this is not a running broker"),
-    ("kafka-consumer-groups --describe --group nope", "no broker coordinates this group"),
-    ("kafka-metadata-quorum describe", "has no quorum"),
-])
+@pytest.mark.parametrize(
+    ("line", "words"),
+    [
+        ("jump 3", "jump: no such command"),
+        ("goto", "give a destination"),
+        ("goto soon", "'soon' is not a duration"),
+        ("goto #99999", "events are numbered from #0 to #"),
+        ("goto 'x", "no closing quotation"),
+        ("why not", "give the number of causes"),
+        ("show broker-9", "no such node, partition, group or transactional id now"),
+        ("next fault comet", "there is no fault matching comet after this"),
+        ("back fault", "there is no fault before this"),
+        ("messages", "no matching message was sent up to this point"),
+        ("diff", "give a time"),
+        ("what-if without 99", "give `without` and a fault's number"),
+        ("what-if min.insync=1", "the model has no such property; did you mean min.insync.replicas"),
+        ("what-if min.insync.replicas=many", "min.insync.replicas"),
+        ("kafka-topics --delete", "the debugger accepts --describe, --topic, --bootstrap-server"),
+        ("kafka-topics --describe --topic nope", "does not exist"),
+        ("kafka-topics --bootstrap-server localhost:9092", "this is not a running broker"),
+        ("kafka-consumer-groups --describe --group nope", "no broker coordinates this group"),
+        ("kafka-metadata-quorum describe", "has no quorum"),
+    ],
+)
 def test_an_invalid_command_gives_a_one_line_error(zombie: StoredRun, line: str, words: str) -> None:
     _, ask = session_on(zombie)
     with pytest.raises(InputError) as refused:
@@ -286,8 +300,10 @@ def test_at_a_terminal(
 
 def test_every_observation_has_a_sentence(zombie: StoredRun) -> None:
     describer = Describer(zombie.header, zombie.events)
-    output = {f: event_sentence(Event(0, 0, "observe", f, node=1, key="orders-0", value={"records": []}), describer)
-              for f in OBSERVATIONS}
+    output = {
+        f: event_sentence(Event(0, 0, "observe", f, node=1, key="orders-0", value={"records": []}), describer)
+        for f in OBSERVATIONS
+    }
     assert [f for f, sentence in output.items() if sentence == f"broker 1: {f.replace('-', ' ')}"] == []
 
 

@@ -76,8 +76,9 @@ def test_state_in_kraft_mode(small: Path) -> None:
     assert run.at("950ms").partition("orders-0").on == {}
 
 
-@pytest.mark.parametrize(("when", "words"), [
-    ("soon", "'soon' is not a duration"), ("12.5 parsecs", "is not a duration")])
+@pytest.mark.parametrize(
+    ("when", "words"), [("soon", "'soon' is not a duration"), ("12.5 parsecs", "is not a duration")]
+)
 def test_an_invalid_time_is_rejected(small: Path, when: str, words: str) -> None:
     with pytest.raises(InputError, match=words):
         fencepost.open_run(small).at(when)
@@ -112,14 +113,21 @@ def _changed(small: Path, tmp_path: Path, name: str, change: Any) -> Path:
     return directory
 
 
-@pytest.mark.parametrize(("name", "change", "words"), [
-    ("spec.json", lambda text: text.replace('"seed": 1', '"seed": 2'), "one of its files was changed after"),
-    ("history.jsonl", lambda text: text.replace('"orders-0"', '"orders-9"', 1), "one of its files was changed after"),
-    ("history.jsonl", lambda text: text[:len(text) // 2], "torn"),
-    ("results.json", lambda text: json.dumps({**json.loads(text), "written_by": {"model": "other"}}), None),
-    ("results.json", lambda text: "[]", "a run's results are a JSON object"),
-    ("spec.json", lambda text: "{}", "spec.json"),
-])
+@pytest.mark.parametrize(
+    ("name", "change", "words"),
+    [
+        ("spec.json", lambda text: text.replace('"seed": 1', '"seed": 2'), "one of its files was changed after"),
+        (
+            "history.jsonl",
+            lambda text: text.replace('"orders-0"', '"orders-9"', 1),
+            "one of its files was changed after",
+        ),
+        ("history.jsonl", lambda text: text[: len(text) // 2], "torn"),
+        ("results.json", lambda text: json.dumps({**json.loads(text), "written_by": {"model": "other"}}), None),
+        ("results.json", lambda text: "[]", "a run's results are a JSON object"),
+        ("spec.json", lambda text: "{}", "spec.json"),
+    ],
+)
 def test_changed_files_give_a_one_line_error(
     small: Path, tmp_path: Path, name: str, change: Any, words: str | None
 ) -> None:
@@ -136,8 +144,9 @@ def test_a_run_of_another_model_that_replays_differently(small: Path, tmp_path: 
     directory = _changed(small, tmp_path, "spec.json", lambda text: text.replace('"seed": 1', '"seed": 2'))
     results = read_json(directory / "results.json")
     (directory / "results.json").write_text(json.dumps({**results, "written_by": {"model": "other"}}))
-    with pytest.raises(InputError,
-                       match="the model has changed since this run was stored, and the replay differs from event"):
+    with pytest.raises(
+        InputError, match="the model has changed since this run was stored, and the replay differs from event"
+    ):
         fencepost.open_run(directory)
 
 
@@ -153,7 +162,7 @@ def test_a_run_of_another_model_that_this_one_cannot_run(
 
 
 def test_the_replay_completes_a_truncated_history(small: Path, tmp_path: Path) -> None:
-    directory = _changed(small, tmp_path, "history.jsonl", lambda text: text[:text.rindex('{"end"')])
+    directory = _changed(small, tmp_path, "history.jsonl", lambda text: text[: text.rindex('{"end"')])
     run = fencepost.open_run(directory)
     assert run.events == fencepost.open_run(small).events
     assert run.notes

@@ -42,6 +42,7 @@ def small(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ClusterUnderTest:
 
 # --- faults ----------------------------------------------------------------------------------------------------------
 
+
 def test_python_takes_the_spellings_of_schedule_files(small: ClusterUnderTest) -> None:
     assert Fault("kill", 500_000, 1_500_000, target={"role": "leader", "partition": "orders-0"}) == KILL
     link = Fault("link", duration="1s", at_point={"point": "broker.appended", "from": "2s"}, other="node 2")
@@ -53,28 +54,37 @@ def test_python_takes_the_spellings_of_schedule_files(small: ClusterUnderTest) -
     assert small.run([KILL], []).events == cluster_run.events
 
 
-@pytest.mark.parametrize(("fields", "message"), [
-    ({"at": "1", "duration": "1s"}, "at: '1' has no unit"),
-    ({"at": 1, "duration": "1s"}, "at must be a duration"),
-    ({"at": "1s", "at_us": 5, "duration": "1s"}, "at and at_us say the same"),
-    ({"at": "1s"}, "has no duration"),
-    ({"at_point": "broker.appended", "duration": "1s"}, "at_point must be a Trigger or a dict"),
-    ({"at_point": {"pont": "x"}, "duration": "1s"}, "at_point needs a point"),
-])
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [
+        ({"at": "1", "duration": "1s"}, "at: '1' has no unit"),
+        ({"at": 1, "duration": "1s"}, "at must be a duration"),
+        ({"at": "1s", "at_us": 5, "duration": "1s"}, "at and at_us say the same"),
+        ({"at": "1s"}, "has no duration"),
+        ({"at_point": "broker.appended", "duration": "1s"}, "at_point must be a Trigger or a dict"),
+        ({"at_point": {"pont": "x"}, "duration": "1s"}, "at_point needs a point"),
+    ],
+)
 def test_a_spelling_that_cannot_be_read_is_refused(fields: dict[str, Any], message: str) -> None:
     with pytest.raises(InputError, match=message):
         Fault("kill", **fields)
 
 
-@pytest.mark.parametrize(("faults", "message"), [
-    ([Fault("kill", at="10s", duration="1s", target="broker")], "all faults end at 4 s.*longer duration in @pytest"),
-    ([KILL, {"kind": "kill", "at": "10s", "duration": "1s", "target": "broker", "asked": False}], "fault 1: at:"),
-    ([Fault("kill", at="1s", duration="1s", target="leader order-0")], "did you mean orders-0"),
-    ([Fault("kill", 1, 1, target=2)], "a target must be a text"),
-    (["kill"], "a fault must be an object"),
-    (KILL, "faults must be a list"),
-    ({"mode": "zk", "faults": []}, "zk"),
-])
+@pytest.mark.parametrize(
+    ("faults", "message"),
+    [
+        (
+            [Fault("kill", at="10s", duration="1s", target="broker")],
+            "all faults end at 4 s.*longer duration in @pytest",
+        ),
+        ([KILL, {"kind": "kill", "at": "10s", "duration": "1s", "target": "broker", "asked": False}], "fault 1: at:"),
+        ([Fault("kill", at="1s", duration="1s", target="leader order-0")], "did you mean orders-0"),
+        ([Fault("kill", 1, 1, target=2)], "a target must be a text"),
+        (["kill"], "a fault must be an object"),
+        (KILL, "faults must be a list"),
+        ({"mode": "zk", "faults": []}, "zk"),
+    ],
+)
 def test_what_the_command_line_refuses_fails_the_test(small: ClusterUnderTest, faults: Any, message: str) -> None:
     with pytest.raises(InputError, match=message):
         small.run(faults)
@@ -138,6 +148,7 @@ def test_a_state_machine_validates_a_fault_and_waits_for_it() -> None:
 
 # --- systems ---------------------------------------------------------------------------------------------------------
 
+
 class Register(System):
     """A correct register, but for the functions that raise an error. A write that times out takes effect if `lands`."""
 
@@ -157,18 +168,21 @@ class Register(System):
 WRITE, READ, CRASH = Call(0, "write", 1), Call(1, "read"), Call(2, "crash")
 
 
-@pytest.mark.parametrize(("system", "calls", "reason"), [
-    (Register(write=Refused("no"), read=Refused("no")), [WRITE, READ], r"refused every call \(no\)"),
-    (Register(write=Refused()), [WRITE, READ], "no write succeeded"),
-    (Register(write=TimeoutError()), [WRITE, READ], "no write succeeded"),
-    (Register(read=TimeoutError()), [WRITE, READ], "no read ever returned"),
-    (Register(read=Refused()), [WRITE, READ], "no read ever returned"),
-    (Register(write=TimeoutError(), read=TimeoutError()), [CRASH, WRITE, READ], "no operation ever returned"),
-    (Register(), [WRITE, WRITE], "add operations that read"),
-    (Register(crash=Refused()), [WRITE, CRASH, READ], "the system refused crash"),
-    (Register(crash=FileNotFoundError("server.pid")), [WRITE, CRASH, READ], r"refused crash \(server.pid\)"),
-    (Register(crash=ProcessLookupError()), [WRITE, CRASH, READ], "no fault was injected"),
-])
+@pytest.mark.parametrize(
+    ("system", "calls", "reason"),
+    [
+        (Register(write=Refused("no"), read=Refused("no")), [WRITE, READ], r"refused every call \(no\)"),
+        (Register(write=Refused()), [WRITE, READ], "no write succeeded"),
+        (Register(write=TimeoutError()), [WRITE, READ], "no write succeeded"),
+        (Register(read=TimeoutError()), [WRITE, READ], "no read ever returned"),
+        (Register(read=Refused()), [WRITE, READ], "no read ever returned"),
+        (Register(write=TimeoutError(), read=TimeoutError()), [CRASH, WRITE, READ], "no operation ever returned"),
+        (Register(), [WRITE, WRITE], "add operations that read"),
+        (Register(crash=Refused()), [WRITE, CRASH, READ], "the system refused crash"),
+        (Register(crash=FileNotFoundError("server.pid")), [WRITE, CRASH, READ], r"refused crash \(server.pid\)"),
+        (Register(crash=ProcessLookupError()), [WRITE, CRASH, READ], "no fault was injected"),
+    ],
+)
 def test_a_plan_that_tests_nothing_fails(system: System, calls: list[Call], reason: str) -> None:
     recording = exercise(system, Interleaving(calls))
     assert recording.check("register").verdict == "unknown"
@@ -176,8 +190,9 @@ def test_a_plan_that_tests_nothing_fails(system: System, calls: list[Call], reas
         recording.assert_linearizable("register")
 
 
-@pytest.mark.parametrize("system", [
-    Register(), Register(lands=True, write=TimeoutError()), Register(crash=ConnectionResetError())])
+@pytest.mark.parametrize(
+    "system", [Register(), Register(lands=True, write=TimeoutError()), Register(crash=ConnectionResetError())]
+)
 def test_a_read_of_what_was_written_is_a_test(system: System) -> None:
     recording = exercise(system, Interleaving([READ, WRITE, CRASH, READ])).assert_linearizable("register")
     assert recording.check("register").verdict == "valid"
@@ -212,7 +227,7 @@ def test_without_the_plugin_hypothesis_fails_the_test(monkeypatch: pytest.Monkey
 
 # --- whole Hypothesis tests ------------------------------------------------------------------------------------------
 
-TESTS = '''
+TESTS = """
 import pytest
 from hypothesis import Phase, example, given, settings, strategies as st
 from fencepost.harness.runs import run
@@ -307,13 +322,19 @@ class Unchecked(ClusterMachine):
 
 Test_bad_machine = Unchecked.TestCase
 Test_bad_machine.settings = ONE
-'''
+"""
 
 
 def test_a_hypothesis_test_needs_one_example_that_tests_something(tmp_path: Path) -> None:
     output = run_pytest(tmp_path, TESTS, "-v").stdout
     results = re.findall(r"::[Tt]est_(good|bad)\S* (PASSED|FAILED)", output)
     assert sorted(results) == [("bad", "FAILED")] * 6 + [("good", "PASSED")] * 4, output
-    for reason in ("refused every call (not now)", "no write succeeded", "no fault of the schedule was injected",
-                   "the generated schedule was empty", "ZeroDivisionError", "does not call super().teardown()"):
+    for reason in (
+        "refused every call (not now)",
+        "no write succeeded",
+        "no fault of the schedule was injected",
+        "the generated schedule was empty",
+        "ZeroDivisionError",
+        "does not call super().teardown()",
+    ):
         assert reason in output

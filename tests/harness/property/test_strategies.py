@@ -16,8 +16,13 @@ from fencepost.nemesis.schedule.reading import kinds_of
 from fencepost.strategies import Fault, Scenario, faults, operations, scenarios, schedules, specs, workloads
 
 FEW = settings(max_examples=25, derandomize=True, deadline=None, suppress_health_check=list(HealthCheck), database=None)
-QUICK = settings(max_examples=2_000, deadline=None, suppress_health_check=list(HealthCheck), database=None,
-                 phases=[Phase.generate, Phase.shrink])
+QUICK = settings(
+    max_examples=2_000,
+    deadline=None,
+    suppress_health_check=list(HealthCheck),
+    database=None,
+    phases=[Phase.generate, Phase.shrink],
+)
 UNSHRUNK = settings(QUICK, phases=[Phase.generate])
 
 
@@ -62,8 +67,11 @@ def test_every_function_can_be_drawn(f: str) -> None:
 
 def test_a_schedule_shrinks_to_the_one_fault_that_matters() -> None:
     found = find(
-        schedules(kinds=kinds_of("kraft")), lambda drawn: any(fault.kind == "kill" for fault in drawn), settings=QUICK,
-        random=Random(0))
+        schedules(kinds=kinds_of("kraft")),
+        lambda drawn: any(fault.kind == "kill" for fault in drawn),
+        settings=QUICK,
+        random=Random(0),
+    )
     assert [(fault.kind, fault.duration_us) for fault in found] == [("kill", 50_000)]
 
 
@@ -80,7 +88,8 @@ def test_a_scenario_shrinks_to_the_write_and_the_fault_that_matter() -> None:
 
 def test_a_workload_shrinks_to_the_operations_that_matter() -> None:
     found = find(
-        workloads(), lambda drawn: sum(one["f"] == "poll" for one in drawn) >= 2, settings=QUICK, random=Random(0))
+        workloads(), lambda drawn: sum(one["f"] == "poll" for one in drawn) >= 2, settings=QUICK, random=Random(0)
+    )
     assert [operation["f"] for operation in found] == ["poll", "poll"]
 
 
@@ -117,11 +126,14 @@ def test_operations_that_cannot_be_run_are_refused_in_one_line(tmp_path: Path, o
         under_test("kraft").run([], [operation])
 
 
-@pytest.mark.parametrize(("mode", "fault", "foreign"), [
-    ("zk", {"kind": "unregister-broker", "at_us": 0, "target": {"role": "broker"}}, "unregister-broker"),
-    ("kraft", {"kind": "kill", "at_us": 0, "target": {"role": "zookeeper"}}, "zookeeper"),
-    ("zk", {"kind": "halves", "at_point": {"point": "raft.appended", "count": 1}}, "raft.appended"),
-])
+@pytest.mark.parametrize(
+    ("mode", "fault", "foreign"),
+    [
+        ("zk", {"kind": "unregister-broker", "at_us": 0, "target": {"role": "broker"}}, "unregister-broker"),
+        ("kraft", {"kind": "kill", "at_us": 0, "target": {"role": "zookeeper"}}, "zookeeper"),
+        ("zk", {"kind": "halves", "at_point": {"point": "raft.appended", "count": 1}}, "raft.appended"),
+    ],
+)
 def test_a_fault_that_only_the_other_mode_has_is_refused(
     tmp_path: Path, mode: str, fault: dict[str, Any], foreign: str
 ) -> None:

@@ -31,11 +31,30 @@ def test_the_marker_chooses_the_workload(cluster):
 
 @pytest.mark.fencepost(workload="transactions")
 def test_the_marker_needs_a_transaction_among_own_operations(cluster):
-    write = {"at_us": 1_000_000, "client": 0, "f": "produce", "topic": "orders", "partition": 0, "count": 1, "acks": -1,
-             "idempotent": True}
+    write = {
+        "at_us": 1_000_000,
+        "client": 0,
+        "f": "produce",
+        "topic": "orders",
+        "partition": 0,
+        "count": 1,
+        "acks": -1,
+        "idempotent": True,
+    }
     with pytest.raises(InputError, match="no operation is a txn"):
         cluster.run([], [write])
-    worker = {"at_us": 1_500_000, "client": 1, "f": "txn", "key": "app", "group": "copy", "topics": ["orders"],
-              "output": "results", "protocol": "consumer", "assignor": "range", "times": 10, "every": "200ms"}
+    worker = {
+        "at_us": 1_500_000,
+        "client": 1,
+        "f": "txn",
+        "key": "app",
+        "group": "copy",
+        "topics": ["orders"],
+        "output": "results",
+        "protocol": "consumer",
+        "assignor": "range",
+        "times": 10,
+        "every": "200ms",
+    }
     run = cluster.run([], [write, worker]).assert_valid()
     assert any(event.f == "member-epoch-sent" for event in run.events)

@@ -14,34 +14,68 @@ from fencepost.histories.errors import InputError
 from fencepost.strategies import Fault
 from fencepost.testing import Call, FencepostWarning, System, exercise
 
-WRITE = {"at": "1.5s", "client": 0, "f": "produce", "topic": "orders", "partition": 0, "count": 1, "acks": "all",
-         "idempotent": False}
+WRITE = {
+    "at": "1.5s",
+    "client": 0,
+    "f": "produce",
+    "topic": "orders",
+    "partition": 0,
+    "count": 1,
+    "acks": "all",
+    "idempotent": False,
+}
 TXN = {"at": "2s", "client": 1, "f": "txn", "key": "app"}
 WORKER = {**TXN, "group": "copy", "topics": ["orders"], "output": "results"}
 POLL = {"at": "2s", "client": 1, "f": "poll", "group": "g", "topics": ["orders"]}
 
 
-@pytest.mark.parametrize(("workload", "words"), [
-    ([{**WRITE, "partition": 5}], "no produce of the workload succeeded"), ([WORKER], "committed no output"),
-    ([{**TXN, "steps": [["send", "orders", 5]]}], "no transaction of the workload wrote")])
+@pytest.mark.parametrize(
+    ("workload", "words"),
+    [
+        ([{**WRITE, "partition": 5}], "no produce of the workload succeeded"),
+        ([WORKER], "committed no output"),
+        ([{**TXN, "steps": [["send", "orders", 5]]}], "no transaction of the workload wrote"),
+    ],
+)
 def test_operations_that_test_nothing_are_unknown(cluster, workload, words):
     done = cluster.run([], workload)
     assert (bool(done), done.verdict) == (False, "unknown")
     assert words in repr(done)
 
 
-@pytest.mark.parametrize("workload", [
-    [WRITE, WORKER], [WRITE, {**POLL, "times": 3}], [{**WRITE, "partition": 5, "asked": False}],
-    [{**TXN, "steps": [["send", "orders", 0], ["pause", "50ms"]], "end": "abort"}]])
+@pytest.mark.parametrize(
+    "workload",
+    [
+        [WRITE, WORKER],
+        [WRITE, {**POLL, "times": 3}],
+        [{**WRITE, "partition": 5, "asked": False}],
+        [{**TXN, "steps": [["send", "orders", 0], ["pause", "50ms"]], "end": "abort"}],
+    ],
+)
 def test_operations_that_test_something_pass_without_a_warning(cluster, workload):
     assert cluster.run([], workload)
 
 
-@pytest.mark.parametrize(("faults", "more", "words"), [
-    ([], [{**WRITE, "partition": 5}], "every produce to orders-5 failed"),
-    ([], [{**POLL, "topics": ["order"]}], "no poll returned a record"),
-    ([Fault("pause", at="2s", duration="100ms", target="broker", until={"point": "broker.appended", "count": 999})], [],
-     "never reached its until point broker.appended")])
+@pytest.mark.parametrize(
+    ("faults", "more", "words"),
+    [
+        ([], [{**WRITE, "partition": 5}], "every produce to orders-5 failed"),
+        ([], [{**POLL, "topics": ["order"]}], "no poll returned a record"),
+        (
+            [
+                Fault(
+                    "pause",
+                    at="2s",
+                    duration="100ms",
+                    target="broker",
+                    until={"point": "broker.appended", "count": 999},
+                )
+            ],
+            [],
+            "never reached its until point broker.appended",
+        ),
+    ],
+)
 def test_a_note_is_a_warning(cluster, faults, more, words):
     with pytest.warns(FencepostWarning, match=words):
         assert cluster.run(faults, [WRITE, *more])
@@ -69,7 +103,8 @@ def test_a_recording_is_true_only_after_its_check():
 def test_an_until_that_is_reached_has_no_note(cluster):
     assert cluster.run(
         [Fault("pause", at="1.4s", duration="1s", target="active-controller", until={"point": "broker.appended"})],
-        [WRITE])
+        [WRITE],
+    )
 
 
 def test_a_text_is_not_a_list_of_topics(cluster):
@@ -78,15 +113,25 @@ def test_a_text_is_not_a_list_of_topics(cluster):
 
 
 def test_a_spec_in_which_no_write_succeeded_is_unknown():
-    topic = {"at": "0.5s", "client": 0, "f": "create-topic", "key": "orders", "partitions": 1, "replication_factor": 3,
-             "configs": {}, "retry": True}
+    topic = {
+        "at": "0.5s",
+        "client": 0,
+        "f": "create-topic",
+        "key": "orders",
+        "partitions": 1,
+        "replication_factor": 3,
+        "configs": {},
+        "retry": True,
+    }
     result = run(RunSpec(1, duration_us=2_000_000, faults=[], workload=[topic, {**WRITE, "partition": 5}]))
     assert "no write succeeded" in result.evidence.reasons[0]
 
 
 def test_a_lost_write_with_weak_acks_is_an_expected_loss(cluster):
-    faults = [Fault("cut-roles", at="1.4s", duration="2s", target="leader orders-0", others="brokers"),
-              Fault("kill", at="1.6s", duration="2s", target="leader orders-0")]
+    faults = [
+        Fault("cut-roles", at="1.4s", duration="2s", target="leader orders-0", others="brokers"),
+        Fault("kill", at="1.6s", duration="2s", target="leader orders-0"),
+    ]
     writes = [{**WRITE, "at": "1s"}, {**WRITE, "acks": 1}]
     with pytest.warns(FencepostWarning, match="1 expected loss: weak-acks"):
         assert cluster.run(faults, writes)
@@ -138,5 +183,7 @@ def test_the_examples_of_a_hypothesis_test_are_added_up(tmp_path: Path):
     output = run_pytest(tmp_path, f"WRITE = {WRITE}\n{TESTS}", "-vs", "-W", "default::UserWarning").stdout
     assert re.findall(r"FAILED \S+::(\w+)", output) == ["test_missing"], output
     assert re.findall(r"FencepostWarning: (\w+ \w+ \w+ \w+ \w+)", output) == [
-        "Sequential declares the fault wipe", "no two calls of Sequential"]
+        "Sequential declares the fault wipe",
+        "no two calls of Sequential",
+    ]
     assert "injected 1" in output

@@ -19,8 +19,14 @@ class _History(Recorder):
 
     def violation(self, key: str) -> dict[str, Any]:
         last = self.events[-1]
-        return {"rule": "Any", "message": "", "time_us": last.time_us, "node": last.node, "key": key,
-                "events": [last.index]}
+        return {
+            "rule": "Any",
+            "message": "",
+            "time_us": last.time_us,
+            "node": last.node,
+            "key": key,
+            "events": [last.index],
+        }
 
     def panel(self, key: str) -> dict[str, Any]:
         return explained_violations(HEADER, self.events, [self.violation(key)])[0]["panels"][0]
@@ -33,13 +39,25 @@ def _replicated() -> _History:
     history.add("metadata-applied", 101, None, epoch, end_offset=1, records=[[0, "PartitionRecord", state]])
     history.add("leader-start", 1, "orders-0", epoch, isr=[1, 2], replicas=[1, 2], end_offset=0, high_watermark=0)
     history.add("follower-start", 2, "orders-0", epoch, leader=1, end_offset=0, high_watermark=0)
-    batches = ({"records": ["a"]}, {"records": ["b"], "transactional": True, "producer": [7, 0, 0]},
-               {"records": ["ABORT 7/0"], "marker": ["ABORT", 0], "producer": [7, 0, -1]})
+    batches = (
+        {"records": ["a"]},
+        {"records": ["b"], "transactional": True, "producer": [7, 0, 0]},
+        {"records": ["ABORT 7/0"], "marker": ["ABORT", 0], "producer": [7, 0, -1]},
+    )
     for offset, batch in enumerate(batches):
         history.add("log-append", 1, "orders-0", epoch, role="leader", base_offset=offset, **batch)
         history.add("log-append", 2, "orders-0", epoch, role="follower", base_offset=offset, records=batch["records"])
-    history.add("high-watermark", 1, "orders-0", epoch, role="leader", high_watermark=3, isr=[1, 2], maximal_isr=[1, 2],
-                min_isr=1)
+    history.add(
+        "high-watermark",
+        1,
+        "orders-0",
+        epoch,
+        role="leader",
+        high_watermark=3,
+        isr=[1, 2],
+        maximal_isr=[1, 2],
+        min_isr=1,
+    )
     return history
 
 
@@ -57,7 +75,10 @@ def test_logs_are_shown_before_and_after_committed_records_are_lost() -> None:
     assert _states(after) == [["committed"] * 3, ["uncommitted", "missing", "missing"]]
     assert [row["high_watermark"] for row in after["rows"]] == [3, 0]
     assert [(cell["text"], cell["aborted"]) for cell in after["rows"][0]["cells"]] == [
-        ("a", False), ("b", True), ("ABORT", False)]
+        ("a", False),
+        ("b", True),
+        ("ABORT", False),
+    ]
 
 
 def test_a_diverging_record_is_marked() -> None:
@@ -70,19 +91,36 @@ def test_two_owners_of_a_partition_are_marked() -> None:
     history = _History()
     for consumer in "ab":
         history.add("group-assignment", 1, "billing", {"generation": 1}, assignment={consumer: ["orders-0"]})
-        history.add("consumer-rebalanced", 1001, "billing", {"generation": 1}, consumer=consumer, member=consumer,
-                    how="assigned", partitions=["orders-0"])
+        history.add(
+            "consumer-rebalanced",
+            1001,
+            "billing",
+            {"generation": 1},
+            consumer=consumer,
+            member=consumer,
+            how="assigned",
+            partitions=["orders-0"],
+        )
     rows = dict(history.panel("billing")["rows"])
     assert [rows[name][-1] for name in "ab"] == [
-        ("client 0 owns orders-0", "wrong"), ("assigned orders-0\nclient 0 owns orders-0", "wrong")]
+        ("client 0 owns orders-0", "wrong"),
+        ("assigned orders-0\nclient 0 owns orders-0", "wrong"),
+    ]
     assert rows["a"][-2][1] == ""
 
 
 def test_nested_fields_are_tables_with_special_values_in_words(tmp_path: Path) -> None:
     history = _replicated()
     change = {"topic_id": "orders@1", "partition": 0, "leader": -2, "isr": [1], "replicas": None}
-    history.add("metadata-write", 101, None, {"controller_epoch": 1}, base_offset=1, end_offset=2,
-                records=[["PartitionChangeRecord", change]])
+    history.add(
+        "metadata-write",
+        101,
+        None,
+        {"controller_epoch": 1},
+        base_offset=1,
+        end_offset=2,
+        records=[["PartitionChangeRecord", change]],
+    )
     results = {"verdict": "invalid", "violations": [history.violation("orders-0")]}
     page = write_report(CheckedRun(tmp_path, results, HEADER, history.events))
     document, console = opened(page.as_uri(), tmp_path / "profile")
@@ -94,8 +132,17 @@ def test_nested_fields_are_tables_with_special_values_in_words(tmp_path: Path) -
 
 def test_a_transaction_has_the_newest_coordinator_even_if_that_wrote_nothing() -> None:
     history, stored = _History(), "__transaction_state-0"
-    history.add("txn-state-written", 1, "app", {"coordinator_epoch": 0, "producer_id": 0, "producer_epoch": 0},
-                state="PrepareCommit", partitions=[], partition=stored, record_offset=0, why="end")
+    history.add(
+        "txn-state-written",
+        1,
+        "app",
+        {"coordinator_epoch": 0, "producer_id": 0, "producer_epoch": 0},
+        state="PrepareCommit",
+        partitions=[],
+        partition=stored,
+        record_offset=0,
+        why="end",
+    )
     history.add("txn-coordinator-loaded", 2, stored, {"coordinator_epoch": 1}, loaded_to=1, log_end_offset=1)
     assert dict(history.panel("app")["rows"])["coordinator"][-1] == ("broker 2, epoch 1", "leads")
     history.add("txn-coordinator-unloaded", 2, stored, {"coordinator_epoch": 1})

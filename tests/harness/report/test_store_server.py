@@ -52,9 +52,20 @@ def test_runs_are_shown_and_rechecked_without_writing(server: StoreServer) -> No
     assert sorted(server.store.rglob("*")) == before
 
 
-@pytest.mark.parametrize("path", [
-    "/runs/linked/report", "/runs/../report", "/runs/..%2Felsewhere%2Fkraft-1/report", "/runs/%2Fetc/report",
-    "/kraft-1/history.jsonl", "/runs/kraft-1/spec.json", "/runs//report", "/runs/kraft-1", "/%00"])
+@pytest.mark.parametrize(
+    "path",
+    [
+        "/runs/linked/report",
+        "/runs/../report",
+        "/runs/..%2Felsewhere%2Fkraft-1/report",
+        "/runs/%2Fetc/report",
+        "/kraft-1/history.jsonl",
+        "/runs/kraft-1/spec.json",
+        "/runs//report",
+        "/runs/kraft-1",
+        "/%00",
+    ],
+)
 def test_no_path_leads_out_of_the_store(server: StoreServer, path: str) -> None:
     assert _get(server, path)[0] == 404
 

@@ -21,34 +21,82 @@ from fencepost.histories.event import FAULT, INVOKE, OBSERVE, OK, Event
 
 HOSTILE = "</script><script>document.title='taken'</script><img src=x onerror=\"document.title='taken'\">"
 HEADER: dict[str, Any] = {
-    "format": 1, "mode": "zk", "brokers": [1, 2], "controllers": [], "zookeepers": [], "clients": [1001]}
+    "format": 1,
+    "mode": "zk",
+    "brokers": [1, 2],
+    "controllers": [],
+    "zookeepers": [],
+    "clients": [1001],
+}
 
 
 def _zombie(key: str = "orders-0") -> list[Event]:
     """Controller 2 is paused, 1 takes over, 2 resumes, and broker 1 still accepts its request."""
     return [
         Event(0, 10, OBSERVE, "controller-claimed", node=2, value={}, epochs={"controller_epoch": 1}),
-        Event(1, 20, OBSERVE, "control-request", node=2, value={"request": "UpdateMetadata", "to": 1},
-              epochs={"controller_epoch": 1}),
-        Event(2, 30, OBSERVE, "leader-start", node=1, key=key, epochs={"leader_epoch": 0},
-              value={"isr": [1, 2], "replicas": [1, 2], "high_watermark": 0, "epoch_start_offset": 0}),
+        Event(
+            1,
+            20,
+            OBSERVE,
+            "control-request",
+            node=2,
+            value={"request": "UpdateMetadata", "to": 1},
+            epochs={"controller_epoch": 1},
+        ),
+        Event(
+            2,
+            30,
+            OBSERVE,
+            "leader-start",
+            node=1,
+            key=key,
+            epochs={"leader_epoch": 0},
+            value={"isr": [1, 2], "replicas": [1, 2], "high_watermark": 0, "epoch_start_offset": 0},
+        ),
         Event(3, 35, INVOKE, "produce", process=0, key=key, value={"records": ["p0-0"]}),
         Event(4, 38, OK, "produce", process=0, key=key, value={"records": ["p0-0"], "base_offset": 0}),
         Event(5, 40, FAULT, "pause", node=2, value={"nodes": [2], "duration_us": 50, "fault": 0}),
         Event(6, 40, OBSERVE, "node-paused", node=2),
         Event(7, 60, OBSERVE, "controller-claimed", node=1, value={}, epochs={"controller_epoch": 2}),
         Event(8, 90, OBSERVE, "node-resumed", node=2),
-        Event(9, 91, OBSERVE, "control-request", node=2, value={"request": "LeaderAndIsr", "to": 1},
-              epochs={"controller_epoch": 1}),
-        Event(10, 95, OBSERVE, "request-accepted", node=1, value={"request": "LeaderAndIsr", "from": 2},
-              epochs={"controller_epoch": 1}),
+        Event(
+            9,
+            91,
+            OBSERVE,
+            "control-request",
+            node=2,
+            value={"request": "LeaderAndIsr", "to": 1},
+            epochs={"controller_epoch": 1},
+        ),
+        Event(
+            10,
+            95,
+            OBSERVE,
+            "request-accepted",
+            node=1,
+            value={"request": "LeaderAndIsr", "from": 2},
+            epochs={"controller_epoch": 1},
+        ),
     ]
 
 
 def _results(key: str | None = None) -> dict[str, Any]:
-    return {"verdict": "invalid", "mode": "zk", "seed": 1, "violations": [
-        {"rule": "EpochFencing", "checker": "epoch-fencing", "message": f"node 1 obeyed node 2 {key}",
-         "time_us": 95, "node": 1, "key": None, "events": [7, 10]}]}
+    return {
+        "verdict": "invalid",
+        "mode": "zk",
+        "seed": 1,
+        "violations": [
+            {
+                "rule": "EpochFencing",
+                "checker": "epoch-fencing",
+                "message": f"node 1 obeyed node 2 {key}",
+                "time_us": 95,
+                "node": 1,
+                "key": None,
+                "events": [7, 10],
+            }
+        ],
+    }
 
 
 @pytest.fixture
@@ -77,7 +125,9 @@ def test_results_without_steps_get_those_of_the_history_and_a_panel() -> None:
     assert any(" accepted LeaderAndIsr from broker 2" in step["words"] for step in violation["steps"])
     (panel,) = violation["panels"]
     assert {name: cells[-1] for name, cells in panel["rows"]} == {
-        "broker 1": ("controller in epoch 2", "leads"), "broker 2": ("controller in epoch 1, but replaced", "wrong")}
+        "broker 1": ("controller in epoch 2", "leads"),
+        "broker 2": ("controller in epoch 1, but replaced", "wrong"),
+    }
 
 
 def test_a_history_that_is_too_long_is_cut_to_what_matters(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
@@ -148,8 +198,12 @@ def test_the_violating_event_is_in_the_window_once_it_is_open(tmp_path: Path) ->
     page = write_report(CheckedRun(tmp_path, _results(), HEADER, _zombie()))
     opened(page.as_uri(), tmp_path / "profile", tmp_path / "page.png")
     window = pytest.importorskip("PIL.Image").open(tmp_path / "page.png").convert("RGB")
-    red = [(x, y) for y in range(0, window.height, 4) for x in range(180, window.width, 2)
-           if all(window.getpixel((x + along, y)) == (179, 38, 30) for along in (0, 2, 4, 6))]
+    red = [
+        (x, y)
+        for y in range(0, window.height, 4)
+        for x in range(180, window.width, 2)
+        if all(window.getpixel((x + along, y)) == (179, 38, 30) for along in (0, 2, 4, 6))
+    ]
     assert red, "no mark is in the picture"
 
 

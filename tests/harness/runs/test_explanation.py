@@ -35,8 +35,12 @@ def _explained(bug_id: str) -> tuple[RunResult, dict[str, Any]]:
 
 def _names(violation: dict[str, Any], decision: Decision) -> bool:
     assert len(violation["steps"]) <= 6
-    return any(step["kind"] != "fault" and step["node"] == decision.node
-               and abs(step["time_us"] - decision.time_us) <= _TOLERANCE_US for step in violation["steps"])
+    return any(
+        step["kind"] != "fault"
+        and step["node"] == decision.node
+        and abs(step["time_us"] - decision.time_us) <= _TOLERANCE_US
+        for step in violation["steps"]
+    )
 
 
 def _decisions(bug_id: str, result: RunResult, violation: dict[str, Any]) -> list[Decision]:
@@ -64,14 +68,17 @@ def test_the_steps_name_the_wrong_decision_of_four_bugs_in_five() -> None:
     assert len(first) >= 0.8 * len(bugs), harmful + missed
 
 
-@pytest.mark.parametrize(("bug_id", "said"), [
-    ("KAFKA-7164", "it had not truncated before it fetched"),
-    ("KAFKA-14616", "wrote the deletion of the topic orders"),
-    ("KAFKA-15221", "broker 1 proposed the ISR [1, 2]"),
-    ("LATE-ALTER-PARTITION", "a newer one had overtaken it"),
-    ("KAFKA-10661", "before that it was the leader of epoch"),
-    ("ZK-LOST-NEW-PARTITION", "the reply to that write was lost"),
-])
+@pytest.mark.parametrize(
+    ("bug_id", "said"),
+    [
+        ("KAFKA-7164", "it had not truncated before it fetched"),
+        ("KAFKA-14616", "wrote the deletion of the topic orders"),
+        ("KAFKA-15221", "broker 1 proposed the ISR [1, 2]"),
+        ("LATE-ALTER-PARTITION", "a newer one had overtaken it"),
+        ("KAFKA-10661", "before that it was the leader of epoch"),
+        ("ZK-LOST-NEW-PARTITION", "the reply to that write was lost"),
+    ],
+)
 def test_the_steps_name_the_first_wrong_decision(bug_id: str, said: str) -> None:
     result, violation = _explained(bug_id)
     first = _decisions(bug_id, result, violation)[0]

@@ -76,11 +76,16 @@ def test_a_run_that_differs_though_the_model_is_the_same_is_a_failure(stored: St
     assert json.loads(command("replay", directory, "--at", "violation", "--json")[1])["replayed"]
 
 
-@pytest.mark.parametrize(("model", "said"), [
-    ("0123456789abcdef", "the model has changed since this run was stored; "),
-    (None, "this run does not record which version of the model wrote it; ")])
-@pytest.mark.parametrize(("spec", "why"), [
-    (OTHER_SEED, "the replay differs from event "), (REFUSED, "this version cannot run it again: ")])
+@pytest.mark.parametrize(
+    ("model", "said"),
+    [
+        ("0123456789abcdef", "the model has changed since this run was stored; "),
+        (None, "this run does not record which version of the model wrote it; "),
+    ],
+)
+@pytest.mark.parametrize(
+    ("spec", "why"), [(OTHER_SEED, "the replay differs from event "), (REFUSED, "this version cannot run it again: ")]
+)
 def test_after_the_model_has_changed_the_stored_run_is_shown(
     run_directory: Path, stored: Stored, command: Command, model: str, said: str, spec: dict[str, Any], why: str
 ) -> None:
@@ -127,8 +132,7 @@ def test_an_edited_spec_is_refused_if_the_model_is_the_same(stored: Stored, comm
     assert (code, "GONE-1" in err) == (254, True)
 
 
-@pytest.mark.parametrize(("spec", "why"), [
-    ({"faults": []}, "the replay does not break"), (REFUSED, "GONE-1")])
+@pytest.mark.parametrize(("spec", "why"), [({"faults": []}, "the replay does not break"), (REFUSED, "GONE-1")])
 def test_a_run_that_no_longer_fails_is_reported_in_one_line(
     stored: Stored, command: Command, spec: dict[str, Any], why: str
 ) -> None:
@@ -154,12 +158,19 @@ def test_the_fingerprint_is_the_same_in_other_checkouts(tmp_path: Path) -> None:
 
 
 def test_the_fingerprint_covers_every_module_that_a_run_uses() -> None:
-    code = ("import sys, fencepost.harness.simulation.execution; "
-            "print(*(name for name in sys.modules if 'fencepost.' in name))")
+    code = (
+        "import sys, fencepost.harness.simulation.execution; "
+        "print(*(name for name in sys.modules if 'fencepost.' in name))"
+    )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     paths = {name.removeprefix("fencepost.").replace(".", "/") for name in done.stdout.split()}
     covered = {path for path in paths if f"{path}.py" in SOURCES or path.startswith(SOURCES)}
     # The rest of `histories` reads, writes and formats, and a progress listener cannot affect a run.
     others = {path for path in paths - covered if not path.startswith("histories")}
     assert others == {
-        "harness", "harness/runtime", "harness/runtime/progress_listener", "harness/text", "harness/text/words"}
+        "harness",
+        "harness/runtime",
+        "harness/runtime/progress_listener",
+        "harness/text",
+        "harness/text/words",
+    }

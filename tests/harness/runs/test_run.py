@@ -71,13 +71,20 @@ def test_another_seed_gives_another_history(result):
 
 
 #: Prints the digest of the run; a run needs nothing but the standard library.
-DIGEST = ("from fencepost import RunSpec, run\n"
-          f"print(run(RunSpec(seed={SPEC_OF_ALL.seed}, duration_us={SPEC_OF_ALL.duration_us})).digest)")
+DIGEST = (
+    "from fencepost import RunSpec, run\n"
+    f"print(run(RunSpec(seed={SPEC_OF_ALL.seed}, duration_us={SPEC_OF_ALL.duration_us})).digest)"
+)
 
 
 def test_another_process_gives_the_same_history(result):
-    done = subprocess.run([sys.executable, "-c", DIGEST], capture_output=True, text=True, check=True,
-                          env={**os.environ, "PYTHONHASHSEED": "0"})
+    done = subprocess.run(
+        [sys.executable, "-c", DIGEST],
+        capture_output=True,
+        text=True,
+        check=True,
+        env={**os.environ, "PYTHONHASHSEED": "0"},
+    )
     assert done.stdout.strip() == result.digest
 
 

@@ -55,8 +55,18 @@ def quiet(campaign: Campaign) -> None:
 def test_a_failure_is_stored_where_the_command_runs(shared, tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     fencepost = in_process(monkeypatch, capsys)
-    options = ("campaign", "--bug", "VOTE-NOT-FSYNCED", "--duration", "1s", "--clients", 1, "--until-failure",
-               "--no-shrink", "--json")
+    options = (
+        "campaign",
+        "--bug",
+        "VOTE-NOT-FSYNCED",
+        "--duration",
+        "1s",
+        "--clients",
+        1,
+        "--until-failure",
+        "--no-shrink",
+        "--json",
+    )
     code, out, _ = fencepost(*options, "--dask", shared.address)
     remote = json.loads(out)
     assert code == 1
@@ -64,7 +74,8 @@ def test_a_failure_is_stored_where_the_command_runs(shared, tmp_path, monkeypatc
     assert not list(Path(shared.scheduler.args[-1]).parent.glob("worker-*/store"))
     local = json.loads(fencepost(*options, "--jobs", 1)[1])
     assert [remote[name] for name in ("digests", "violations", "found")] == [
-        local[name] for name in ("digests", "violations", "found")]
+        local[name] for name in ("digests", "violations", "found")
+    ]
 
 
 def test_an_error_of_a_task_arrives_as_locally(shared):
@@ -77,15 +88,22 @@ def test_a_large_cluster_gets_several_items_in_a_task_unless_they_are_slow(share
     monkeypatch.setattr("fencepost.harness.runtime.dask_cluster._THREADS_PER_ITEM", 1)
     with connect(shared) as cluster:
         tasks, submit = [], cluster.client.map
-        monkeypatch.setattr(cluster.client, "map", lambda function, calls, **options: (
-            tasks.append(len(calls)) or submit(function, calls, **options)))
+        monkeypatch.setattr(
+            cluster.client,
+            "map",
+            lambda function, calls, **options: tasks.append(len(calls)) or submit(function, calls, **options),
+        )
         for item_s, items, wanted in (
-                (0.7, range(16, 32), [8]), (60, range(16, 25), [8, 1]), (0.7, range(18, 21), [3])):
+            (0.7, range(16, 32), [8]),
+            (60, range(16, 25), [8, 1]),
+            (0.7, range(18, 21), [3]),
+        ):
             cluster.item_s[pool_tasks.square], tasks[:] = item_s, []
             items = [item if item == 19 else 2 for item in items]
             results = list(cluster.pool(1, pool_tasks.square).run(iter(items)))
             assert sorted((result.item, result.value) for result in results) == [(2, 4)] * (len(items) - 1) + [
-                (19, None)]
+                (19, None)
+            ]
             assert tasks == wanted
 
 
@@ -143,11 +161,13 @@ def test_a_worker_that_is_killed_costs_only_time(shared, tmp_path):
     assert (remote.done, remote.digest) == (12, run_campaign(config, quiet).digest)
     assert [outcome.to_data() for outcome in remote.journal] == [
         json.loads(json.dumps(outcome.to_data())) | {"states": outcome.states, "away": ANY}
-        for outcome in remote.outcomes.values()]
+        for outcome in remote.outcomes.values()
+    ]
 
 
 def test_a_lost_scheduler_leaves_the_results_so_far(shared, tmp_path, monkeypatch):
     """This test is the last that uses the shared cluster."""
+
     def kill_scheduler(campaign: Campaign) -> None:
         if campaign.done >= 5 and shared.scheduler.poll() is None:
             shared.kill(shared.scheduler)
@@ -195,8 +215,13 @@ def test_tls_without_settings_is_one_line(tmp_path):
     with socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))
         address = f"tls://127.0.0.1:{unused.getsockname()[1]}"
-        ended = subprocess.run([sys.executable, "-m", "fencepost", "campaign", "--dask", address], cwd=tmp_path,
-                               capture_output=True, text=True, check=False)
+        ended = subprocess.run(
+            [sys.executable, "-m", "fencepost", "campaign", "--dask", address],
+            cwd=tmp_path,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
     assert (ended.returncode, ended.stderr.count("\n")) == (254, 1)
 
 
@@ -208,6 +233,8 @@ def test_a_malformed_address_is_refused(address):
 
 
 def test_dask_is_not_imported_without_the_option():
-    program = ("import sys; from fencepost.harness.cli import ci_options, entry; import fencepost.harness.search.soak\n"
-               "with ci_options.pools(None, 1): sys.exit(bool({'dask', 'distributed'} & sys.modules.keys()))")
+    program = (
+        "import sys; from fencepost.harness.cli import ci_options, entry; import fencepost.harness.search.soak\n"
+        "with ci_options.pools(None, 1): sys.exit(bool({'dask', 'distributed'} & sys.modules.keys()))"
+    )
     assert subprocess.run([sys.executable, "-c", program], check=False).returncode == 0

@@ -1,6 +1,5 @@
 """The worker pool: results, intermediate results, errors and worker deaths."""
 
-
 import pool_tasks
 import pytest
 

@@ -8,8 +8,20 @@ import pytest
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.histories.errors import InputError
 
-VALUES = ["localhost:9092", "", "[::1]:9092", "a  b *", "it's", '"; touch ran; "', "'; touch ran; '", "$(touch ran)",
-          "`touch ran`", "back\\", "a\nb", "{other}"]
+VALUES = [
+    "localhost:9092",
+    "",
+    "[::1]:9092",
+    "a  b *",
+    "it's",
+    '"; touch ran; "',
+    "'; touch ran; '",
+    "$(touch ran)",
+    "`touch ran`",
+    "back\\",
+    "a\nb",
+    "{other}",
+]
 
 
 def run(text, values=None, limit_s=20, **options):
@@ -27,11 +39,24 @@ def test_operators_are_not_arguments_of_the_first_program(tmp_path):
     assert (tmp_path / "seed.sh").exists()
 
 
-@pytest.mark.parametrize(("word", "expected"), [
-    ("{v}", "%s"), ("x={v}y", "x=%sy"), ('"{v}"', "%s"), ("'{v}'", "%s"), ("\"it's {v}\"", "it's %s"),
-    ("'a \"{v}\"'", 'a "%s"'), ("\\'{v}", "'%s"), ('"\\"{v}"', '"%s'), ("'\\'{v}", "\\%s"),
-    ('"$(printf %s {v})"', "%s"), ("\"$( (printf %s '{v}') )\"", "%s"), ('"`printf %s {v}`"', "%s"),
-    ('"$(true)({v}"', "(%s")])
+@pytest.mark.parametrize(
+    ("word", "expected"),
+    [
+        ("{v}", "%s"),
+        ("x={v}y", "x=%sy"),
+        ('"{v}"', "%s"),
+        ("'{v}'", "%s"),
+        ('"it\'s {v}"', "it's %s"),
+        ("'a \"{v}\"'", 'a "%s"'),
+        ("\\'{v}", "'%s"),
+        ('"\\"{v}"', '"%s'),
+        ("'\\'{v}", "\\%s"),
+        ('"$(printf %s {v})"', "%s"),
+        ("\"$( (printf %s '{v}') )\"", "%s"),
+        ('"`printf %s {v}`"', "%s"),
+        ('"$(true)({v}"', "(%s"),
+    ],
+)
 def test_a_placeholder_is_exactly_its_value(tmp_path, word, expected):
     command = ShellCommand("--setup", f"printf '<%s>' {word}")
     for value in VALUES:

@@ -16,23 +16,49 @@ from fencepost.nemesis.schedule.reading import schedule_from_data
 def test_short_forms_are_converted_to_the_stored_form() -> None:
     written = [
         {"kind": "kill", "name": "first", "at": "1.5s", "duration": "20ms", "target": "follower orders-0"},
-        {"kind": "latency-spikes", "others": "brokers", "latency": "5ms", "period": "1s", "duration": "2s",
-         "at_point": {"point": "broker.appended", "from": "3s", "delay": "10us", "by": "first"},
-         "target": "follower orders-0 but first"},
+        {
+            "kind": "latency-spikes",
+            "others": "brokers",
+            "latency": "5ms",
+            "period": "1s",
+            "duration": "2s",
+            "at_point": {"point": "broker.appended", "from": "3s", "delay": "10us", "by": "first"},
+            "target": "follower orders-0 but first",
+        },
         {"kind": "clock-jump", "offset": "-2s", "at": "0s", "duration": "0s", "target": "node 2"},
         {"kind": "link", "at": "1s", "duration": "1s", "target": "struck first", "other": "active-controller"},
     ]
     assert read_schedule(written, "faults.json") == [
-        {"kind": "kill", "name": "first", "at_us": 1_500_000, "duration_us": 20_000,
-         "target": {"role": "follower", "partition": "orders-0"}},
-        {"kind": "latency-spikes", "others": "brokers", "latency_us": 5_000, "period_us": 1_000_000,
-         "duration_us": 2_000_000,
-         "at_point": {"point": "broker.appended", "from_us": 3_000_000, "delay_us": 10, "by": "first"},
-         "target": {"role": "follower", "partition": "orders-0", "but": "first"}},
-        {"kind": "clock-jump", "offset_us": -2_000_000, "at_us": 0, "duration_us": 0,
-         "target": {"role": "node", "id": 2}},
-        {"kind": "link", "at_us": 1_000_000, "duration_us": 1_000_000, "target": {"role": "struck", "name": "first"},
-         "other": {"role": "active-controller"}},
+        {
+            "kind": "kill",
+            "name": "first",
+            "at_us": 1_500_000,
+            "duration_us": 20_000,
+            "target": {"role": "follower", "partition": "orders-0"},
+        },
+        {
+            "kind": "latency-spikes",
+            "others": "brokers",
+            "latency_us": 5_000,
+            "period_us": 1_000_000,
+            "duration_us": 2_000_000,
+            "at_point": {"point": "broker.appended", "from_us": 3_000_000, "delay_us": 10, "by": "first"},
+            "target": {"role": "follower", "partition": "orders-0", "but": "first"},
+        },
+        {
+            "kind": "clock-jump",
+            "offset_us": -2_000_000,
+            "at_us": 0,
+            "duration_us": 0,
+            "target": {"role": "node", "id": 2},
+        },
+        {
+            "kind": "link",
+            "at_us": 1_000_000,
+            "duration_us": 1_000_000,
+            "target": {"role": "struck", "name": "first"},
+            "other": {"role": "active-controller"},
+        },
     ]
     assert len(schedule_from_data(read_schedule(written, "faults.json"), "faults.json")) == len(written)
 
@@ -44,21 +70,25 @@ def test_the_stored_form_is_unchanged() -> None:
     assert read_schedule([1], "faults.json") == [1]
 
 
-@pytest.mark.parametrize(("fault", "message"), [
-    ({"at": "soon"}, "fault 0: at: 'soon' is not a duration"),
-    ({"at": 3}, "at must be a duration such as"),
-    ({"at": "3s", "at_us": 3}, "at and at_us say the same"),
-    ({"at_point": {"from": "soon"}}, "fault 0: at_point: from: 'soon' is not a duration"),
-    ({"target": "broker 2"}, "nothing can follow broker"),
-])
+@pytest.mark.parametrize(
+    ("fault", "message"),
+    [
+        ({"at": "soon"}, "fault 0: at: 'soon' is not a duration"),
+        ({"at": 3}, "at must be a duration such as"),
+        ({"at": "3s", "at_us": 3}, "at and at_us say the same"),
+        ({"at_point": {"from": "soon"}}, "fault 0: at_point: from: 'soon' is not a duration"),
+        ({"target": "broker 2"}, "nothing can follow broker"),
+    ],
+)
 def test_an_unreadable_schedule_is_refused_in_one_line(fault: dict[str, Any], message: str) -> None:
     with pytest.raises(InputError, match=message) as caught:
         read_schedule([fault], "faults.json")
     assert "\n" not in str(caught.value)
 
 
-@pytest.mark.parametrize("path", sorted((ROOT / "harness" / "schedules" / "examples").glob("*.json")),
-    ids=lambda path: path.stem)
+@pytest.mark.parametrize(
+    "path", sorted((ROOT / "harness" / "schedules" / "examples").glob("*.json")), ids=lambda path: path.stem
+)
 def test_the_examples_can_be_read(path: Path) -> None:
     assert schedule_from_data(read_schedule(json.loads(path.read_text()), path.name), path.name)
 

@@ -31,11 +31,17 @@ def saved(path: Path, data: Any) -> Path:
     return path
 
 
-@pytest.mark.parametrize("options", [
-    ("--seed", 0, "--bug", "KAFKA-1211"), ("--seed", 3), ("--seed", 4, "--mode", "zk", "--duration", "4s"),
-    ("--seed", 5, "--mode", "migration"), ("--seed", 6, "--brokers", 4, "--clients", 2, "--no-excuses"),
-    ("--seed", 7, "--consumer-property", "group.protocol=consumer", "--transaction-version", 1),
-])
+@pytest.mark.parametrize(
+    "options",
+    [
+        ("--seed", 0, "--bug", "KAFKA-1211"),
+        ("--seed", 3),
+        ("--seed", 4, "--mode", "zk", "--duration", "4s"),
+        ("--seed", 5, "--mode", "migration"),
+        ("--seed", 6, "--brokers", 4, "--clients", 2, "--no-excuses"),
+        ("--seed", 7, "--consumer-property", "group.protocol=consumer", "--transaction-version", 1),
+    ],
+)
 def test_the_spec_and_the_faults_give_the_same_spec(
     options: tuple[Any, ...], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -54,10 +60,14 @@ def test_a_fault_that_is_taken_out_changes_nothing_else(tmp_path: Path) -> None:
     assert spec_of("--schedule", saved(tmp_path / "faults.json", fewer["faults"]), "--seed", 0) == fewer
 
 
-@pytest.mark.parametrize(("whole", "options", "said"), [
-    (True, ("--brokers", 6), "another cluster"), (True, ("--duration", "20s"), "--duration differs"),
-    (False, ("--seed", 2), "generates other faults"),
-])
+@pytest.mark.parametrize(
+    ("whole", "options", "said"),
+    [
+        (True, ("--brokers", 6), "another cluster"),
+        (True, ("--duration", "20s"), "--duration differs"),
+        (False, ("--seed", 2), "generates other faults"),
+    ],
+)
 def test_another_run_is_announced(
     whole: bool, options: tuple[Any, ...], said: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -75,7 +85,8 @@ def test_a_consumer_property_changes_a_stored_run(tmp_path: Path, capsys: pytest
     other = spec_of("--schedule", path, "--consumer-property", "group.protocol=consumer")
     assert other["consumer_properties"] == {"group.protocol": "consumer"}
     assert [other[name] for name in ("faults", "shape", "properties")] == [
-        stored[name] for name in ("faults", "shape", "properties")]
+        stored[name] for name in ("faults", "shape", "properties")
+    ]
     assert "--consumer-property differs" in capsys.readouterr().err
     assert spec_of("--schedule", path, "--transaction-version", 1)["workload"] == stored["workload"]
     assert "--transaction-version differs" in capsys.readouterr().err
@@ -101,20 +112,32 @@ def test_an_example_runs_with_its_own_workload() -> None:
     assert (len(spec["workload"]), spec["duration_us"]) == (22, 11_000_000)
 
 
-@pytest.mark.parametrize("options", [
-    ("--seed", 1), ("--duration", "11s"), ("--clients", 2), ("--brokers", 4),
-    ("--topic-config", "min.insync.replicas=1")])
+@pytest.mark.parametrize(
+    "options",
+    [
+        ("--seed", 1),
+        ("--duration", "11s"),
+        ("--clients", 2),
+        ("--brokers", 4),
+        ("--topic-config", "min.insync.replicas=1"),
+    ],
+)
 def test_options_for_another_run_generate_the_workload_of_an_example(options: tuple[Any, ...]) -> None:
     assert "poll" in {operation["f"] for operation in spec_of("--schedule", "kip-101", *options)["workload"]}
 
 
-@pytest.mark.parametrize(("fields", "said"), [
-    ({"workload": 3}, "workload must be a list of operations"), ({"workload": [3]}, "must be an object"),
-    ({"workload": [{"f": "poll", "at": "soon"}]}, "operation 0: at: 'soon' is not a duration"),
-    ({"workload": [{"f": "poll", "times": 0}]}, "times is 0; it must be a whole number from 1 to"),
-    ({"workload": [{"f": "poll", "at_us": "1"}]}, "whole microseconds"),
-    ({"workload": [{"f": "sing"}]}, "operation 0: f is 'sing'; it must be one of"),
-    ({"workload": [], "duration": "5ms"}, "duration must be at least 1s")])
+@pytest.mark.parametrize(
+    ("fields", "said"),
+    [
+        ({"workload": 3}, "workload must be a list of operations"),
+        ({"workload": [3]}, "must be an object"),
+        ({"workload": [{"f": "poll", "at": "soon"}]}, "operation 0: at: 'soon' is not a duration"),
+        ({"workload": [{"f": "poll", "times": 0}]}, "times is 0; it must be a whole number from 1 to"),
+        ({"workload": [{"f": "poll", "at_us": "1"}]}, "whole microseconds"),
+        ({"workload": [{"f": "sing"}]}, "operation 0: f is 'sing'; it must be one of"),
+        ({"workload": [], "duration": "5ms"}, "duration must be at least 1s"),
+    ],
+)
 def test_a_wrong_workload_is_refused_in_one_line(fencepost: Command, fields: dict[str, Any], said: str) -> None:
     code, out, err = fencepost("run", "--schedule", saved(Path("schedule.json"), {"faults": [], **fields}))
     assert (code, out, err.count("\n")) == (254, "", 1)

@@ -53,7 +53,9 @@ def test_failures_are_grouped_by_rule(config):
     campaign = run_campaign(replace(config, first=6, seeds=17), quiet)
     assert campaign.verdict == "invalid"
     assert {rule: [outcome.seed for outcome in failing] for rule, failing in campaign.failures_by_rule().items()} == {
-        "ElectionSafety": [7, 14], "WeakIsr": [21]}
+        "ElectionSafety": [7, 14],
+        "WeakIsr": [21],
+    }
 
 
 @pytest.mark.parametrize("jobs", [1, 4])
@@ -67,14 +69,18 @@ def test_a_hunt_goes_on_until_a_rule_that_must_catch_the_bug_does(config):
     hunt = replace(config, first=6, seeds=1000, jobs=2, until_failure=True, sought=("WeakIsr",))
     campaign = run_campaign(hunt, quiet)
     assert {rule: [outcome.seed for outcome in failing] for rule, failing in campaign.failures_by_rule().items()} == {
-        "ElectionSafety": [7, 14], "WeakIsr": [21]}
+        "ElectionSafety": [7, 14],
+        "WeakIsr": [21],
+    }
     assert campaign.stopped == "seed 21 broke WeakIsr"
 
 
 def test_the_seed_that_broke_a_sought_rule_is_printed_in_full(config, capsys):
     campaign = run_campaign(replace(config, first=6, seeds=12, sought=("WeakIsr",)), quiet)
-    late = replace(campaign.outcomes[14], violations=[*campaign.outcomes[14].violations, {
-        **campaign.outcomes[14].violations[0], "rule": "WeakIsr"}])
+    late = replace(
+        campaign.outcomes[14],
+        violations=[*campaign.outcomes[14].violations, {**campaign.outcomes[14].violations[0], "rule": "WeakIsr"}],
+    )
     campaign.outcomes[14] = late
     campaign_output.print_campaign(campaign)
     text = capsys.readouterr().out
@@ -136,9 +142,19 @@ def test_the_summary_holds_every_seed(config):
 
 @pytest.mark.soak
 def test_campaigns_of_other_options_have_summaries_of_their_own(config):
-    orders = [config, *(replace(config, **change) for change in (
-        {"spec": RunSpec(seed=0, duration_us=2_000_000)}, {"spec": RunSpec(seed=0, draw_from="core")},
-        {"spec": RunSpec(seed=0, properties={"min.insync.replicas": "1"})}, {"keep": "all"}, {"until_failure": True}))]
+    orders = [
+        config,
+        *(
+            replace(config, **change)
+            for change in (
+                {"spec": RunSpec(seed=0, duration_us=2_000_000)},
+                {"spec": RunSpec(seed=0, draw_from="core")},
+                {"spec": RunSpec(seed=0, properties={"min.insync.replicas": "1"})},
+                {"keep": "all"},
+                {"until_failure": True},
+            )
+        ),
+    ]
     names = [run_campaign(each, quiet).summary.name for each in (*orders, *orders, replace(config, jobs=2))]
     expected = [f"campaign-kraft-1-to-4{number}.json" for number in ("", "-2", "-3", "-4", "-5", "-6")]
     assert names == [*expected, *expected, expected[0]]
@@ -214,13 +230,24 @@ def test_verbose_prints_coverage_gaps_and_each_expected_loss(config, capsys):
     assert f"digest     {campaign.digest}\nsummary    {campaign.summary}\n" in text
 
 
-@pytest.mark.parametrize(("first", "seeds", "said", "command"), [
-    (1, 4, "VALID: 4 runs of 15 s each, with 10 faults, broke no rule.",
-     "fencepost campaign --bug KAFKA-1211 --until-failure"),
-    (4, 2, "UNKNOWN: 1 of 2 runs could not be checked; no other broke a rule.",
-     "fencepost run --mode kraft --seed 5"),
-    (6, 2, "INVALID: 1 of 2 runs broke a rule (ElectionSafety).", "fencepost debug store/kraft-7"),
-])
+@pytest.mark.parametrize(
+    ("first", "seeds", "said", "command"),
+    [
+        (
+            1,
+            4,
+            "VALID: 4 runs of 15 s each, with 10 faults, broke no rule.",
+            "fencepost campaign --bug KAFKA-1211 --until-failure",
+        ),
+        (
+            4,
+            2,
+            "UNKNOWN: 1 of 2 runs could not be checked; no other broke a rule.",
+            "fencepost run --mode kraft --seed 5",
+        ),
+        (6, 2, "INVALID: 1 of 2 runs broke a rule (ElectionSafety).", "fencepost debug store/kraft-7"),
+    ],
+)
 def test_the_verdict_comes_first_and_the_next_step_last(config, capsys, first, seeds, said, command):
     campaign = run_campaign(replace(config, first=first, seeds=seeds), quiet)
     campaign_output.print_campaign(campaign)
@@ -248,12 +275,26 @@ def test_progress_shows_how_many_runs_are_done_and_failed(config):
 
 
 def test_a_seed_that_was_not_stored_is_run_again_with_the_options_of_its_campaign(config):
-    typed = ["--seeds", "9", "--duration", "1500ms", "--no-excuses", "--topic-config", "retention.ms=1",
-             "--topic-config", "cleanup.policy=compact", "--schedule", "my faults.json", "--json"]
+    typed = [
+        "--seeds",
+        "9",
+        "--duration",
+        "1500ms",
+        "--no-excuses",
+        "--topic-config",
+        "retention.ms=1",
+        "--topic-config",
+        "cleanup.policy=compact",
+        "--schedule",
+        "my faults.json",
+        "--json",
+    ]
     with commands.campaign.make_context("campaign", typed):
         line = campaign_output.replay_of(Campaign(config), SeedOutcome(5, "unknown"))
-    assert line == ("fencepost run --mode kraft --seed 5 --duration 1.5s --schedule 'my faults.json' "
-                    "--topic-config retention.ms=1 --topic-config cleanup.policy=compact --strict")
+    assert line == (
+        "fencepost run --mode kraft --seed 5 --duration 1.5s --schedule 'my faults.json' "
+        "--topic-config retention.ms=1 --topic-config cleanup.policy=compact --strict"
+    )
 
 
 def test_the_json_of_a_campaign(config, capsys):
@@ -264,11 +305,12 @@ def test_the_json_of_a_campaign(config, capsys):
     assert data["digest"] == campaign.digest
     assert data["counts"] == {"valid": 2, "invalid": 1, "unknown": 0}
     assert [(violation["seed"], violation["rule"]) for violation in data["violations"]] == [
-        (7, "ElectionSafety"), (7, "LogMatching")]
+        (7, "ElectionSafety"),
+        (7, "LogMatching"),
+    ]
     assert data["excused"] == []
     assert (data["sought"], data["found"]) == ([], [7])
-    assert data["failures"] == [
-        {"rule": "ElectionSafety", "seeds": [7], "replay": "fencepost replay store/kraft-7"}]
+    assert data["failures"] == [{"rule": "ElectionSafety", "seeds": [7], "replay": "fencepost replay store/kraft-7"}]
     assert set(data["never"]["faults"]) == {*kinds_of("kraft")} - {"pause"}
     assert "REQUEST_TIMED_OUT" in data["never"]["errors"]
     assert "leader-start" in data["never"]["branches"]

@@ -51,9 +51,16 @@ def test_states_do_not_depend_on_node_or_time() -> None:
 
 def test_states_depend_on_the_operation() -> None:
     reached = states(story(1, 2, 0, [1]).events)
-    for state in ("pause at leader-start", "leader-start > isr-changed", "isr-changed > leader-start elsewhere",
-                  "isr 1", "alter-partition FENCED_LEADER_EPOCH", "alter-partition behind in leader_epoch",
-                  "produce info REQUEST_TIMED_OUT", "leader-start 2^2"):
+    for state in (
+        "pause at leader-start",
+        "leader-start > isr-changed",
+        "isr-changed > leader-start elsewhere",
+        "isr 1",
+        "alter-partition FENCED_LEADER_EPOCH",
+        "alter-partition behind in leader_epoch",
+        "produce info REQUEST_TIMED_OUT",
+        "leader-start 2^2",
+    ):
         assert state in reached
     assert "isr 2 without its leader" in states(story(1, 2, 0, [2, 3]).events)
 
@@ -77,14 +84,19 @@ def test_a_mutated_schedule_is_valid_and_differs(mode: str, selection: str) -> N
     beats = rhythm(mode)
     changed = 0
     for seed in range(60):
-        parents = [generate_schedule(lambda name, seed=seed: Stream(seed, name), beats, selection),
-                   generate_schedule(lambda name, seed=seed: Stream(seed + 1000, name), beats, selection)]
+        parents = [
+            generate_schedule(lambda name, seed=seed: Stream(seed, name), beats, selection),
+            generate_schedule(lambda name, seed=seed: Stream(seed + 1000, name), beats, selection),
+        ]
         near = mutated(*parents, beats, Stream(seed, "mutation"), selection)
         assert near == mutated(*parents, beats, Stream(seed, "mutation"), selection)
         assert schedule_from_data([fault.to_data() for fault in near], "near") == near
         assert [fault.begin_us for fault in near] == sorted(fault.begin_us for fault in near)
-        assert all(beats.begin_us <= fault.begin_us <= beats.end_us + beats.replica_lag_us * 3
-                   for fault in near if fault.begin_us)  # an episode that hits the first start waits from 0
+        assert all(
+            beats.begin_us <= fault.begin_us <= beats.end_us + beats.replica_lag_us * 3
+            for fault in near
+            if fault.begin_us
+        )  # an episode that hits the first start waits from 0
         changed += [replace(fault, draws=None) for fault in parents[0]] != near
     assert changed > 50
 
@@ -110,8 +122,9 @@ def lone(kind: str) -> str:
 
 def kinds_of_plans(guide: Guide) -> Counter[str]:
     """Count in how many of 200 plans each kind of fault occurs."""
-    plans = (planned_schedule(RunSpec(seed=0, draw_from="isolate"), seed, guide.parents(seed))
-             for seed in range(100, 300))
+    plans = (
+        planned_schedule(RunSpec(seed=0, draw_from="isolate"), seed, guide.parents(seed)) for seed in range(100, 300)
+    )
     return Counter(kind for plan in plans for kind in {str(fault["kind"]) for fault in plan})
 
 
@@ -180,5 +193,6 @@ def test_a_guide_writes_its_own_schedules(
     (tmp_path / "schedule.json").write_text("[]")
     fencepost: Command = in_process(monkeypatch, capsys)
     code, _, err = fencepost(
-        "campaign", "--guide", "coverage", "--schedule", tmp_path / "schedule.json", "--store", tmp_path / "store")
+        "campaign", "--guide", "coverage", "--schedule", tmp_path / "schedule.json", "--store", tmp_path / "store"
+    )
     assert (code, "cannot be used with --schedule" in err) == (254, True)

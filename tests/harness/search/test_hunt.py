@@ -27,7 +27,8 @@ def test_a_bug_is_found_and_its_failure_shrunk(fencepost, monkeypatch, tmp_path)
     """Shrinking gets almost no time here."""
     monkeypatch.setattr(hunts, "shrink_failures", lambda campaign, _, *more: shrink_failures(campaign, 0, *more))
     code, out, _ = fencepost(
-        "bugs", "hunt", "KAFKA-15489", "--budget", "10m", "--jobs", 1, "--store", tmp_path, "--json")
+        "bugs", "hunt", "KAFKA-15489", "--budget", "10m", "--jobs", 1, "--store", tmp_path, "--json"
+    )
     assert code == 0
     data = json.loads(out)
     (found,) = data["bugs"]
@@ -70,6 +71,7 @@ HUNTED = ("KAFKA-15489", "KAFKA-1211", "KAFKA-10661")
 @pytest.fixture
 def hunt(fencepost, monkeypatch, tmp_path):
     """Hunt three bugs, each found by its first seed by default. Return the exit code, stdout and stderr."""
+
     def shrunk(campaign, *_):
         rule = campaign.config.sought[0]
         return {rule: Shrunk(rule, None, Size(9, 800, 6, 30), Size(1, 20, 4, 5), 50, 1.0, True)}
@@ -79,10 +81,12 @@ def hunt(fencepost, monkeypatch, tmp_path):
             search(order.spec.bugs[0])
             violation = {"rule": order.sought[0]}
             return Campaign(order, [SeedOutcome(0, "invalid", violations=[violation], run_directory="run")])
+
         monkeypatch.setattr(hunts, "run_campaign", campaign)
         monkeypatch.setattr(hunts, "shrink_failures", shrinks)
         monkeypatch.setattr(Shrunk, "to_data", lambda self: {"rule": self.rule})
         return fencepost("bugs", "hunt", *HUNTED, "--jobs", 1, "--store", tmp_path, *more)
+
     call.shrunk = shrunk
     return call
 
@@ -98,6 +102,7 @@ def test_ctrl_c_at_any_moment_shows_what_was_found(hunt):
     def search(bug_id):
         if bug_id == HUNTED[1]:
             raise KeyboardInterrupt
+
     code, out, err = hunt(search=search)
     assert (code, err) == (2, "")
     assert HUNTED[0] in out
@@ -110,8 +115,9 @@ def test_ctrl_c_at_any_moment_shows_what_was_found(hunt):
 
 def test_ctrl_c_while_shrinking_ends_the_hunt(hunt):
     def stopped(campaign, *_):
-        (rule, shrunk), = hunt.shrunk(campaign).items()
+        ((rule, shrunk),) = hunt.shrunk(campaign).items()
         return {rule: replace(shrunk, finished=False, interrupted=True)}
+
     for shrinks in (stopped, lambda *_: {}):
         code, out, _ = hunt("--json", shrinks=shrinks)
         data = json.loads(out)
@@ -134,7 +140,8 @@ def test_the_table_says_what_was_added_to_the_default_campaign(capsys):
     hunt_output.print_hunted([hunts.Hunted(bug, "kraft", 7, 1.0, None, None) for bug in bugs], 3, False, False)
     assert [line for line in capsys.readouterr().out.splitlines() if "added" in line] == [
         "KAFKA-13959: added to the default campaign: metadata.max.idle.interval.ms=50",
-        "KAFKA-13104: added to the default campaign: controller-exception"]
+        "KAFKA-13104: added to the default campaign: controller-exception",
+    ]
 
 
 RULE = "AVeryLongNameOfARuleThatWouldNotFitIntoTheRestOfTheLine"
@@ -158,8 +165,11 @@ def test_a_table_that_is_too_wide_becomes_paragraphs(capsys, monkeypatch):
     monkeypatch.setenv("COLUMNS", "50")
     print_one("WeakIsr")
     assert capsys.readouterr().out.splitlines()[:4] == [
-        "KAFKA-15489", "  mode kraft, rule WeakIsr, runs to find 7, CPU s",
-        "    1, faults 31 to 1, operations 1580 to 23,", "    nodes 6 to 4"]
+        "KAFKA-15489",
+        "  mode kraft, rule WeakIsr, runs to find 7, CPU s",
+        "    1, faults 31 to 1, operations 1580 to 23,",
+        "    nodes 6 to 4",
+    ]
 
 
 @pytest.mark.soak
@@ -167,7 +177,8 @@ def test_several_first_seeds_give_the_median_search(fencepost, tmp_path):
     """The bug needs an opt-in kind of fault."""
     firsts = [word for first in ("0", "100", "200") for word in ("--first", first)]
     code, out, _ = fencepost(
-        "bugs", "hunt", "KAFKA-13104", *firsts, "--no-shrink", "--jobs", "1", "--json", "--store", str(tmp_path))
+        "bugs", "hunt", "KAFKA-13104", *firsts, "--no-shrink", "--jobs", "1", "--json", "--store", str(tmp_path)
+    )
     (hunted,) = json.loads(out)["bugs"]
     assert (code, hunted["shrunk"], len(hunted["searches"])) == (0, None, 3)
     assert hunted["runs"] == sorted(hunted["searches"])[1]
@@ -176,6 +187,7 @@ def test_several_first_seeds_give_the_median_search(fencepost, tmp_path):
 def test_a_search_is_given_up_after_so_many_runs(fencepost, monkeypatch, tmp_path):
     def without_faults(config, *more, **named):
         return run_campaign(replace(config, spec=replace(config.spec, faults=[], workload=[])), *more, **named)
+
     monkeypatch.setattr(hunts, "run_campaign", without_faults)
     code, out, _ = fencepost("bugs", "hunt", "ZK-STARTED-BROKER", "--runs", "2", "--json", "--store", str(tmp_path))
     (hunted,) = json.loads(out)["bugs"]

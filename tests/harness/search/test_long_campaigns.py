@@ -47,6 +47,7 @@ def interrupt_at(done: int) -> Callable[[Campaign], None]:
     def progress(campaign: Campaign) -> None:
         if campaign.done == done:
             raise KeyboardInterrupt
+
     return progress
 
 
@@ -103,8 +104,10 @@ def test_a_file_that_only_has_the_name_of_a_journal_stays(config):
     assert (run(config, resume=True).resumed, journal.read_text()) == (0, "my notes")
 
 
-@pytest.mark.parametrize(("damage", "resumed"), [
-    (lambda text: text[:-5], 19), (lambda text: text.replace(b'"invalid"', b'"valid"', 1), 9), (lambda text: b"", 0)])
+@pytest.mark.parametrize(
+    ("damage", "resumed"),
+    [(lambda text: text[:-5], 19), (lambda text: text.replace(b'"invalid"', b'"valid"', 1), 9), (lambda text: b"", 0)],
+)
 def test_a_damaged_line_and_all_after_it_are_run_again(config, damage, resumed):
     config = replace(config, seeds=30)
     journal = run(config, interrupt_at(20)).journal.path
@@ -116,8 +119,11 @@ def test_a_damaged_line_and_all_after_it_are_run_again(config, damage, resumed):
 @pytest.mark.parametrize(("trouble", "resumed"), [("fencepost crashed", 8), ("its worker process died (OOM)", 2)])
 def test_a_seed_is_run_again_after_a_death_but_not_after_a_crash(config, monkeypatch, trouble, resumed):
     config, real = replace(config, seeds=9), pool_tasks.trivial_seed
-    monkeypatch.setattr(pool_tasks, "trivial_seed", lambda item: (
-        SeedOutcome(3, "unknown", trouble=trouble) if item[1] == 3 else real(item)))
+    monkeypatch.setattr(
+        pool_tasks,
+        "trivial_seed",
+        lambda item: SeedOutcome(3, "unknown", trouble=trouble) if item[1] == 3 else real(item),
+    )
     run(config, interrupt_at(8))
     campaign = run(config, resume=True)
     assert (campaign.resumed, campaign.verdict) == (resumed, "unknown")
@@ -148,9 +154,10 @@ def test_failures_beyond_the_first_are_not_stored(config, monkeypatch):
 
 def test_a_guided_seed_that_was_not_stored_is_repeated_by_its_campaign(config, monkeypatch):
     monkeypatch.setattr("sys.argv", ["fencepost", "campaign", "--guide", "coverage"])
-    assert [campaign_output.replay_of(Campaign(replace(config, guided=guided)), SeedOutcome(3, "unknown"))
-            for guided in (False, True)] == [
-        "fencepost run --mode kraft --seed 3", "fencepost campaign --guide coverage"]
+    assert [
+        campaign_output.replay_of(Campaign(replace(config, guided=guided)), SeedOutcome(3, "unknown"))
+        for guided in (False, True)
+    ] == ["fencepost run --mode kraft --seed 3", "fencepost campaign --guide coverage"]
 
 
 def test_another_campaign_or_version_resumes_nothing(config, monkeypatch):

@@ -26,12 +26,20 @@ from fencepost.model.configuration.shape import Shape
 
 RULE = "StaleLeaderBoundedTime"
 #: Only the third fault is needed to break the rule.
-FAILING = with_steady_workload(RunSpec(
-    seed=0, bugs=("KAFKA-15489",), duration_us=6_000_000, shape=Shape(3, 1, 1), faults=[
-        {"kind": "pause", "at_us": 700_000, "duration_us": 100_000, "target": {"role": "broker"}},
-        {"kind": "kill", "at_us": 1_000_000, "duration_us": 200_000, "target": {"role": "standby-controller"}},
-        {"kind": "isolate", "at_us": 2_000_000, "duration_us": 1_500_000, "target": {"role": "active-controller"}},
-        {"kind": "kill", "at_us": 4_000_000, "duration_us": 200_000, "target": {"role": "broker"}}]))
+FAILING = with_steady_workload(
+    RunSpec(
+        seed=0,
+        bugs=("KAFKA-15489",),
+        duration_us=6_000_000,
+        shape=Shape(3, 1, 1),
+        faults=[
+            {"kind": "pause", "at_us": 700_000, "duration_us": 100_000, "target": {"role": "broker"}},
+            {"kind": "kill", "at_us": 1_000_000, "duration_us": 200_000, "target": {"role": "standby-controller"}},
+            {"kind": "isolate", "at_us": 2_000_000, "duration_us": 1_500_000, "target": {"role": "active-controller"}},
+            {"kind": "kill", "at_us": 4_000_000, "duration_us": 200_000, "target": {"role": "broker"}},
+        ],
+    )
+)
 
 
 @pytest.fixture(scope="module")
@@ -59,10 +67,17 @@ def minimised(items, holds):
     return minimise(items, lambda lists: next((number for number, rest in enumerate(lists) if holds(rest)), None))
 
 
-@pytest.mark.parametrize(("items", "needed"), [
-    (range(100), {3, 50, 97}), (range(100), {0, 99}), (range(7), set(range(7))), (range(1), {0}), (range(64), set()),
-    ((), set()),
-])
+@pytest.mark.parametrize(
+    ("items", "needed"),
+    [
+        (range(100), {3, 50, 97}),
+        (range(100), {0, 99}),
+        (range(7), set(range(7))),
+        (range(1), {0}),
+        (range(64), set()),
+        ((), set()),
+    ],
+)
 def test_needed_items_remain(items, needed):
     assert minimised(list(items), lambda rest: needed <= set(rest)) == sorted(needed)
 
@@ -70,9 +85,10 @@ def test_needed_items_remain(items, needed):
 def test_no_single_item_can_be_removed_from_the_result():
     def two_of_a_kind(rest):
         return sum(item % 2 for item in rest) >= 2 or sum(item % 3 == 0 for item in rest) >= 3
+
     left = minimised(list(range(30)), two_of_a_kind)
     assert two_of_a_kind(left)
-    assert not any(two_of_a_kind(left[:place] + left[place + 1:]) for place in range(len(left)))
+    assert not any(two_of_a_kind(left[:place] + left[place + 1 :]) for place in range(len(left)))
 
 
 def test_the_order_stays():
@@ -85,6 +101,7 @@ def test_few_items_of_many_are_found_in_few_tests():
     def holds(rest):
         tests.append(rest)
         return {17, 400, 777} <= set(rest)
+
     assert minimised(list(range(800)), holds) == [17, 400, 777]
     assert len(tests) < 80
 
@@ -111,9 +128,13 @@ def test_more_processes_find_the_same(failing, shrunk, tmp_path):
 
 
 def test_the_beginning_of_a_run_is_removed(failing):
-    spec = replace(stored_spec(failing), faults=[
-        {"kind": "isolate", "at_us": 20_000_000, "duration_us": 3_000_000, "target": {"role": "active-controller"}}],
-        duration_us=30_000_000)
+    spec = replace(
+        stored_spec(failing),
+        faults=[
+            {"kind": "isolate", "at_us": 20_000_000, "duration_us": 3_000_000, "target": {"role": "active-controller"}}
+        ],
+        duration_us=30_000_000,
+    )
     with CandidateRunner() as runner:
         shrinker = begin(spec, RULE, 600, lambda _: None, runner)
         assert shrinker.best.end_us > 20_000_000
@@ -127,11 +148,19 @@ def test_the_beginning_of_a_run_is_removed(failing):
 
 def test_removing_a_name_removes_the_faults_that_refer_to_it():
     faults = [
-        {"kind": "one-way", "name": "deaf", "at_us": 500_000, "duration_us": 1_000_000, "direction": "in",
-         "target": {"role": "active-controller"}},
-        {"kind": "kill", "at_us": 1_600_000, "duration_us": 1000, "target": {"role": "struck", "name": "deaf"}}]
+        {
+            "kind": "one-way",
+            "name": "deaf",
+            "at_us": 500_000,
+            "duration_us": 1_000_000,
+            "direction": "in",
+            "target": {"role": "active-controller"},
+        },
+        {"kind": "kill", "at_us": 1_600_000, "duration_us": 1000, "target": {"role": "struck", "name": "deaf"}},
+    ]
     spec = RunSpec(
-        seed=1, bugs=("KAFKA-15489",), duration_us=2_000_000, shape=Shape(3, 1, 1), faults=faults, workload=[])
+        seed=1, bugs=("KAFKA-15489",), duration_us=2_000_000, shape=Shape(3, 1, 1), faults=faults, workload=[]
+    )
     with CandidateRunner(1) as runner:
         shrinker = begin(spec, RULE, 60, lambda _: None, runner)
         simplify_faults(shrinker)
@@ -141,11 +170,25 @@ def test_removing_a_name_removes_the_faults_that_refer_to_it():
 
 def test_generated_settings_are_removed_and_given_ones_stay():
     given, drawn = {"auto.leader.rebalance.enable": "false"}, {"replica.lag.time.max.ms": "1000"}
-    faults = [{"kind": "one-way", "at_us": 500_000, "duration_us": 1_000_000, "direction": "in",
-               "target": {"role": "active-controller"}}]
+    faults = [
+        {
+            "kind": "one-way",
+            "at_us": 500_000,
+            "duration_us": 1_000_000,
+            "direction": "in",
+            "target": {"role": "active-controller"},
+        }
+    ]
     spec = RunSpec(
-        seed=1, bugs=("KAFKA-15489",), duration_us=2_000_000, shape=Shape(3, 1, 1), faults=faults, workload=[],
-        properties={**given, **drawn}, sources={**dict.fromkeys(given, "options"), **dict.fromkeys(drawn, GENERATED)})
+        seed=1,
+        bugs=("KAFKA-15489",),
+        duration_us=2_000_000,
+        shape=Shape(3, 1, 1),
+        faults=faults,
+        workload=[],
+        properties={**given, **drawn},
+        sources={**dict.fromkeys(given, "options"), **dict.fromkeys(drawn, GENERATED)},
+    )
     with CandidateRunner(1) as runner:
         shrinker = begin(spec, RULE, 60, lambda _: None, runner)
         drop_generated_settings(shrinker)
@@ -178,6 +221,7 @@ def test_an_interrupt_keeps_the_smallest_found_so_far(failing, tmp_path, capsys)
     def interrupt(shrinker):
         if shrinker.size != shrinker.before:
             raise KeyboardInterrupt
+
     shrunk = shrink_run(failing, tmp_path, None, 600, interrupt)
     assert (shrunk.finished, shrunk.interrupted) == (False, True)
     assert shrunk.to_data()["interrupted"]
@@ -197,9 +241,12 @@ def test_an_interrupt_before_the_first_try_goes_on_to_the_next_failure(failing, 
         if len(asked) == 1:
             raise KeyboardInterrupt
         return "shrunk"
+
     monkeypatch.setattr(shrinking, "shrink_run", interrupted_at_first)
-    outcomes = {seed: SeedOutcome(seed, "invalid", violations=[{"rule": f"Rule{seed}"}], run_directory=f"run-{seed}")
-                for seed in (1, 2)}
+    outcomes = {
+        seed: SeedOutcome(seed, "invalid", violations=[{"rule": f"Rule{seed}"}], run_directory=f"run-{seed}")
+        for seed in (1, 2)
+    }
     campaign = Campaign(CampaignConfig(RunSpec(seed=0), 1, 2, 1, tmp_path), outcomes.values())
     assert shrinking.shrink_failures(campaign, 1, lambda _: None) == {"Rule2": "shrunk"}
     assert asked == ["run-1", "run-2"]
@@ -229,15 +276,20 @@ def test_a_directory_that_holds_no_run_is_refused(fencepost, tmp_path):
     assert err.count("\n") == 1
 
 
-@pytest.mark.parametrize(("results", "said"), [
-    ("[]", "a run's results are a JSON object, not list"),
-    ('{"violations": 5}', "violations is 5; it must be a list"),
-    ('{"violations": [{"x": 1}]}', "violation 0 must be an object with a rule, a message and a time_us"),
-    ('{"violations": [3]}', "violation 0 must be an object"),
-    ('{"violations": [{"rule": "R", "message": "m", "time_us": 1, "events": ["x"]}]}',
-     "the events of violation 0 are ['x']; they must be a list of whole numbers"),
-    ('{"violations": [], "stopped_at": "soon"}', "stopped_at is 'soon'; it must be a whole number from 0, or null"),
-])
+@pytest.mark.parametrize(
+    ("results", "said"),
+    [
+        ("[]", "a run's results are a JSON object, not list"),
+        ('{"violations": 5}', "violations is 5; it must be a list"),
+        ('{"violations": [{"x": 1}]}', "violation 0 must be an object with a rule, a message and a time_us"),
+        ('{"violations": [3]}', "violation 0 must be an object"),
+        (
+            '{"violations": [{"rule": "R", "message": "m", "time_us": 1, "events": ["x"]}]}',
+            "the events of violation 0 are ['x']; they must be a list of whole numbers",
+        ),
+        ('{"violations": [], "stopped_at": "soon"}', "stopped_at is 'soon'; it must be a whole number from 0, or null"),
+    ],
+)
 @pytest.mark.parametrize("command", [["shrink"], ["replay"], ["replay", "--at", "violation"]])
 def test_damaged_results_are_one_line(fencepost, failing, tmp_path, results, said, command):
     shutil.copytree(failing, tmp_path / "run")
@@ -250,8 +302,23 @@ def test_damaged_results_are_one_line(fencepost, failing, tmp_path, results, sai
 def test_a_campaign_shrinks_the_failure_it_hunted(fencepost, tmp_path):
     schedule = tmp_path / "failing.json"
     schedule.write_text(json.dumps(FAILING.to_data()))
-    _, out, _ = fencepost("campaign", "--bug", "KAFKA-15489", "--seeds", 3, "--until-failure", "--schedule", schedule,
-                          "--jobs", 1, "--store", tmp_path, "--json", "--budget", "10m")
+    _, out, _ = fencepost(
+        "campaign",
+        "--bug",
+        "KAFKA-15489",
+        "--seeds",
+        3,
+        "--until-failure",
+        "--schedule",
+        schedule,
+        "--jobs",
+        1,
+        "--store",
+        tmp_path,
+        "--json",
+        "--budget",
+        "10m",
+    )
     data = json.loads(out)
     assert list(data["shrunk"]) == [RULE]
     assert data["shrunk"][RULE]["after"]["faults"] < data["shrunk"][RULE]["before"]["faults"]

@@ -25,8 +25,11 @@ def session(tmp_path, monkeypatch):
 
     def soak(seeds, mode="kraft", progress=lambda campaign: None):
         ledger = tmp_path / "ledger" / "soak.jsonl"
-        return [batch for _, batch, is_logged in soaks.soak(ledger, mode, seeds, 1, tmp_path / "store", progress)
-                if is_logged]
+        return [
+            batch
+            for _, batch, is_logged in soaks.soak(ledger, mode, seeds, 1, tmp_path / "store", progress)
+            if is_logged
+        ]
 
     soak.ledger = tmp_path / "ledger" / "soak.jsonl"
     return soak
@@ -42,7 +45,7 @@ def test_a_later_soak_continues_after_the_last_seed(session):
 def test_verdicts_are_summed_by_mode_commit_and_duration(session):
     session(8)
     batches = soaks.read_ledger(session.ledger).batches
-    ((mode, commit, duration_us), total), = soaks.totals(batches).items()
+    (((mode, commit, duration_us), total),) = soaks.totals(batches).items()
     assert (mode, commit, duration_us) == ("kraft", soaks.current_commit(), 30_000_000)
     assert sum(total.verdicts.values()) == 8
     failing = [seed for batch in batches for seed in batch.failing]
@@ -75,6 +78,7 @@ def test_an_interrupted_batch_is_run_again(session):
     def interrupt(campaign):
         if 4 in campaign.outcomes:
             raise KeyboardInterrupt
+
     assert [batch.first for batch in session(6, progress=interrupt)] == [1]
     assert [batch.first for batch in session(2)] == [3]
 
@@ -83,10 +87,29 @@ def line(**changes):
     return json.dumps({"commit": "x", "mode": "kraft", "first": 1, "seeds": 2, "verdicts": {"valid": 2}, **changes})
 
 
-@pytest.mark.parametrize("line", [
-    "{", "[]", "", '{"commit": "x"}', line(first="1"), line(first=True), line(seeds=-1), line(verdicts={"valid": "x"}),
-    line(verdicts=[]), line(mode=["kraft"]), line(mode="raft"), line(commit=3), line(failing=["7"]), line(failing=7),
-    line(digest=None), line(excused=[1]), line(excused={"why": 0.5}), line(format=2)])
+@pytest.mark.parametrize(
+    "line",
+    [
+        "{",
+        "[]",
+        "",
+        '{"commit": "x"}',
+        line(first="1"),
+        line(first=True),
+        line(seeds=-1),
+        line(verdicts={"valid": "x"}),
+        line(verdicts=[]),
+        line(mode=["kraft"]),
+        line(mode="raft"),
+        line(commit=3),
+        line(failing=["7"]),
+        line(failing=7),
+        line(digest=None),
+        line(excused=[1]),
+        line(excused={"why": 0.5}),
+        line(format=2),
+    ],
+)
 def test_a_file_that_is_not_a_soak_log_is_refused(session, line):
     session(2)
     with session.ledger.open("a") as file:
@@ -145,25 +168,41 @@ def test_the_command_prints_the_totals(session, monkeypatch, capsys, tmp_path):
     assert data["done"] == 2
     commit = soaks.current_commit()
     assert data["interrupted"] is None
-    assert data["ledger"] == [{
-        "mode": "kraft", "commit": commit, "duration_us": 30_000_000, "valid": 2, "invalid": 0, "unknown": 0,
-        "excused": {}, "unnoted": 0}]
+    assert data["ledger"] == [
+        {
+            "mode": "kraft",
+            "commit": commit,
+            "duration_us": 30_000_000,
+            "valid": 2,
+            "invalid": 0,
+            "unknown": 0,
+            "excused": {},
+            "unnoted": 0,
+        }
+    ]
     session.ledger.write_text(session.ledger.read_text() + '{"comm')
     _, out, err = fencepost(*arguments)
-    assert err == (f"fencepost: {session.ledger} line 2: this line is incomplete and is ignored; its seeds are run "
-                   "again\n")
-    assert out == (f"kraft  {commit:<14} 30 s   4 seeds   valid 4   invalid 0   unknown 0   expected losses 1 "
-                   "(1 x last-replica-standing)\n")
+    assert err == (
+        f"fencepost: {session.ledger} line 2: this line is incomplete and is ignored; its seeds are run again\n"
+    )
+    assert out == (
+        f"kraft  {commit:<14} 30 s   4 seeds   valid 4   invalid 0   unknown 0   expected losses 1 "
+        "(1 x last-replica-standing)\n"
+    )
 
 
-@pytest.mark.parametrize(("last", "code", "words"), [
-    (4, 2, "tolerated  1 expected loss: last-replica-standing"), (7, 1, "INVALID  ElectionSafety  1 seed")])
+@pytest.mark.parametrize(
+    ("last", "code", "words"),
+    [(4, 2, "tolerated  1 expected loss: last-replica-standing"), (7, 1, "INVALID  ElectionSafety  1 seed")],
+)
 def test_the_results_of_an_interrupted_batch_are_printed(session, monkeypatch, capsys, tmp_path, last, code, words):
     def interrupting(*_):
         def show(campaign):
             if last in campaign.outcomes:
                 raise KeyboardInterrupt
+
         return show
+
     monkeypatch.setattr(campaign_output, "progress_callback", interrupting)
     monkeypatch.setattr(soaks, "BATCH_SEEDS", 100)
     fencepost = in_process(monkeypatch, capsys)
@@ -181,9 +220,7 @@ def test_the_results_of_an_interrupted_batch_are_printed(session, monkeypatch, c
 
 
 @pytest.mark.parametrize(("seeds", "code"), [(2, 0), (4, 2), (8, 2)])
-def test_a_log_that_becomes_unwritable_loses_only_one_line(
-    session, monkeypatch, capsys, tmp_path, seeds, code
-):
+def test_a_log_that_becomes_unwritable_loses_only_one_line(session, monkeypatch, capsys, tmp_path, seeds, code):
     def full(*_):
         raise StoreError("soak.jsonl: the soak log cannot be written: No space left on device")
 
@@ -200,8 +237,10 @@ def test_a_log_that_becomes_unwritable_loses_only_one_line(
 @pytest.mark.skipif(shutil.which("git") is None, reason="needs git")
 @pytest.mark.parametrize(("inside", "is_ours"), [("harness/search", True), ("venv/fencepost/harness/search", False)])
 def test_the_commit_is_the_projects_own(tmp_path, monkeypatch, inside, is_ours):
-    for arguments in (["init", "-q"], ["-c", "user.name=x", "-c", "user.email=x@example.org", "commit", "-q",
-                                       "--allow-empty", "-m", "theirs"]):
+    for arguments in (
+        ["init", "-q"],
+        ["-c", "user.name=x", "-c", "user.email=x@example.org", "commit", "-q", "--allow-empty", "-m", "theirs"],
+    ):
         subprocess.run(["git", "-C", str(tmp_path), *arguments], check=True)
     (tmp_path / inside).mkdir(parents=True)
     monkeypatch.setattr(soaks, "__file__", str(tmp_path / inside / "soak.py"))

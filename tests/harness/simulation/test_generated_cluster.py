@@ -32,13 +32,17 @@ def test_clusters_differ_in_size_and_settings(mode: str) -> None:
         check_spec(spec, "generated")
         assert spec.sources == dict.fromkeys(
             (*spec.properties, *spec.consumer_properties, *spec.producer_properties, *spec.zookeeper_properties),
-            GENERATED)
+            GENERATED,
+        )
         assert config_of(spec).kafka.default_replication_factor <= spec.shape.brokers
 
 
 def test_generated_producer_settings_leave_the_acks_to_the_workload_and_yield_to_the_users() -> None:
-    seed = next(seed for seed in SEEDS if "delivery.timeout.ms" in with_generated_cluster(
-        RunSpec(seed, draws_cluster=True)).producer_properties)
+    seed = next(
+        seed
+        for seed in SEEDS
+        if "delivery.timeout.ms" in with_generated_cluster(RunSpec(seed, draws_cluster=True)).producer_properties
+    )
     generated = Execution(RunSpec(seed, draws_cluster=True))
     delivery_us = int(generated.spec.producer_properties["delivery.timeout.ms"]) * 100
     assert generated.cluster.clients[0].producer_config.delivery_timeout_us == delivery_us
@@ -50,15 +54,19 @@ def test_generated_producer_settings_leave_the_acks_to_the_workload_and_yield_to
 
 def test_combined_nodes_keep_their_registration_timeout() -> None:
     generated = [with_generated_cluster(RunSpec(seed, draws_cluster=True)) for seed in SEEDS]
-    assert {spec.shape.combined for spec in generated
-            if "initial.broker.registration.timeout.ms" in spec.properties} == {False}
+    assert {
+        spec.shape.combined for spec in generated if "initial.broker.registration.timeout.ms" in spec.properties
+    } == {False}
 
 
 def test_a_setting_that_a_bug_needs_is_not_varied() -> None:
     def generated(*bugs: str) -> bool:
         """Return whether any seed varies the setting that KIP-966 needs."""
-        return any("eligible.leader.replicas.enable" in with_generated_cluster(
-            RunSpec(seed, bugs=bugs, draws_cluster=True)).properties for seed in SEEDS)
+        return any(
+            "eligible.leader.replicas.enable"
+            in with_generated_cluster(RunSpec(seed, bugs=bugs, draws_cluster=True)).properties
+            for seed in SEEDS
+        )
 
     assert generated()
     assert not generated("KIP-966")
@@ -79,10 +87,18 @@ def test_the_cluster_is_not_varied_unless_that_is_requested() -> None:
     assert with_generated_cluster(replace(spec, draws_cluster=True)).properties
 
 
-@pytest.mark.parametrize(("options", "generated"), [
-    ((), True), (("--faults", "kill"), True), (("--bug", "KAFKA-1211"), True), (("--brokers", "3"), False),
-    (("--combined",), False), (("--topic-config", "min.insync.replicas=1"), False), (("--profile", "campaign"), False),
-])
+@pytest.mark.parametrize(
+    ("options", "generated"),
+    [
+        ((), True),
+        (("--faults", "kill"), True),
+        (("--bug", "KAFKA-1211"), True),
+        (("--brokers", "3"), False),
+        (("--combined",), False),
+        (("--topic-config", "min.insync.replicas=1"), False),
+        (("--profile", "campaign"), False),
+    ],
+)
 def test_any_cluster_option_turns_the_variation_off(
     fencepost: Command, tmp_path: Path, options: tuple[str, ...], generated: bool
 ) -> None:
@@ -96,10 +112,26 @@ def test_a_failure_of_a_campaign_names_its_release_and_generated_settings(fencep
     def has_generated(seed: int) -> bool:
         return "eligible.leader.replicas.enable" in with_generated_cluster(RunSpec(seed, draws_cluster=True)).properties
 
-    for release, seed in (("4.1", next(filter(has_generated, SEEDS))),
-                          ("4.0", next(filterfalse(has_generated, SEEDS)))):
-        fencepost("campaign", "--bug", "KAFKA-13959", "--first", seed, "--seeds", 1, "--duration", "1s", "--no-shrink",
-                  "--jobs", 1, "--store", tmp_path)
+    for release, seed in (
+        ("4.1", next(filter(has_generated, SEEDS))),
+        ("4.0", next(filterfalse(has_generated, SEEDS))),
+    ):
+        fencepost(
+            "campaign",
+            "--bug",
+            "KAFKA-13959",
+            "--first",
+            seed,
+            "--seeds",
+            1,
+            "--duration",
+            "1s",
+            "--no-shrink",
+            "--jobs",
+            1,
+            "--store",
+            tmp_path,
+        )
         page = (tmp_path / f"kraft-KAFKA-13959-{seed}" / "report.html").read_text()
         assert f"Kafka {release}, " in page
         assert ("eligible.leader.replicas.enable=true" in page) == (release == "4.1")

@@ -47,24 +47,32 @@ def test_only_generated_clusters_mix_the_protocols():
     assert not any("protocol" in one for one in workload_of(replace(mixed[0], draws_cluster=False)))
 
 
-@pytest.mark.parametrize(("fields", "words"), [
-    ({"mode": "zk"}, "--mode kraft"), ({"mode": "migration"}, "--mode kraft"),
-    ({"properties": {"group.coordinator.rebalance.protocols": "classic"}}, "add consumer"),
-    ({"consumer_properties": NEW | {"group.remote.assignor": "sticky"}}, "only uniform and range"),
-    ({"workload": [{**POLL, "protocol": "new"}]}, "classic or consumer"),
-    ({"workload": [{**POLL, "assignor": "sticky"}]}, "only uniform, range"),
-    ({"workload": [{**POLL, "protocol": "classic", "assignor": "stickey"}]},
-     "only range, roundrobin"),
-    ({"workload": [{**POLL, "isolation_level": "read-committed"}]},
-     "read_committed or read_uncommitted")])
+@pytest.mark.parametrize(
+    ("fields", "words"),
+    [
+        ({"mode": "zk"}, "--mode kraft"),
+        ({"mode": "migration"}, "--mode kraft"),
+        ({"properties": {"group.coordinator.rebalance.protocols": "classic"}}, "add consumer"),
+        ({"consumer_properties": NEW | {"group.remote.assignor": "sticky"}}, "only uniform and range"),
+        ({"workload": [{**POLL, "protocol": "new"}]}, "classic or consumer"),
+        ({"workload": [{**POLL, "assignor": "sticky"}]}, "only uniform, range"),
+        ({"workload": [{**POLL, "protocol": "classic", "assignor": "stickey"}]}, "only range, roundrobin"),
+        ({"workload": [{**POLL, "isolation_level": "read-committed"}]}, "read_committed or read_uncommitted"),
+    ],
+)
 def test_consumers_that_could_never_join_are_refused_in_one_line(fields, words):
     with pytest.raises(InputError, match=words) as caught:
         check_spec(RunSpec(1, **{"consumer_properties": NEW, **fields}), "spec")
     assert "\n" not in str(caught.value)
 
 
-@pytest.mark.parametrize(("given", "old"), [
-    (("group.protocol=consumer", "isolation.level=read_committed"), 0), (("group.protcol=consumer",), 0),
-    (("offsets.storage=zookeeper", "group.id=a"), 2)])
+@pytest.mark.parametrize(
+    ("given", "old"),
+    [
+        (("group.protocol=consumer", "isolation.level=read_committed"), 0),
+        (("group.protcol=consumer",), 0),
+        (("offsets.storage=zookeeper", "group.id=a"), 2),
+    ],
+)
 def test_an_option_belongs_to_the_consumer_that_knows_it(given, old):
     assert list(map(len, consumer_options({"consumer_property": given}))) == [old, len(given) - old]

@@ -28,27 +28,39 @@ def answered(f: str, key: str, value: dict[str, Any], answer: str = "ok") -> lis
     return broken_rules({"brokers": list(BROKERS)}, recorder.events, validation.InvalidRequestRefused)
 
 
-@pytest.mark.parametrize(("f", "key", "value"), [
-    ("create-topic", "not/a/topic", TOPIC), ("create-topic", "..", TOPIC),
-    ("create-topic", "t", {**TOPIC, "partitions": 0}), ("create-topic", "t", {**TOPIC, "replication_factor": 0}),
-    ("create-topic", "t", {**TOPIC, "replication_factor": 4}),
-    ("create-topic", "t", {**TOPIC, "configs": {SETTING: "0"}}), ("alter-config", "t", {"name": SETTING, "value": "0"}),
-    ("alter-config", "t", {"name": SETTING, "value": "two"}), ("reassign", "t-0", {"replicas": []}),
-    ("reassign", "t-0", {"replicas": [1, 1]}), ("reassign", "t-0", {"replicas": [1, 4]}),
-])
+@pytest.mark.parametrize(
+    ("f", "key", "value"),
+    [
+        ("create-topic", "not/a/topic", TOPIC),
+        ("create-topic", "..", TOPIC),
+        ("create-topic", "t", {**TOPIC, "partitions": 0}),
+        ("create-topic", "t", {**TOPIC, "replication_factor": 0}),
+        ("create-topic", "t", {**TOPIC, "replication_factor": 4}),
+        ("create-topic", "t", {**TOPIC, "configs": {SETTING: "0"}}),
+        ("alter-config", "t", {"name": SETTING, "value": "0"}),
+        ("alter-config", "t", {"name": SETTING, "value": "two"}),
+        ("reassign", "t-0", {"replicas": []}),
+        ("reassign", "t-0", {"replicas": [1, 1]}),
+        ("reassign", "t-0", {"replicas": [1, 4]}),
+    ],
+)
 def test_an_accepted_invalid_request_is_a_violation(f: str, key: str, value: dict[str, Any]) -> None:
     assert answered(f, key, value) == ["InvalidRequestRefused"]
     assert answered(f, key, value, "fail") == []
 
 
-@pytest.mark.parametrize(("f", "key", "value"), [
-    ("create-topic", "orders.v-2_a", TOPIC),
-    ("create-topic", "t", {**TOPIC, "partitions": -1, "replication_factor": -1}),
-    ("create-topic", "t", {**TOPIC, "configs": {SETTING: "2"}}),
-    ("alter-config", "t", {"name": SETTING, "value": None}),
-    ("alter-config", "t", {"name": "retention.ms", "value": "0"}), ("reassign", "t-0", {"replicas": [3, 1]}),
-    ("reassign", "t-0", {"replicas": None}),
-])
+@pytest.mark.parametrize(
+    ("f", "key", "value"),
+    [
+        ("create-topic", "orders.v-2_a", TOPIC),
+        ("create-topic", "t", {**TOPIC, "partitions": -1, "replication_factor": -1}),
+        ("create-topic", "t", {**TOPIC, "configs": {SETTING: "2"}}),
+        ("alter-config", "t", {"name": SETTING, "value": None}),
+        ("alter-config", "t", {"name": "retention.ms", "value": "0"}),
+        ("reassign", "t-0", {"replicas": [3, 1]}),
+        ("reassign", "t-0", {"replicas": None}),
+    ],
+)
 def test_an_accepted_valid_request_is_no_violation(f: str, key: str, value: dict[str, Any]) -> None:
     assert answered(f, key, value) == []
 
@@ -63,11 +75,14 @@ def test_a_broker_that_was_added_can_be_a_replica() -> None:
 
 def requests() -> list[dict[str, Any]]:
     """Return the invalid requests of many seeds."""
-    generated = [generate_invalid_requests(Stream(each, "workload"), ("orders",), BROKERS, 6, 0, 9)
-                 for each in range(100)]
+    generated = [
+        generate_invalid_requests(Stream(each, "workload"), ("orders",), BROKERS, 6, 0, 9) for each in range(100)
+    ]
     assert 10 < sum(map(bool, generated)) < 40
-    return [{**each, "at_us": 1_000_000 + place * 20_000, "client": place % 6}
-            for place, each in enumerate(each for some in generated for each in some)]
+    return [
+        {**each, "at_us": 1_000_000 + place * 20_000, "client": place % 6}
+        for place, each in enumerate(each for some in generated for each in some)
+    ]
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
@@ -77,8 +92,13 @@ def test_a_cluster_refuses_them_all(mode: str) -> None:
 
 def broken(mode: str = "kraft") -> set[str]:
     """Return the rules that are violated in a short run with these requests and no faults."""
-    spec = RunSpec(seed=1, mode=mode, duration_us=4_000_000, faults=[], workload=[
-        *topic_creations(("orders",), 500_000, 3, {}), *requests()])
+    spec = RunSpec(
+        seed=1,
+        mode=mode,
+        duration_us=4_000_000,
+        faults=[],
+        workload=[*topic_creations(("orders",), 500_000, 3, {}), *requests()],
+    )
     return {violation.rule for one in run(spec).results for violation in one.violations}
 
 

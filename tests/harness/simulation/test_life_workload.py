@@ -29,8 +29,11 @@ def test_lives_are_plain_data_in_the_fault_phase_or_among_the_final_reads(client
         operations = lives(seed, clients)
         assert read_operations(operations, "workload", clients) == operations
         assert operations == lives(seed, clients) == json.loads(json.dumps(operations))
-        assert all(TIMES.faults_us <= operation["at_us"] < TIMES.heal_us for operation in operations
-                   if operation["f"] not in READS)
+        assert all(
+            TIMES.faults_us <= operation["at_us"] < TIMES.heal_us
+            for operation in operations
+            if operation["f"] not in READS
+        )
 
 
 def test_seeds_use_different_subsets():
@@ -66,4 +69,7 @@ def test_a_cluster_without_faults_serves_all_lives(mode, monkeypatch):
     topic = [event.f for event in served if event.key == "temporary-a" and event.f.endswith("-topic")]
     assert [f for f, _ in groupby(topic)][:3] == ["create-topic", "delete-topic", "create-topic"]
     assert {event.value["why"] for event in result.events if event.f == "offset-deleted"} == {
-        "topic", "offsets", "group"}
+        "topic",
+        "offsets",
+        "group",
+    }

@@ -27,9 +27,13 @@ def test_a_healthy_cluster_has_recovered(state: dict[str, Any]) -> None:
 
 
 def _led(state: dict[str, Any]) -> dict[str, Any]:
-    return next(partition for node in state["nodes"].values() if "broker" in node
-                for partition in node["broker"]["partitions"].values()
-                if partition["role"] == "leader" and len(partition["isr"]) > 1)
+    return next(
+        partition
+        for node in state["nodes"].values()
+        if "broker" in node
+        for partition in node["broker"]["partitions"].values()
+        if partition["role"] == "leader" and len(partition["isr"]) > 1
+    )
 
 
 def _controller(state: dict[str, Any]) -> dict[str, Any]:
@@ -37,8 +41,11 @@ def _controller(state: dict[str, Any]) -> dict[str, Any]:
 
 
 def _quorum(state: dict[str, Any]) -> dict[str, Any]:
-    return next(found for node in state["nodes"].values() if (found := node.get("zookeeper") or node.get("raft"))
-                and found["state"] in ("leader", "leading"))
+    return next(
+        found
+        for node in state["nodes"].values()
+        if (found := node.get("zookeeper") or node.get("raft")) and found["state"] in ("leader", "leading")
+    )
 
 
 WRONG: dict[str, Callable[[dict[str, Any]], object]] = {
@@ -51,7 +58,8 @@ WRONG: dict[str, Callable[[dict[str, Any]], object]] = {
     "something is not committed": lambda state: _led(state).update(high_watermark=-1),
     "a partition has no leader": lambda state: _led(state).update(role="follower"),
     "a group is joined": lambda state: state["nodes"]["1"]["broker"]["groups"].update(
-        billing={"state": "PreparingRebalance"}),
+        billing={"state": "PreparingRebalance"}
+    ),
 }
 
 
@@ -66,8 +74,9 @@ def test_a_permanently_removed_node_is_ignored(state: dict[str, Any]) -> None:
     other = deepcopy(state)
     other["nodes"]["1"]["running"] = False
     assert not has_recovered(other, [1]), "it is still in the ISRs"
-    led_by_1 = [name for name, partition in other["nodes"]["1"]["broker"]["partitions"].items()
-                if partition["role"] == "leader"]
+    led_by_1 = [
+        name for name, partition in other["nodes"]["1"]["broker"]["partitions"].items() if partition["role"] == "leader"
+    ]
     for node in other["nodes"].values():
         partitions = node.get("broker", {}).get("partitions", {})
         for name in led_by_1:
@@ -97,15 +106,23 @@ def _operation(at_us: int, quiet: str | None = None, **more: Any) -> dict[str, A
 
 
 def test_services_follow_each_other_at_once() -> None:
-    late = [_operation(250), _operation(50_000_000, "service"), _operation(50_000_010, "service"),
-            _operation(90_000_000, "service")]
-    assert brought_forward([late], now_us=200, pause_us=2 * SECOND) == [[
-        _operation(200, "service"), _operation(210, "service"), _operation(250), _operation(2 * SECOND, "service")]]
+    late = [
+        _operation(250),
+        _operation(50_000_000, "service"),
+        _operation(50_000_010, "service"),
+        _operation(90_000_000, "service"),
+    ]
+    assert brought_forward([late], now_us=200, pause_us=2 * SECOND) == [
+        [_operation(200, "service"), _operation(210, "service"), _operation(250), _operation(2 * SECOND, "service")]
+    ]
 
 
 def test_a_service_test_may_shorten_the_pause_before_it() -> None:
-    late = [_operation(50 * SECOND, "service"), _operation(60 * SECOND, "service", pause_us=SECOND),
-            _operation(70 * SECOND, "service", pause_us=5 * SECOND)]
+    late = [
+        _operation(50 * SECOND, "service"),
+        _operation(60 * SECOND, "service", pause_us=SECOND),
+        _operation(70 * SECOND, "service", pause_us=5 * SECOND),
+    ]
     others = [_operation(60 * SECOND, "service")]
     moved = brought_forward([late, others], now_us=0, pause_us=2 * SECOND)
     assert [[test["at_us"] for test in tests] for tests in moved] == [[0, SECOND, 3 * SECOND], [SECOND]]
@@ -113,7 +130,12 @@ def test_a_service_test_may_shorten_the_pause_before_it() -> None:
 
 def test_overdue_operations_are_dropped_when_the_load_ends() -> None:
     """Required operations stay, such as the deletion of a denial."""
-    remaining = [_operation(100), _operation(110, retry=True), _operation(250, "load"), _operation(300),
-               _operation(400, "service")]
+    remaining = [
+        _operation(100),
+        _operation(110, retry=True),
+        _operation(250, "load"),
+        _operation(300),
+        _operation(400, "service"),
+    ]
     assert without_load(remaining, 200) == [remaining[1], *remaining[3:]]
     assert without_load(remaining, 0) == [*remaining[:2], *remaining[3:]]

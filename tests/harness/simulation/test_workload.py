@@ -21,8 +21,8 @@ SESSION_US = 3_000_000
 def workload(seed: int, shape: Shape | None = None, varies: bool = False) -> list[dict[str, Any]]:
     kafka, client = KafkaConfig(default_replication_factor=3), ClientConfig(session_timeout_us=SESSION_US)
     return generate_workload(
-        Stream(seed, "workload"), shape or Shape(), kafka, client, TIMES, {"min.insync.replicas": "2"},
-        varies)
+        Stream(seed, "workload"), shape or Shape(), kafka, client, TIMES, {"min.insync.replicas": "2"}, varies
+    )
 
 
 def generated(seeds: int = 20) -> list[dict[str, Any]]:
@@ -41,9 +41,21 @@ def test_operations_are_known_ones_in_the_order_of_their_times() -> None:
         assert [o["at_us"] for o in operations] == sorted(o["at_us"] for o in operations)
     # Only faults unregister brokers and change the voters. Life cycles add the others.
     assert {o["f"] for o in generated()} == set(OPERATIONS) - {
-        "unregister-broker", "add-controller", "remove-controller", "alter-client", "describe-client", "describe-acls",
-        "unsubscribe", "delete-offsets", "delete-group", "list-offsets", "init-transactions", "txn",
-        "describe-group", "create-partitions"}
+        "unregister-broker",
+        "add-controller",
+        "remove-controller",
+        "alter-client",
+        "describe-client",
+        "describe-acls",
+        "unsubscribe",
+        "delete-offsets",
+        "delete-group",
+        "list-offsets",
+        "init-transactions",
+        "txn",
+        "describe-group",
+        "create-partitions",
+    }
 
 
 def test_topics_and_acls_are_created_first_with_the_users_settings() -> None:
@@ -57,16 +69,20 @@ def test_topics_and_acls_are_created_first_with_the_users_settings() -> None:
 def test_every_partition_and_group_is_read_at_the_end() -> None:
     final = [o for o in workload(1) if o["f"].startswith("final")]
     assert sorted((o["topic"], o["partition"]) for o in final if o["f"] == "final-read") == sorted(
-        (topic, index) for topic in (*TOPICS, *EXTRA_TOPICS) for index in range(PARTITIONS))
+        (topic, index) for topic in (*TOPICS, *EXTRA_TOPICS) for index in range(PARTITIONS)
+    )
     assert [o["group"] for o in final if o["f"] == "final-offsets"] == ["billing", "reporting"]
     assert all(o["at_us"] == TIMES.final_us for o in final)
-    assert workload(1)[-len(final):] == final
+    assert workload(1)[-len(final) :] == final
 
 
 def test_every_partition_is_written_late_in_the_recovery_period_with_retries() -> None:
     late_us = (TIMES.heal_us + TIMES.final_us) // 2
-    written = {(o["topic"], o["partition"]) for o in workload(1)
-               if o["f"] == "produce" and o["at_us"] > late_us and o["acks"] == -1 and o["idempotent"]}
+    written = {
+        (o["topic"], o["partition"])
+        for o in workload(1)
+        if o["f"] == "produce" and o["at_us"] > late_us and o["acks"] == -1 and o["idempotent"]
+    }
     assert written == {(topic, index) for topic in TOPICS for index in range(PARTITIONS)}
 
 
@@ -118,8 +134,9 @@ def test_a_small_cluster_has_a_workload_too() -> None:
 
 
 def test_there_are_no_reassignments_or_denials_after_the_heal() -> None:
-    late = {o["f"] for o in generated()
-            if o["at_us"] >= TIMES.heal_us + 1_000_000 and LATE_TOPIC not in str(o.get("key"))}
+    late = {
+        o["f"] for o in generated() if o["at_us"] >= TIMES.heal_us + 1_000_000 and LATE_TOPIC not in str(o.get("key"))
+    }
     assert not late & {"reassign", "elect-leader", "create-acl", "delete-topic", "create-topic", "alter-config"}
     assert all(o["topic"] in TOPICS for o in generated() if o["f"] == "produce" and o["at_us"] >= TIMES.heal_us)
 
@@ -144,7 +161,8 @@ def test_slow_consumers_commit_right_after_they_were_busy_past_their_session() -
 
 def test_no_client_is_kept_busy_past_the_heal_where_sessions_are_long() -> None:
     operations = generate_workload(
-        Stream(1, "workload"), Shape(), KafkaConfig(), ClientConfig(session_timeout_us=45_000_000), TIMES, {})
+        Stream(1, "workload"), Shape(), KafkaConfig(), ClientConfig(session_timeout_us=45_000_000), TIMES, {}
+    )
     assert not any("busy_us" in o for o in operations)
 
 

@@ -25,23 +25,31 @@ def read(path: Path | str) -> tuple[list[str], dict[str, tuple[str, str]]]:
     """Return the suite's counts, and for each case its outcome and text."""
     (suite,) = ElementTree.parse(path).getroot()
     return [suite.attrib[name] for name in ("tests", "failures", "errors", "skipped")], {
-        case.attrib["name"]: next(((child.tag, child.text or "") for child in case if child.tag != "system-out"),
-                                  ("passed", "")) for case in suite}
+        case.attrib["name"]: next(
+            ((child.tag, child.text or "") for child in case if child.tag != "system-out"), ("passed", "")
+        )
+        for case in suite
+    }
 
 
 def test_any_text_gives_well_formed_xml(tmp_path: Path) -> None:
-    text = "<&\"]]>\x00\x1b[2J\ud800\uffff"
+    text = '<&"]]>\x00\x1b[2J\ud800\uffff'
     write_junit(tmp_path / "junit.xml", "check", lambda: [Case(text, "invalid", text, (text, "two"))])
-    escaped = "<&\"]]>\\x00\\x1b[2J\ufffd\ufffd"
+    escaped = '<&"]]>\\x00\\x1b[2J\ufffd\ufffd'
     assert read(tmp_path / "junit.xml") == (["1", "1", "0", "0"], {escaped: ("failure", f"{escaped}\ntwo")})
 
 
 def test_a_campaign_has_a_case_for_each_seed(tmp_path: Path) -> None:
     config = CampaignConfig(RunSpec(seed=0), 6, 4, 1, tmp_path)
     idle = "no fault of the schedule was injected, so the run says nothing about faults"
-    campaign = Campaign(config, [
-        *(pool_tasks.fake_seed((config, seed, ())) for seed in (6, 7)), SeedOutcome(8, "unknown", trouble="it died"),
-        SeedOutcome(9, "unknown", trouble=idle)])
+    campaign = Campaign(
+        config,
+        [
+            *(pool_tasks.fake_seed((config, seed, ())) for seed in (6, 7)),
+            SeedOutcome(8, "unknown", trouble="it died"),
+            SeedOutcome(9, "unknown", trouble=idle),
+        ],
+    )
     write_junit(tmp_path / "junit.xml", "campaign", lambda: junit_cases(campaign, {}))
     counts, cases = read(tmp_path / "junit.xml")
     assert counts == ["4", "1", "1", "1"]
@@ -69,16 +77,27 @@ def test_run_and_check_give_the_replay_line(fencepost: Command) -> None:
 
 @pytest.mark.parametrize(("value", "outcome"), [(1, "passed"), (2, "failure"), (None, "error")])
 def test_a_history_against_a_model(fencepost: Command, value: int | None, outcome: str) -> None:
-    lines = ["{:process 0 :type :invoke :f :write :value 1}", "{:process 0 :type :ok :f :write :value 1}",
-             "{:process 0 :type :invoke :f :read}", f"{{:process 0 :type :ok :f :read :value {value}}}"]
+    lines = [
+        "{:process 0 :type :invoke :f :write :value 1}",
+        "{:process 0 :type :ok :f :write :value 1}",
+        "{:process 0 :type :invoke :f :read}",
+        f"{{:process 0 :type :ok :f :read :value {value}}}",
+    ]
     Path("history.edn").write_text("\n".join(lines if value else lines[:2]))
     fencepost("check", "history.edn", "--model", "register", "--junit", "junit.xml")
     assert read("junit.xml")[1]["history.edn"][0] == outcome
 
 
-@pytest.mark.parametrize("arguments", [
-    ("campaign", "--seeds", "x"), ("run", "--bug", "NOPE"), ("campaign", "--time-limit", "0"), ("check", "missing"),
-    ("campaign", "--dask", "no address")])
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        ("campaign", "--seeds", "x"),
+        ("run", "--bug", "NOPE"),
+        ("campaign", "--time-limit", "0"),
+        ("check", "missing"),
+        ("campaign", "--dask", "no address"),
+    ],
+)
 def test_a_refused_command_changes_no_file(fencepost: Command, arguments: tuple[str, ...]) -> None:
     write_junit(Path("junit.xml"), "run", lambda: [Case("earlier", "valid")])
     assert fencepost(arguments[0], "--junit", "junit.xml", *arguments[1:])[0] == 254
@@ -105,8 +124,10 @@ def test_a_check_that_crashes_leaves_no_earlier_results(fencepost: Command, monk
     assert not Path("junit.xml").exists()
 
 
-@pytest.mark.parametrize("text", [
-    "{:process 0}", "<project/>", '<?xml version="1.0" encoding="utf-8"?><testsuites><testsuite name="pytest"/>'])
+@pytest.mark.parametrize(
+    "text",
+    ["{:process 0}", "<project/>", '<?xml version="1.0" encoding="utf-8"?><testsuites><testsuite name="pytest"/>'],
+)
 def test_another_file_is_not_overwritten(fencepost: Command, text: str) -> None:
     Path("pom.xml").write_text(text)
     code, _, err = fencepost("run", "--duration", "1s", "--junit", "pom.xml")
@@ -116,11 +137,16 @@ def test_another_file_is_not_overwritten(fencepost: Command, text: str) -> None:
 
 def test_a_case_has_its_duration_and_its_notes(tmp_path: Path) -> None:
     results = {
-        "verdict": "valid", "violations": [], "evidence": {"gaps": []}, "excused": [{"reason": "wiped-disk"}],
-        "checkers": [{"checker": "evidence", "notes": ["poll never succeeded"]}, {"checker": "x", "notes": ["minor"]}]}
+        "verdict": "valid",
+        "violations": [],
+        "evidence": {"gaps": []},
+        "excused": [{"reason": "wiped-disk"}],
+        "checkers": [{"checker": "evidence", "notes": ["poll never succeeded"]}, {"checker": "x", "notes": ["minor"]}],
+    }
     write_junit(tmp_path / "junit.xml", "run", lambda: [case_of("one", results, "", 1.5)])
     assert ElementTree.parse(tmp_path / "junit.xml").findtext(".//testcase/system-out") == (
-        "note: poll never succeeded\nnote: 1 expected loss: wiped-disk")
+        "note: poll never succeeded\nnote: 1 expected loss: wiped-disk"
+    )
     assert (tmp_path / "junit.xml").read_text().count('time="1.500"') == 2
 
 

@@ -11,15 +11,26 @@ from fencepost.harness.terminal import progress
 from fencepost.harness.terminal.progress import Done, Phase, Progress, line
 
 
-@pytest.mark.parametrize(("phase", "done", "elapsed_s", "words"), [
-    (Phase("campaign", "runs", 60, None, 0), Done(0, "", 0), 3, "campaign   0 of 60 runs   0:03"),
-    (Phase("campaign", "runs", 60, None, 0), Done(20, "invalid 1", 10), 15,
-     "campaign   20 of 60 runs   2.0/s   0:15 left   invalid 1"),
-    (Phase("campaign", "runs", 60, None, 0), Done(1, "", 20), 20, "campaign   1 of 60 runs   3.0/min   19:40 left"),
-    (Phase("searching", "configurations", None, 60, 0), Done(12_000, "", 10), 10,
-     "searching   12,000 configurations   1,200/s   at most 0:50 left"),
-    (Phase("comparing", "", None, None, 0), Done(0, "", 0), 61, "comparing   1:01"),
-])
+@pytest.mark.parametrize(
+    ("phase", "done", "elapsed_s", "words"),
+    [
+        (Phase("campaign", "runs", 60, None, 0), Done(0, "", 0), 3, "campaign   0 of 60 runs   0:03"),
+        (
+            Phase("campaign", "runs", 60, None, 0),
+            Done(20, "invalid 1", 10),
+            15,
+            "campaign   20 of 60 runs   2.0/s   0:15 left   invalid 1",
+        ),
+        (Phase("campaign", "runs", 60, None, 0), Done(1, "", 20), 20, "campaign   1 of 60 runs   3.0/min   19:40 left"),
+        (
+            Phase("searching", "configurations", None, 60, 0),
+            Done(12_000, "", 10),
+            10,
+            "searching   12,000 configurations   1,200/s   at most 0:50 left",
+        ),
+        (Phase("comparing", "", None, None, 0), Done(0, "", 0), 61, "comparing   1:01"),
+    ],
+)
 def test_the_progress_line(phase, done, elapsed_s, words):
     assert line(phase, done, elapsed_s) == words
 

@@ -13,18 +13,37 @@ from fencepost.harness.text.fault_words import scheduled_fault_words
 from fencepost.histories.recorder import Recorder
 from fencepost.nemesis.kinds import KINDS
 
-CUT = {"kind": "cut-roles", "name": "first leader 9631694", "at_us": 2_000_000, "duration_us": 5_301_261,
-       "target": {"role": "leader", "partition": "payments-0"}, "others": "brokers", "draws": 3}
+CUT = {
+    "kind": "cut-roles",
+    "name": "first leader 9631694",
+    "at_us": 2_000_000,
+    "duration_us": 5_301_261,
+    "target": {"role": "leader", "partition": "payments-0"},
+    "others": "brokers",
+    "draws": 3,
+}
 
 
-@pytest.mark.parametrize(("fault", "words"), [
-    (CUT, "cut-roles of the leader of payments-0 for 5.301 s (others: brokers)"),
-    ({"kind": "kill", "remains": True, "target": {"role": "broker", "but": CUT["name"]}},
-     "kill of a broker other than the node of cut-roles at 2 s until the end"),
-    ({"kind": "slow-fsync", "duration_us": 40, "delay_us": 20_000, "target": {"role": "struck", "name": CUT["name"]}},
-     "slow-fsync of the node of cut-roles at 2 s for 0.00004 s (delay: 0.02 s)"),
-    ({"kind": "delete-topic", "duration_us": 0, "topic": "orders"}, "delete-topic (topic: orders)"),
-])
+@pytest.mark.parametrize(
+    ("fault", "words"),
+    [
+        (CUT, "cut-roles of the leader of payments-0 for 5.301 s (others: brokers)"),
+        (
+            {"kind": "kill", "remains": True, "target": {"role": "broker", "but": CUT["name"]}},
+            "kill of a broker other than the node of cut-roles at 2 s until the end",
+        ),
+        (
+            {
+                "kind": "slow-fsync",
+                "duration_us": 40,
+                "delay_us": 20_000,
+                "target": {"role": "struck", "name": CUT["name"]},
+            },
+            "slow-fsync of the node of cut-roles at 2 s for 0.00004 s (delay: 0.02 s)",
+        ),
+        ({"kind": "delete-topic", "duration_us": 0, "topic": "orders"}, "delete-topic (topic: orders)"),
+    ],
+)
 def test_a_scheduled_fault(fault: dict[str, Any], words: str) -> None:
     assert scheduled_fault_words(fault, [CUT]) == words
 
@@ -46,10 +65,15 @@ def test_a_wrong_placeholder_is_named_with_its_kind(monkeypatch: pytest.MonkeyPa
 
 
 def test_replay_shows_no_isr_for_a_follower(capsys: pytest.CaptureFixture[str]) -> None:
-    nodes = {node: {"running": True, "broker": {"partitions": {"orders-0": {"role": role, "isr": isr}}}}
-             for node, role, isr in (("1", "leader", [1, 2]), ("2", "follower", []))}
-    print_moment(SimpleNamespace(
-        header={"brokers": [1, 2]}, time_us=0, why="", is_replayed=True, state={"nodes": nodes}, last_events=[]))
+    nodes = {
+        node: {"running": True, "broker": {"partitions": {"orders-0": {"role": role, "isr": isr}}}}
+        for node, role, isr in (("1", "leader", [1, 2]), ("2", "follower", []))
+    }
+    print_moment(
+        SimpleNamespace(
+            header={"brokers": [1, 2]}, time_us=0, why="", is_replayed=True, state={"nodes": nodes}, last_events=[]
+        )
+    )
     output = capsys.readouterr().out
     assert ("[1, 2]" in output, "[]" in output) == (True, False)
 

@@ -8,8 +8,9 @@ from wire_peer import SimulatedPeer
 ON_ZOOKEEPER = ("versions_of_produce_and_fetch", "committed_offsets", "transactions_of_version_1", "record_deletion")
 
 
-@pytest.mark.parametrize(("name", "mode"), [
-    *((name, "kraft") for name in EXCHANGES), *((name, "zk") for name in ON_ZOOKEEPER)])
+@pytest.mark.parametrize(
+    ("name", "mode"), [*((name, "kraft") for name in EXCHANGES), *((name, "zk") for name in ON_ZOOKEEPER)]
+)
 def test_the_responses_are_those_of_kafka(name: str, mode: str) -> None:
     peer = SimulatedPeer(name, mode)
     EXCHANGES[name](peer)

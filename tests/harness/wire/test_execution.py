@@ -21,8 +21,10 @@ from fencepost.histories.recorder import digest
 from fencepost.nemesis.core.events import APPLICATION_POINTS
 
 ORDERS = ("orders", None)
-AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-              "allow.everyone.if.no.acl.found": "true"}
+AUTHORIZER = {
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "allow.everyone.if.no.acl.found": "true",
+}
 
 
 def cluster_with(limits: Limits | None = None, configs: dict[str, str] | None = None, **more: Any) -> WireCluster:
@@ -36,8 +38,13 @@ def produce(connection: WireConnection, records: bytes, acks: int = -1, topic: A
 
 
 def fetch_frame(offset: int, max_wait: int = 0) -> bytes:
-    return request_frame("fetch", 12, max_wait=max_wait, min_bytes=1, topics=[
-        {"topic": "orders", "partitions": [{"fetch_offset": offset, "partition_max_bytes": 1 << 20}]}])
+    return request_frame(
+        "fetch",
+        12,
+        max_wait=max_wait,
+        min_bytes=1,
+        topics=[{"topic": "orders", "partitions": [{"fetch_offset": offset, "partition_max_bytes": 1 << 20}]}],
+    )
 
 
 def fetched(connection: WireConnection) -> Any:
@@ -49,9 +56,16 @@ def outcomes(cluster: WireCluster, f: str = "app-produce") -> list[str]:
 
 
 def test_an_acknowledgement_counts_only_when_it_reaches_the_application() -> None:
-    cluster = cluster_with(faults=[{
-        "kind": "reset", "target": "peer", "others": "brokers",
-        "at_point": {"point": "application:acknowledged:orders", "count": 2}}])
+    cluster = cluster_with(
+        faults=[
+            {
+                "kind": "reset",
+                "target": "peer",
+                "others": "brokers",
+                "at_point": {"point": "application:acknowledged:orders", "count": 2},
+            }
+        ]
+    )
     connection = cluster.connect()
     assert produce(connection, batch(2))["base_offset"] == 0
     assert produce(connection, batch(3)) is None
@@ -65,9 +79,12 @@ def test_an_acknowledgement_counts_only_when_it_reaches_the_application() -> Non
 def test_an_unreplicated_tail_is_truncated_and_the_old_leader_names_the_new_one() -> None:
     cluster = cluster_with()
     old, connection = cluster.leader(), cluster.connect()
-    cluster.execution.inject([
-        {"kind": "cut-roles", "at": "0s", "duration": "4s", "target": "leader orders-0", "others": others}
-        for others in ("brokers", "controllers")])
+    cluster.execution.inject(
+        [
+            {"kind": "cut-roles", "at": "0s", "duration": "4s", "target": "leader orders-0", "others": others}
+            for others in ("brokers", "controllers")
+        ]
+    )
     cluster.run_for(1000)
     assert produce(connection, batch(), acks=1)["base_offset"] == 0
     cluster.run_for(8_000_000)
@@ -93,8 +110,12 @@ def test_a_fault_on_one_instance_spares_the_other() -> None:
     cluster = cluster_with(instances=2)
     first, second = cluster.connect(instance=0), cluster.connect(instance=1)
     assert [one["port"] for one in second.ask("metadata", 12, topics=[])["brokers"]] == [101, 102, 103]
-    cluster.execution.inject([{"kind": "pause", "at": "0s", "duration": "1s", "target": "node 1001"},
-                              {"kind": "kill", "at": "2s", "duration": "1s", "target": "node 1001"}])
+    cluster.execution.inject(
+        [
+            {"kind": "pause", "at": "0s", "duration": "1s", "target": "node 1001"},
+            {"kind": "kill", "at": "2s", "duration": "1s", "target": "node 1001"},
+        ]
+    )
     cluster.run_for(1000)
     first.send(request_frame("produce", 11, **produced(ORDERS, batch())))
     assert produce(second, batch())["base_offset"] == 0
@@ -107,8 +128,12 @@ def test_a_fault_on_one_instance_spares_the_other() -> None:
 def test_a_dead_broker_refuses_connections_and_one_without_power_is_silent() -> None:
     cluster = cluster_with()
     execution = cluster.execution
-    execution.inject([{"kind": "kill", "at": "0s", "duration": "1h", "target": "node 1"},
-                      {"kind": "power-loss", "at": "0s", "duration": "1h", "target": "node 2"}])
+    execution.inject(
+        [
+            {"kind": "kill", "at": "0s", "duration": "1h", "target": "node 1"},
+            {"kind": "power-loss", "at": "0s", "duration": "1h", "target": "node 2"},
+        ]
+    )
     cluster.run_for(1000)
     assert [execution.refuses(0, broker_id) for broker_id in (1, 2, 3)] == [True, False, False]
     assert cluster.connect(1).ask("api_versions", 0) is None
@@ -121,18 +146,32 @@ def test_a_dead_broker_refuses_connections_and_one_without_power_is_silent() -> 
 
 def test_every_point_of_an_application_is_reached() -> None:
     peer = SimulatedPeer("points")
-    faults = [{"kind": "slow-node", "target": "here", "duration": "1ms", "delay": "1ms",
-               "at_point": {"point": f"application:{name}"}} for name in (*APPLICATION_POINTS, "fetched:other")]
+    faults = [
+        {
+            "kind": "slow-node",
+            "target": "here",
+            "duration": "1ms",
+            "delay": "1ms",
+            "at_point": {"point": f"application:{name}"},
+        }
+        for name in (*APPLICATION_POINTS, "fetched:other")
+    ]
     peer.cluster.execution.inject(faults)
     for peer.name in ("consumer_protocol", "transactions_of_version_1"):
         EXCHANGES[peer.name](peer)
     assert len(peer.cluster.events("slow-node")) == len(APPLICATION_POINTS)
 
 
-@pytest.mark.parametrize(("fault", "message"), [
-    ({"kind": "kill", "at": "0s", "duration": "1s", "target": "node 9"}, "there is no node 9"),
-    ({"kind": "kill", "at_point": {"point": "application:fetch"}, "duration": "1s", "target": "here"},
-     "did you mean application:fetched")])
+@pytest.mark.parametrize(
+    ("fault", "message"),
+    [
+        ({"kind": "kill", "at": "0s", "duration": "1s", "target": "node 9"}, "there is no node 9"),
+        (
+            {"kind": "kill", "at_point": {"point": "application:fetch"}, "duration": "1s", "target": "here"},
+            "did you mean application:fetched",
+        ),
+    ],
+)
 def test_an_invalid_fault_is_refused_and_not_recorded(fault: dict[str, Any], message: str) -> None:
     execution = cluster_with().execution
     inputs = list(execution.inputs)
@@ -171,8 +210,9 @@ def test_deleted_records_stay_deleted_after_a_failover() -> None:
 
 
 def test_compaction_leaves_the_latest_record_of_each_key() -> None:
-    cluster = cluster_with(configs={"cleanup.policy": "compact", "segment.ms": "100"},
-                           properties={"log.cleaner.backoff.ms": "200"})
+    cluster = cluster_with(
+        configs={"cleanup.policy": "compact", "segment.ms": "100"}, properties={"log.cleaner.backoff.ms": "200"}
+    )
     connection = cluster.connect()
     for index, keys in enumerate(((b"a", b"b", b"a"), (b"c",), (b"d",))):
         records = b"".join(record(offset, key, b"%d" % offset) for offset, key in enumerate(keys))
@@ -180,9 +220,11 @@ def test_compaction_leaves_the_latest_record_of_each_key() -> None:
         cluster.run_for(1_000_000)
     connection.send(fetch_frame(0))
     data = fetched(connection)["records"]
-    first = read_records(data[:12 + int.from_bytes(data[8:12])], 1000)
+    first = read_records(data[: 12 + int.from_bytes(data[8:12])], 1000)
     assert [(one.offset_delta, one.key, one.value, one.headers) for one in first] == [
-        (1, b"b", b"1", ((b"h", None),)), (2, b"a", b"2", ((b"h", None),))]
+        (1, b"b", b"1", ((b"h", None),)),
+        (2, b"a", b"2", ((b"h", None),)),
+    ]
     assert_valid(cluster.execution)
 
 
@@ -190,8 +232,13 @@ def test_acls_are_listed_enforced_and_deleted() -> None:
     cluster = cluster_with(properties=AUTHORIZER)
     connection = cluster.connect()
     entry = {"principal": "User:ANONYMOUS", "host": "*", "operation": 3, "permission_type": 3}
-    created = connection.ask("create_acls", 3, creations=[
-        {**entry, "resource_type": 2, "resource_name": "orders", "resource_pattern_type": kind} for kind in (3, 4)])
+    created = connection.ask(
+        "create_acls",
+        3,
+        creations=[
+            {**entry, "resource_type": 2, "resource_name": "orders", "resource_pattern_type": kind} for kind in (3, 4)
+        ],
+    )
     assert [result["error_code"] for result in created["results"]] == [None, "INVALID_REQUEST"]
     assert produce(connection, batch())["error_code"] == "TOPIC_AUTHORIZATION_FAILED"
     anything = {"resource_type_filter": 1, "pattern_type_filter": 1, "operation": 1, "permission_type": 1}
@@ -206,8 +253,9 @@ def test_a_reassignment_is_listed_until_it_is_done() -> None:
     source, connection = cluster.leader(), cluster.connect()
     target = source % 3 + 1
     cluster.execution.inject([{"kind": "pause", "at": "0s", "duration": "1s", "target": f"node {target}"}])
-    connection.ask("alter_partition_reassignments", 0, topics=[
-        {"name": "orders", "partitions": [{"replicas": [target]}]}])
+    connection.ask(
+        "alter_partition_reassignments", 0, topics=[{"name": "orders", "partitions": [{"replicas": [target]}]}]
+    )
     (moving,) = connection.ask("list_partition_reassignments", 0)["topics"][0]["partitions"]
     assert (moving["adding_replicas"], moving["removing_replicas"]) == ([target], [source])
     cluster.run_for(3_000_000)
@@ -218,9 +266,14 @@ def test_a_reassignment_is_listed_until_it_is_done() -> None:
 
 def test_a_broker_property_changes_only_if_the_change_has_its_effect() -> None:
     connection = cluster_with().connect()
-    errors = [connection.ask("incremental_alter_configs", 1, resources=[
-        {"resource_type": 4, "configs": [{"name": name, "value": value}]}])["responses"][0]["error_code"]
-        for name, value in (("min.insync.replicas", "3"), ("message.max.bytes", "50"))]
+    errors = [
+        connection.ask(
+            "incremental_alter_configs",
+            1,
+            resources=[{"resource_type": 4, "configs": [{"name": name, "value": value}]}],
+        )["responses"][0]["error_code"]
+        for name, value in (("min.insync.replicas", "3"), ("message.max.bytes", "50"))
+    ]
     assert errors == ["INVALID_REQUEST", None]
     assert produce(connection, batch())["error_code"] == "MESSAGE_TOO_LARGE"
 
@@ -235,8 +288,10 @@ def test_the_history_of_an_idle_cluster_grows_by_under_three_events_a_second() -
 
 def test_a_batch_that_decompresses_beyond_the_limit_is_refused() -> None:
     cluster = cluster_with(Limits(decompressed_bytes=10_000))
-    errors = [produce(cluster.connect(), batch(records=record(value=bytes(size)), is_gzip=True))["error_code"]
-              for size in (9_000, 10_000)]
+    errors = [
+        produce(cluster.connect(), batch(records=record(value=bytes(size)), is_gzip=True))["error_code"]
+        for size in (9_000, 10_000)
+    ]
     assert errors == [None, "MESSAGE_TOO_LARGE"]
     assert "10,000 bytes after decompression" in cluster.execution.context.gaps[0]
 
@@ -256,9 +311,12 @@ def test_connections_and_partitions_beyond_their_limits_are_refused() -> None:
     assert third.receive() is None
     second.close()
     assert cluster.connect().ask("api_versions", 0)
-    errors = [first.ask("create_topics", 7, topics=[
-        {"name": f"t{count}", "num_partitions": count, "replication_factor": 1}])["topics"][0]["error_code"]
-        for count in (4, 3)]
+    errors = [
+        first.ask("create_topics", 7, topics=[{"name": f"t{count}", "num_partitions": count, "replication_factor": 1}])[
+            "topics"
+        ][0]["error_code"]
+        for count in (4, 3)
+    ]
     assert errors == ["POLICY_VIOLATION", None]
     assert len(cluster.execution.context.gaps) == 2
 

@@ -24,12 +24,12 @@ def mutated(frame: bytes, choices: random.Random, first: int = 0) -> bytes:
     for _ in range(choices.choice((1, 1, 1, 2, 5))):
         position, how = choices.randint(min(first, len(data)), len(data)), choices.random()
         if how < 0.1:
-            del data[position:position + choices.choice((1, 4, 1000))]
+            del data[position : position + choices.choice((1, 4, 1000))]
         elif how < 0.2:
             data[position:position] = choices.randbytes(choices.randint(1, 4))
         else:
             new = choices.choice(_EXTREMES) if how < 0.7 else choices.randbytes(1)
-            data[position:position + len(new)] = new
+            data[position : position + len(new)] = new
     return bytes(data)
 
 
@@ -73,7 +73,8 @@ def test_damaged_records_with_a_valid_checksum_are_refused_or_readable(codec: in
     for _ in range(FRAMES // 10):
         data = mutated(good, choices, 21).ljust(HEADER_BYTES, b"\0")
         response = connection.ask(
-            "produce", 11, **produced(("orders", None), assembled(read_header(data), data[HEADER_BYTES:])))
+            "produce", 11, **produced(("orders", None), assembled(read_header(data), data[HEADER_BYTES:]))
+        )
         errors.append(response["responses"][0]["partition_responses"][0]["error_code"])
     assert None in errors
     assert len(set(errors)) > 1

@@ -22,18 +22,20 @@ from fencepost.histories.recorder import digest
 Sent = tuple[bytes, bytes | None, list[tuple[str, bytes]], int]
 RECORDS: list[Sent] = [
     (b"%d" % number, None if number == 7 else b"value " * 50, [("trace", b"%x" % number)], 1_600_000_000_000 + number)
-    for number in range(40)]
+    for number in range(40)
+]
 CODECS = ("gzip", "snappy", "lz4", "zstd")
 TIMEOUT_S = 120
 
 #: The leader dies with an acknowledgement on its way, and another leader dies while the group reads.
 FAULTS = [
     {"kind": "kill", "at_point": {"point": "application:producing", "count": 2}, "target": "here", "duration": "1s"},
-    {"kind": "kill", "at_point": {"point": "application:fetched"}, "target": "here", "duration": "1s"}]
+    {"kind": "kill", "at_point": {"point": "application:fetched"}, "target": "here", "duration": "1s"},
+]
 
 
 def parts() -> Iterator[tuple[str, list[Sent]]]:
-    return ((codec, RECORDS[10 * index:10 * index + 10]) for index, codec in enumerate(CODECS))
+    return ((codec, RECORDS[10 * index : 10 * index + 10]) for index, codec in enumerate(CODECS))
 
 
 def until_all_are_read(poll: Callable[[], list[Sent]]) -> list[Sent]:
@@ -53,13 +55,23 @@ def with_confluent_kafka(servers: str, protocol: str = "classic") -> list[Sent]:
         for key, value, headers, timestamp in records:
             producer.produce("orders", value, key, headers=headers, timestamp=timestamp)
         assert producer.flush(TIMEOUT_S) == 0
-    consumer = Consumer({
-        **common, "group.id": "g", "auto.offset.reset": "earliest", "group.protocol": protocol,
-        "max.partition.fetch.bytes": 1})
+    consumer = Consumer(
+        {
+            **common,
+            "group.id": "g",
+            "auto.offset.reset": "earliest",
+            "group.protocol": protocol,
+            "max.partition.fetch.bytes": 1,
+        }
+    )
     consumer.subscribe(["orders"])
-    read = until_all_are_read(lambda: [
-        (one.key(), one.value(), one.headers(), one.timestamp()[1]) for one in consumer.consume(10, 0.1)
-        if not one.error()])
+    read = until_all_are_read(
+        lambda: [
+            (one.key(), one.value(), one.headers(), one.timestamp()[1])
+            for one in consumer.consume(10, 0.1)
+            if not one.error()
+        ]
+    )
     consumer.close()
     return read
 
@@ -83,7 +95,8 @@ def with_kafka_python(servers: str) -> list[Sent]:
             future.get(TIMEOUT_S)
         producer.close()
     consumer = KafkaConsumer(
-        "orders", **common, group_id="g", auto_offset_reset="earliest", max_partition_fetch_bytes=1)
+        "orders", **common, group_id="g", auto_offset_reset="earliest", max_partition_fetch_bytes=1
+    )
     read = until_all_are_read(lambda: as_sent(consumer.poll(100)))
     consumer.close()
     return read
@@ -95,15 +108,24 @@ def with_aiokafka(servers: str) -> list[Sent]:
     async def run() -> list[Sent]:
         for codec, records in parts():
             async with AIOKafkaProducer(
-                    bootstrap_servers=servers, compression_type=codec, enable_idempotence=True) as producer:
-                await asyncio.gather(*[
-                    await producer.send("orders", value, key, headers=headers, timestamp_ms=ms)
-                    for key, value, headers, ms in records])
+                bootstrap_servers=servers, compression_type=codec, enable_idempotence=True
+            ) as producer:
+                await asyncio.gather(
+                    *[
+                        await producer.send("orders", value, key, headers=headers, timestamp_ms=ms)
+                        for key, value, headers, ms in records
+                    ]
+                )
         read: list[Sent] = []
         # With automatic commits, `stop` would wait for ever for the coordinator that has died.
         async with AIOKafkaConsumer(
-                "orders", bootstrap_servers=servers, group_id="g", auto_offset_reset="earliest",
-                max_partition_fetch_bytes=1, enable_auto_commit=False) as consumer:
+            "orders",
+            bootstrap_servers=servers,
+            group_id="g",
+            auto_offset_reset="earliest",
+            max_partition_fetch_bytes=1,
+            enable_auto_commit=False,
+        ) as consumer:
             while len(read) < len(RECORDS):
                 read += as_sent(await consumer.getmany(timeout_ms=100))
         return read
@@ -115,14 +137,17 @@ def in_a_process(client: Callable[[str], list[Sent]], servers: str) -> list[Sent
     """kafka-python leaves threads and sockets behind, whose warnings would fail later tests."""
     program = f"import runpy, sys; print(runpy.run_path({__file__!r})[{client.__name__!r}](sys.argv[1]))"
     done = subprocess.run(
-        [sys.executable, "-c", program, servers], capture_output=True, text=True, timeout=5 * TIMEOUT_S,
-        env={**os.environ, "PYTHONPATH": str(Path(__file__).parents[2] / "support")})
+        [sys.executable, "-c", program, servers],
+        capture_output=True,
+        text=True,
+        timeout=5 * TIMEOUT_S,
+        env={**os.environ, "PYTHONPATH": str(Path(__file__).parents[2] / "support")},
+    )
     assert done.returncode == 0, done.stderr[-4000:]
     return ast.literal_eval(done.stdout)
 
 
-@pytest.mark.parametrize("client", [
-    with_confluent_kafka, with_the_consumer_protocol, with_kafka_python, with_aiokafka])
+@pytest.mark.parametrize("client", [with_confluent_kafka, with_the_consumer_protocol, with_kafka_python, with_aiokafka])
 def test_a_client_writes_and_reads_through_failovers(client: Callable[[str], list[Sent]]) -> None:
     with WireServer(wire_spec(1, topics=[Topic("orders", 1)], faults=FAULTS)) as server:
         assert in_a_process(client, server.bootstrap_servers()) == RECORDS

@@ -34,10 +34,16 @@ def test_a_stored_recording_gives_the_same_history_and_bytes_in_steps_of_any_siz
     assert [data is None for _, data in replay.gateway.output] == [False, True]
 
 
-@pytest.mark.parametrize(("change", "message"), [
-    (lambda data: data[:-1], "damaged"), (lambda data: data.replace(b'"limits"', b'"other"'), "damaged"),
-    (lambda data: data.replace(b"[0, 1]", b"[0, {]"), "damaged"), (lambda data: b"{}", "not a recording"),
-    (lambda data: data.replace(b"recording 1", b"recording 2"), "version 2 cannot be read")])
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [
+        (lambda data: data[:-1], "damaged"),
+        (lambda data: data.replace(b'"limits"', b'"other"'), "damaged"),
+        (lambda data: data.replace(b"[0, 1]", b"[0, {]"), "damaged"),
+        (lambda data: b"{}", "not a recording"),
+        (lambda data: data.replace(b"recording 1", b"recording 2"), "version 2 cannot be read"),
+    ],
+)
 def test_a_damaged_recording_is_refused(tmp_path: Path, change, message: str) -> None:
     path = tmp_path / "recording"
     write_recording(Recording(SPEC, (Input(5, Kind.OPEN, 1, b"[0, 1]"), Input(6, Kind.DATA, 1, b"bytes"))), path)

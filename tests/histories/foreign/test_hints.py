@@ -13,8 +13,11 @@ from fencepost.histories.errors import InputError
 def stale(fields, has_process: bool = True) -> list[dict]:
     """A stale read by the first writer. `fields` gives more fields for a line's number and its client."""
     lines = [*op("write", 1, 1), *op("write", 2, 2, both={"process": 1}), *op("read", None, 1)]
-    return [{**line, **fields(number, line["process"] if has_process else line.pop("process"))} | (
-        {} if has_process else {"process": None}) for number, line in enumerate(lines)]
+    return [
+        {**line, **fields(number, line["process"] if has_process else line.pop("process"))}
+        | ({} if has_process else {"process": None})
+        for number, line in enumerate(lines)
+    ]
 
 
 def verdict_after_hints(path: Path) -> str:
@@ -30,12 +33,20 @@ def verdict_after_hints(path: Path) -> str:
 
 
 @pytest.mark.parametrize("has_process", [True, False])
-@pytest.mark.parametrize("fields", [
-    lambda _, client: {"p": client}, lambda _, client: {"who": f"c{client}"}, lambda _, client: {"colour": client},
-    lambda number, _: {"wall": f"10:00:0{number}"}, lambda number, _: {"zeit": f"10:00:0{number}"},
-    lambda number, _: {"nonce": f"n{number}"}, lambda number, _: {"obj_ref": f"n{number}"},
-    lambda number, _: {"retried": number != 3} if number % 2 else {},
-    lambda number, _: {"fast": number != 3} if number % 2 else {}])
+@pytest.mark.parametrize(
+    "fields",
+    [
+        lambda _, client: {"p": client},
+        lambda _, client: {"who": f"c{client}"},
+        lambda _, client: {"colour": client},
+        lambda number, _: {"wall": f"10:00:0{number}"},
+        lambda number, _: {"zeit": f"10:00:0{number}"},
+        lambda number, _: {"nonce": f"n{number}"},
+        lambda number, _: {"obj_ref": f"n{number}"},
+        lambda number, _: {"retried": number != 3} if number % 2 else {},
+        lambda number, _: {"fast": number != 3} if number % 2 else {},
+    ],
+)
 def test_following_the_hints_keeps_the_violation(tmp_path: Path, fields, has_process):
     assert verdict_after_hints(write_lines(tmp_path / "h", stale(fields, has_process))) == "invalid"
 
@@ -46,15 +57,25 @@ def test_a_process_under_another_name_is_suggested(tmp_path: Path):
         check_history(write_lines(tmp_path / "h", lines), "register")
     keyed = [{**line, "key": "k"} for line in lines]
     assert "add --field p=process" in check_history(write_lines(tmp_path / "h", keyed), "register").words()
-    reads = [{"p": client, "type": type_, "f": "read", "value": value}
-             for type_, value in (("invoke", None), ("ok", 1)) for client in (0, 1)]
+    reads = [
+        {"p": client, "type": type_, "f": "read", "value": value}
+        for type_, value in (("invoke", None), ("ok", 1))
+        for client in (0, 1)
+    ]
     with pytest.raises(InputError, match=r"2 are open.*add --field p=process"):
         check_history(write_lines(tmp_path / "h", reads), "register")
 
 
-@pytest.mark.parametrize(("name", "level"), [
-    ("read-atomic", "read-atomic"), ("Snapshot_Isolation", "snapshot-isolation"), ("serializability", "serializable"),
-    ("PL-2", "read-committed"), ("causal", "strong-session-causal")])
+@pytest.mark.parametrize(
+    ("name", "level"),
+    [
+        ("read-atomic", "read-atomic"),
+        ("Snapshot_Isolation", "snapshot-isolation"),
+        ("serializability", "serializable"),
+        ("PL-2", "read-committed"),
+        ("causal", "strong-session-causal"),
+    ],
+)
 def test_a_level_given_as_the_model_points_to_the_option(name, level):
     with pytest.raises(InputError, match=f"use --model rw-register .* --option consistency_models={level}(;|$)"):
         check_history("h", name)

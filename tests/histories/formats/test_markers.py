@@ -17,9 +17,17 @@ LAYOUTS = {
 
 
 @pytest.mark.parametrize("layout", LAYOUTS.values(), ids=LAYOUTS)
-@pytest.mark.parametrize("marker", [
-    {"type": "meta", "suite": "nightly"}, {"type": "info", "message": "healed"}, {"seed": 7, "nodes": 3},
-    {"type": "start", "time": 0}, {"header": {"suite": "nightly"}}, {"type": "nemesis", "f": "kill", "value": "n1"}])
+@pytest.mark.parametrize(
+    "marker",
+    [
+        {"type": "meta", "suite": "nightly"},
+        {"type": "info", "message": "healed"},
+        {"seed": 7, "nodes": 3},
+        {"type": "start", "time": 0},
+        {"header": {"suite": "nightly"}},
+        {"type": "nemesis", "f": "kill", "value": "n1"},
+    ],
+)
 def test_a_marker_is_skipped_and_counted(tmp_path: Path, layout, marker):
     for read, verdict in ((1, "valid"), (2, "invalid")):
         first, *rest = layout(read)
@@ -40,9 +48,18 @@ def test_an_info_completes_an_invocation_that_has_no_process_either(tmp_path: Pa
     assert (result.verdict, result.evidence.left_out) == ("valid", {})
 
 
-@pytest.mark.parametrize("line", [
-    {"type": "okay", "process": 0}, {"type": "timeout"}, {"type": "finished", "id": 3}, {"kind": "ok", "who": 0},
-    {"type": "log", "process": 0, "f": "read", "value": 2}, {"value": 2}, {"type": "info", "f": "write", "value": 2}])
+@pytest.mark.parametrize(
+    "line",
+    [
+        {"type": "okay", "process": 0},
+        {"type": "timeout"},
+        {"type": "finished", "id": 3},
+        {"kind": "ok", "who": 0},
+        {"type": "log", "process": 0, "f": "read", "value": 2},
+        {"value": 2},
+        {"type": "info", "f": "write", "value": 2},
+    ],
+)
 def test_a_line_that_may_be_an_operation_is_refused(tmp_path: Path, line):
     with pytest.raises(HistoryError, match="line 4: "):
         check_history(write_lines(tmp_path / "h", LAYOUTS["events"](1)[:3], [line]), "register")

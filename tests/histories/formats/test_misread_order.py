@@ -19,14 +19,18 @@ JOINED = ((0, "write", 1, 1, 2), (1, "read", 1, 5, 6), (2, "write", 2, 3, 4))
 
 def events(fields) -> list[dict]:
     """`fields` gives the fields for a time and a process."""
-    return [{**line, "process": process, **fields(time, process)} for process, f, value, *times in JOINED
-            for line, time in zip(op(f, None if f == "read" else value, value), times, strict=True)]
+    return [
+        {**line, "process": process, **fields(time, process)}
+        for process, f, value, *times in JOINED
+        for line, time in zip(op(f, None if f == "read" else value, value), times, strict=True)
+    ]
 
 
 def intervals(fields) -> list[dict]:
     """`fields` gives the fields for a call and a return."""
-    return [{"client": process, "op": f, "value": value, **fields(call, end)}
-            for process, f, value, call, end in JOINED]
+    return [
+        {"client": process, "op": f, "value": value, **fields(call, end)} for process, f, value, call, end in JOINED
+    ]
 
 
 def second_write(**fields) -> list[dict]:
@@ -38,9 +42,16 @@ def check(tmp_path: Path, lines: list[dict], **fields: str):
     return check_history(write_lines(tmp_path / "h", lines), "register", fields=fields)
 
 
-@pytest.mark.parametrize(("seconds", "fraction", "mapped"), [
-    ("time", "nanos", {}), ("ts_sec", "ts_nsec", {}), ("time", "usec", {}), ("seconds", "nanos", {"seconds": "time"}),
-    ("sec", "nsec", {"nsec": "time"})])
+@pytest.mark.parametrize(
+    ("seconds", "fraction", "mapped"),
+    [
+        ("time", "nanos", {}),
+        ("ts_sec", "ts_nsec", {}),
+        ("time", "usec", {}),
+        ("seconds", "nanos", {"seconds": "time"}),
+        ("sec", "nsec", {"nsec": "time"}),
+    ],
+)
 def test_seconds_and_their_fraction_are_not_used_alone(tmp_path: Path, seconds, fraction, mapped):
     lines = events(lambda time, _: {seconds: UNIX_S + time // 5, fraction: time % 5 * 100 + time})
     with pytest.raises(HistoryError, match="seconds and their fraction"):
@@ -51,9 +62,13 @@ def test_a_second_clock_is_not_a_fraction(tmp_path: Path):
     assert check(tmp_path, events(lambda time, _: {"time": time, "mono_ns": (time - 1) % 2})).verdict == "invalid"
 
 
-@pytest.mark.parametrize("lines", [
-    events(lambda time, process: {"time": (UNIX_S + time) * (10**9 if process == 2 else 10**3)}),
-    intervals(lambda call, end: {"start": UNIX_S + call / 8, "end_ms": UNIX_S * 1000 + end * 125})])
+@pytest.mark.parametrize(
+    "lines",
+    [
+        events(lambda time, process: {"time": (UNIX_S + time) * (10**9 if process == 2 else 10**3)}),
+        intervals(lambda call, end: {"start": UNIX_S + call / 8, "end_ms": UNIX_S * 1000 + end * 125}),
+    ],
+)
 def test_times_since_1970_must_have_one_unit(tmp_path: Path, lines):
     with pytest.raises(HistoryError, match="write all times in one unit"):
         check(tmp_path, lines)
@@ -72,15 +87,19 @@ def test_joined_logs_with_missing_times_are_unknown(tmp_path: Path, timeless):
     assert "give each line a time" in result.words()
 
 
-@pytest.mark.parametrize("notation", [lambda time: f"{time}.0000000001,0", lambda time: hex(time * 5),
-                                      lambda time: f"01.03.2026 10:00:0{time}"])
+@pytest.mark.parametrize(
+    "notation",
+    [lambda time: f"{time}.0000000001,0", lambda time: hex(time * 5), lambda time: f"01.03.2026 10:00:0{time}"],
+)
 def test_a_text_that_sorts_like_a_time_is_not_dropped(tmp_path: Path, notation):
     with pytest.raises(HistoryError, match="the field hlc looks like a time"):
         check(tmp_path, events(lambda time, _: {"hlc": notation(time)}))
 
 
-@pytest.mark.parametrize(("fields", "message"), [
-    ({"acked_at": 4}, "its field acked_at looks like a time"), ({"type": "ok"}, "is ok but has no return")])
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [({"acked_at": 4}, "its field acked_at looks like a time"), ({"type": "ok"}, "is ok but has no return")],
+)
 def test_an_operation_that_returned_is_not_indeterminate(tmp_path: Path, fields, message):
     with pytest.raises(HistoryError, match=message):
         check(tmp_path, second_write(**fields))
@@ -92,23 +111,37 @@ def test_an_operation_without_a_return_has_a_note(tmp_path: Path):
     assert "without a return are read as indeterminate" in result.words()
 
 
-@pytest.mark.parametrize(("timeout", "verdict"), [
-    (5000, "invalid"), ("1s", "invalid"), (0.5, "invalid"), (True, "valid"), (1, "valid"), ("deadline", "valid")])
+@pytest.mark.parametrize(
+    ("timeout", "verdict"),
+    [(5000, "invalid"), ("1s", "invalid"), (0.5, "invalid"), (True, "valid"), (1, "valid"), ("deadline", "valid")],
+)
 def test_a_time_limit_is_not_a_timeout(tmp_path: Path, timeout, verdict):
     assert check(tmp_path, second_write(end=4, timeout=timeout)).verdict == verdict
 
 
-@pytest.mark.parametrize("wrapped", [
-    lambda line: {"event": line}, lambda line: {"type": "log", "msg": json.dumps(line)},
-    lambda line: {"type": "batch", "ops": [line]}])
+@pytest.mark.parametrize(
+    "wrapped",
+    [
+        lambda line: {"event": line},
+        lambda line: {"type": "log", "msg": json.dumps(line)},
+        lambda line: {"type": "batch", "ops": [line]},
+    ],
+)
 def test_a_line_that_wraps_an_operation_is_not_a_marker(tmp_path: Path, wrapped):
     with pytest.raises(HistoryError, match=r"line 5: .* holds operations"):
         check(tmp_path, [*op("write", 1, 1), *op("read", None, 1), *map(wrapped, op("read", None, 7))])
 
 
-@pytest.mark.parametrize("lines", [
-    op("write", 2, 2, error="slow"), op("write", 2, "failed"), op("read", "x", 1), [{"type": "gauge", "value": 1}],
-    intervals(lambda call, _: {"start": call, "deadline": call + 50})])
+@pytest.mark.parametrize(
+    "lines",
+    [
+        op("write", 2, 2, error="slow"),
+        op("write", 2, "failed"),
+        op("read", "x", 1),
+        [{"type": "gauge", "value": 1}],
+        intervals(lambda call, _: {"start": call, "deadline": call + 50}),
+    ],
+)
 def test_no_message_spells_out_an_option_that_weakens_the_history(tmp_path: Path, lines):
     with pytest.raises(HistoryError, match="=NAME") as refusal:
         check(tmp_path, lines)
@@ -116,15 +149,22 @@ def test_no_message_spells_out_an_option_that_weakens_the_history(tmp_path: Path
 
 
 @pytest.mark.parametrize("write", [write_json_lines, lambda ops, file: write_edn(as_in_jepsen(ops), file)])
-@pytest.mark.parametrize(("sessions", "verdicts"), [
-    ("[x:=1]\n---\n[x==1]\n---\n[x==?]\n", ["unknown", "valid"]), ("[x:=1]\n---\n[x==1]\n", ["unknown", "valid"]),
-    ("[x:=1]\n---\n[x==1]\n[x==?]\n", ["invalid", "invalid"])])
+@pytest.mark.parametrize(
+    ("sessions", "verdicts"),
+    [
+        ("[x:=1]\n---\n[x==1]\n---\n[x==?]\n", ["unknown", "valid"]),
+        ("[x:=1]\n---\n[x==1]\n", ["unknown", "valid"]),
+        ("[x:=1]\n---\n[x==1]\n[x==?]\n", ["invalid", "invalid"]),
+    ],
+)
 def test_converted_sessions_get_no_real_time_order(tmp_path: Path, write, sessions, verdicts):
     path = tmp_path / "h"
     path.write_text(sessions)
     for _ in range(3):
-        assert [check_history(path, "rw-register", options={"consistency_models": level}).verdict
-                for level in ("strict-serializable", "strong-session-serializable")] == verdicts
+        assert [
+            check_history(path, "rw-register", options={"consistency_models": level}).verdict
+            for level in ("strict-serializable", "strong-session-serializable")
+        ] == verdicts
         operations = in_order(read_operations(path))
         with path.open("w") as file:
             write(operations, file)

@@ -30,10 +30,19 @@ def ending_at(look: int) -> ReadContext:
     return ReadContext(pace=pace)
 
 
-@pytest.mark.parametrize("text", [
-    JSON + "\n" * 20_000, EDN + "; nothing\n" * 20_000, LOG + "INFO waiting\n" * 20_000, "[" + JSON + "\n" * 20_000,
-    JSON[:-3] + '"' + "a" * 12_000_000, "{:type :invoke, :value [" + "1 " * 200_000 + "]}", "\n" * 20_000,
-], ids=["blank", "comments", "log", "array", "long line", "many tokens", "blank first"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        JSON + "\n" * 20_000,
+        EDN + "; nothing\n" * 20_000,
+        LOG + "INFO waiting\n" * 20_000,
+        "[" + JSON + "\n" * 20_000,
+        JSON[:-3] + '"' + "a" * 12_000_000,
+        "{:type :invoke, :value [" + "1 " * 200_000 + "]}",
+        "\n" * 20_000,
+    ],
+    ids=["blank", "comments", "log", "array", "long line", "many tokens", "blank first"],
+)
 def test_the_limits_hold_between_two_operations(tmp_path: Path, text: str) -> None:
     path = tmp_path / "h.gz"
     path.write_bytes(gzip.compress(text.encode(), 1))
@@ -62,7 +71,9 @@ def test_the_memory_limit_holds_while_reading(tmp_path: Path, monkeypatch: pytes
     monkeypatch.setattr("fencepost.harness.runtime.budget.resident_bytes", count(0, 5_000).__next__)
     result = check_history(path, "register", memory_bytes=1_000)
     assert (result.verdict, result.evidence.gaps) == (
-        "unknown", ["undecided within the memory limit of 1,000 bytes: the history is not yet read"])
+        "unknown",
+        ["undecided within the memory limit of 1,000 bytes: the history is not yet read"],
+    )
 
 
 def test_a_line_beyond_the_limit_is_rejected(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -74,9 +85,15 @@ def test_a_line_beyond_the_limit_is_rejected(tmp_path: Path, monkeypatch: pytest
         list(read_operations(path))
 
 
-@pytest.mark.parametrize("form", [
-    '{{"type": "ok", "f": "read", "value": {}}}\n', '[{{"type": "ok", "f": "read", "value": {}}}]',
-    '{{"call": 1, "return": 2, "input": {{"op": "read"}}, "output": {}}}\n', "{{:type :ok, :f :read, :value {}}}\n"])
+@pytest.mark.parametrize(
+    "form",
+    [
+        '{{"type": "ok", "f": "read", "value": {}}}\n',
+        '[{{"type": "ok", "f": "read", "value": {}}}]',
+        '{{"call": 1, "return": 2, "input": {{"op": "read"}}, "output": {}}}\n',
+        "{{:type :ok, :f :read, :value {}}}\n",
+    ],
+)
 def test_nesting_is_checked_up_to_the_limit_and_refused_beyond(tmp_path: Path, form: str) -> None:
     path = tmp_path / "h"
     path.write_text(form.format("[" * (MAX_DEPTH - 1) + "]" * (MAX_DEPTH - 1)))

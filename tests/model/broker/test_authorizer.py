@@ -14,7 +14,8 @@ from fencepost.model.metadata.records import RemoveAccessControlEntryRecord
 from fencepost.model.protocol.controller import AdminRequest
 
 CONFIG = dataclasses.replace(
-    KafkaConfig(), authorizer_class_name="StandardAuthorizer", allow_everyone_if_no_acl_found=True)
+    KafkaConfig(), authorizer_class_name="StandardAuthorizer", allow_everyone_if_no_acl_found=True
+)
 
 
 def decide(acls: list[Acl], principal: str = "User:x", operation: str = "READ", config: KafkaConfig = CONFIG) -> bool:
@@ -24,16 +25,23 @@ def decide(acls: list[Acl], principal: str = "User:x", operation: str = "READ", 
     return Authorizer(two_nodes()[2], config, image).authorise(principal, operation, "topic", "orders")
 
 
-@pytest.mark.parametrize(("acls", "operation", "allowed"), [
-    ([], "READ", True),
-    ([Acl("User:x", "READ", "ALLOW", "topic", "orders")], "READ", True),
-    ([Acl("User:x", "READ", "ALLOW", "topic", "orders")], "WRITE", False),
-    ([Acl("User:y", "READ", "ALLOW", "topic", "orders")], "READ", False),
-    ([Acl("User:*", "READ", "ALLOW", "topic", "*")], "READ", True),
-    ([Acl("User:x", "ALL", "ALLOW", "topic", "*"), Acl("User:x", "READ", "DENY", "topic", "orders")], "READ", False),
-    ([Acl("User:x", "WRITE", "ALLOW", "topic", "orders")], "DESCRIBE", True),
-    ([Acl("User:x", "READ", "DENY", "group", "orders")], "READ", True),
-])
+@pytest.mark.parametrize(
+    ("acls", "operation", "allowed"),
+    [
+        ([], "READ", True),
+        ([Acl("User:x", "READ", "ALLOW", "topic", "orders")], "READ", True),
+        ([Acl("User:x", "READ", "ALLOW", "topic", "orders")], "WRITE", False),
+        ([Acl("User:y", "READ", "ALLOW", "topic", "orders")], "READ", False),
+        ([Acl("User:*", "READ", "ALLOW", "topic", "*")], "READ", True),
+        (
+            [Acl("User:x", "ALL", "ALLOW", "topic", "*"), Acl("User:x", "READ", "DENY", "topic", "orders")],
+            "READ",
+            False,
+        ),
+        ([Acl("User:x", "WRITE", "ALLOW", "topic", "orders")], "DESCRIBE", True),
+        ([Acl("User:x", "READ", "DENY", "group", "orders")], "READ", True),
+    ],
+)
 def test_decisions(acls: list[Acl], operation: str, allowed: bool) -> None:
     assert decide(acls, operation=operation) is allowed
 
@@ -54,7 +62,8 @@ def test_a_decision_is_recorded_if_the_resource_has_an_acl() -> None:
     authorizer.authorise("User:x", "READ", "topic", "orders")
     events = [event for event in simulation.recorder.events if event.f == "authorised"]
     assert [(event.key, event.value["allowed"], event.value["metadata_offset"]) for event in events] == [
-        ("topic:orders", False, 5)]
+        ("topic:orders", False, 5)
+    ]
 
 
 def test_a_decision_follows_a_change_of_the_acls() -> None:

@@ -34,6 +34,7 @@ def heartbeats(live: LiveCluster, broker: int, shutting_down: bool) -> list[int]
             if request.broker_id == broker and request.want_shut_down == shutting_down:
                 times.append(live.cluster.now_us)
             handle(request, reply)
+
         node.handlers[BrokerHeartbeatRequest] = note
     return times
 
@@ -43,7 +44,8 @@ def test_the_active_controller_resigns_when_it_is_shut_down(combined: bool) -> N
     config = effective_config("campaign", {}, 3)
     recorder = Recorder()
     cluster = KRaftCluster(
-        1, Shape(clients=0, combined=combined), config.kafka, config.client, physics("campaign"), Composer(), recorder)
+        1, Shape(clients=0, combined=combined), config.kafka, config.client, physics("campaign"), Composer(), recorder
+    )
     cluster.start()
     cluster.run_until(2 * SECOND)
     (old,) = cluster.roles()["active-controller"]
@@ -51,8 +53,8 @@ def test_the_active_controller_resigns_when_it_is_shut_down(combined: bool) -> N
     cluster.run_until(5 * SECOND)
     (stopped_us,) = stopped(recorder.events, old)
     next_us = next(
-        event.time_us for event in recorder.events
-        if event.f == "controller-claimed" and event.time_us > 2 * SECOND)
+        event.time_us for event in recorder.events if event.f == "controller-claimed" and event.time_us > 2 * SECOND
+    )
     assert next_us - stopped_us < 50 * MS, "the failover does not wait for a timeout"
 
 

@@ -29,15 +29,19 @@ def write(live: LiveCluster, keys: str, **fields: Any) -> None:
     live.run(300 * MS)
 
 
-@pytest.mark.parametrize(("configs", "properties", "left"), [
-    (COMPACT, {}, "baa"),
-    ({"segment.ms": "1"}, {"log_cleanup_policy": "compact,delete"}, "baa"),
-    ({"cleanup.policy": "compact", "segment.bytes": "128"}, {}, "baa"),
-    ({"cleanup.policy": "compact"}, {}, "aabaa"),
-    ({"segment.ms": "1"}, {}, "aabaa"),
-    ({**COMPACT, "min.compaction.lag.ms": "5000"}, {}, "aabaa"),
-    ({**COMPACT, "min.cleanable.dirty.ratio": "1"}, {}, "aabaa"),
-    (COMPACT, {"log_cleaner_enable": "false"}, "aabaa")])
+@pytest.mark.parametrize(
+    ("configs", "properties", "left"),
+    [
+        (COMPACT, {}, "baa"),
+        ({"segment.ms": "1"}, {"log_cleanup_policy": "compact,delete"}, "baa"),
+        ({"cleanup.policy": "compact", "segment.bytes": "128"}, {}, "baa"),
+        ({"cleanup.policy": "compact"}, {}, "aabaa"),
+        ({"segment.ms": "1"}, {}, "aabaa"),
+        ({**COMPACT, "min.compaction.lag.ms": "5000"}, {}, "aabaa"),
+        ({**COMPACT, "min.cleanable.dirty.ratio": "1"}, {}, "aabaa"),
+        (COMPACT, {"log_cleaner_enable": "false"}, "aabaa"),
+    ],
+)
 def test_each_replica_compacts_its_closed_segments(
     configs: dict[str, str], properties: dict[str, str], left: str
 ) -> None:
@@ -77,8 +81,12 @@ def test_a_compacted_topic_refuses_a_record_without_a_key() -> None:
 def test_values_that_the_cleaner_cannot_use_are_refused() -> None:
     live = LiveCluster()
     for name, value in (
-        ("segment.ms", "soon"), ("segment.ms", "0"), ("delete.retention.ms", "-1"), ("cleanup.policy", "keep"),
-        ("min.cleanable.dirty.ratio", "nan"), ("min.cleanable.dirty.ratio", "1.5"),
+        ("segment.ms", "soon"),
+        ("segment.ms", "0"),
+        ("delete.retention.ms", "-1"),
+        ("cleanup.policy", "keep"),
+        ("min.cleanable.dirty.ratio", "nan"),
+        ("min.cleanable.dirty.ratio", "1.5"),
     ):
         arguments = {"name": "orders", "partitions": 1, "replication_factor": 3, "configs": {name: value}}
         assert live.ask(1, AdminRequest("create-topic", arguments)).error == errors.INVALID_CONFIG, (name, value)

@@ -16,17 +16,20 @@ def unsynced(topic: dict[str, str], **properties: str) -> list[int]:
     return [live.replica(broker).log.unflushed for broker in BROKERS]
 
 
-@pytest.mark.parametrize(("topic", "properties", "left"), [
-    ({}, {}, 3),
-    ({}, {"log_flush_interval_messages": "1"}, 0),
-    ({}, {"log_flush_interval_messages": "2"}, 1),
-    ({"flush.messages": "1"}, {}, 0),
-    ({"flush.messages": "9"}, {"log_flush_interval_messages": "1"}, 3),
-    ({}, {"log_flush_interval_ms": "100", "log_flush_scheduler_interval_ms": "50"}, 0),
-    ({}, {"log_flush_scheduler_interval_ms": "100"}, 0),
-    ({}, {"log_flush_interval_ms": "100"}, 3),  # no flush scheduler
-    ({"flush.ms": "100000"}, {"log_flush_scheduler_interval_ms": "100"}, 3),
-])
+@pytest.mark.parametrize(
+    ("topic", "properties", "left"),
+    [
+        ({}, {}, 3),
+        ({}, {"log_flush_interval_messages": "1"}, 0),
+        ({}, {"log_flush_interval_messages": "2"}, 1),
+        ({"flush.messages": "1"}, {}, 0),
+        ({"flush.messages": "9"}, {"log_flush_interval_messages": "1"}, 3),
+        ({}, {"log_flush_interval_ms": "100", "log_flush_scheduler_interval_ms": "50"}, 0),
+        ({}, {"log_flush_scheduler_interval_ms": "100"}, 0),
+        ({}, {"log_flush_interval_ms": "100"}, 3),  # no flush scheduler
+        ({"flush.ms": "100000"}, {"log_flush_scheduler_interval_ms": "100"}, 3),
+    ],
+)
 def test_the_number_of_unsynced_records(topic: dict[str, str], properties: dict[str, str], left: int) -> None:
     assert unsynced(topic, **properties) == [left] * len(BROKERS)
 

@@ -55,16 +55,21 @@ def test_the_high_watermark_ignores_a_follower_that_never_caught_up(live: LiveCl
     leader = live.replica(live.leader())
     behind = leader.isr[-1] if leader.isr[-1] != live.leader() else leader.isr[0]
     state = live.cluster.nodes[live.leader()].broker.image.partitions[(leader.topic_id, 0)]
-    leader.become_leader(state._replace(
-        isr=tuple(member for member in state.isr if member != behind), leader_epoch=state.leader_epoch + 1,
-        partition_epoch=state.partition_epoch + 1))
+    leader.become_leader(
+        state._replace(
+            isr=tuple(member for member in state.isr if member != behind),
+            leader_epoch=state.leader_epoch + 1,
+            partition_epoch=state.partition_epoch + 1,
+        )
+    )
     leader.followers[behind].end_offset = 0
     assert live.cluster.now_us < leader._config.replica_lag_time_max_us
     assert not leader.counts_for_high_watermark(behind)
 
 
-@pytest.mark.parametrize(("shift", "error"), [
-    (-1, errors.FENCED_LEADER_EPOCH), (0, None), (1, errors.UNKNOWN_LEADER_EPOCH)])
+@pytest.mark.parametrize(
+    ("shift", "error"), [(-1, errors.FENCED_LEADER_EPOCH), (0, None), (1, errors.UNKNOWN_LEADER_EPOCH)]
+)
 def test_fetches_are_fenced_by_leader_epoch(live: LiveCluster, shift: int, error: str | None) -> None:
     live.cluster.kill(live.leader())
     live.run(2 * SECOND)
@@ -109,18 +114,19 @@ def test_the_error_for_a_missing_replica_depends_on_whether_the_partition_exists
     assert live.ask(1, AdminRequest("create-topic", arguments)).error is None
     live.run(200 * MS)
     for topic, error in (
-        ("elsewhere", errors.NOT_LEADER_OR_FOLLOWER), ("nowhere", errors.UNKNOWN_TOPIC_OR_PARTITION),
+        ("elsewhere", errors.NOT_LEADER_OR_FOLLOWER),
+        ("nowhere", errors.UNKNOWN_TOPIC_OR_PARTITION),
     ):
         for request in (
-            ProduceRequest(topic, 0, ("x",), 1, SECOND), ListOffsetsRequest(topic, 0, -1),
+            ProduceRequest(topic, 0, ("x",), 1, SECOND),
+            ListOffsetsRequest(topic, 0, -1),
             OffsetsForLeaderEpochRequest(topic, 0, -1, -1, 0),
             FetchRequest(topic, 0, None, -1, -1, -1, 0, -1, 0, 0, 100),
         ):
             assert live.ask(3, request).error == error
 
 
-@pytest.mark.parametrize(("epoch", "error"), [
-    (0, errors.UNKNOWN_LEADER_EPOCH), (-1, errors.NOT_LEADER_OR_FOLLOWER)])
+@pytest.mark.parametrize(("epoch", "error"), [(0, errors.UNKNOWN_LEADER_EPOCH), (-1, errors.NOT_LEADER_OR_FOLLOWER)])
 def test_a_non_replica_cannot_fetch_as_a_follower(live: LiveCluster, epoch: int, error: str) -> None:
     partition = live.replica(live.leader())
     assert partition.fetch(fetch(epoch, replica=7)).error == error
@@ -251,8 +257,9 @@ def log_of(*epochs: int) -> ReplicaLog:
     return log
 
 
-@pytest.mark.parametrize(("asked", "answer"), [
-    (0, (0, 1)), (1, (1, 2)), (2, (1, 2)), (3, (3, 5)), (4, UNDEFINED), (-1, UNDEFINED)])
+@pytest.mark.parametrize(
+    ("asked", "answer"), [(0, (0, 1)), (1, (1, 2)), (2, (1, 2)), (3, (3, 5)), (4, UNDEFINED), (-1, UNDEFINED)]
+)
 def test_the_end_of_an_epoch(asked: int, answer: tuple[int, int]) -> None:
     assert log_of(1, 1, 3, 3, 3).end_offset_for_epoch(asked) == (answer if asked else (0, 0))
 

@@ -93,7 +93,8 @@ def test_read_committed_waits_for_the_marker_and_drops_what_is_aborted(live: Tra
 
 def test_what_the_producer_gets_for_each_error_of_the_coordinator(live: Transactions) -> None:
     for answer, error in (
-        (errors.PRODUCER_FENCED, errors.INVALID_PRODUCER_EPOCH), (errors.NOT_COORDINATOR, errors.NOT_ENOUGH_REPLICAS),
+        (errors.PRODUCER_FENCED, errors.INVALID_PRODUCER_EPOCH),
+        (errors.NOT_COORDINATOR, errors.NOT_ENOUGH_REPLICAS),
         (errors.TRANSACTION_ABORTABLE, errors.TRANSACTION_ABORTABLE),
         (errors.CONCURRENT_TRANSACTIONS, errors.NOT_ENOUGH_REPLICAS),
     ):
@@ -119,8 +120,10 @@ def test_in_version_2_the_leader_retries_while_the_last_transaction_ends(live: T
     assert not any(request.verify_only for request in live.asked)
 
 
-@pytest.mark.parametrize(("version", "marker_epoch", "error"), [
-    (1, 1, errors.INVALID_TXN_STATE), (2, 1, None), (2, 2, errors.INVALID_PRODUCER_EPOCH)])
+@pytest.mark.parametrize(
+    ("version", "marker_epoch", "error"),
+    [(1, 1, errors.INVALID_TXN_STATE), (2, 1, None), (2, 2, errors.INVALID_PRODUCER_EPOCH)],
+)
 def test_a_marker_between_verification_and_append(
     live: Transactions, version: int, marker_epoch: int, error: str | None
 ) -> None:

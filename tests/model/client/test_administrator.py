@@ -36,31 +36,57 @@ def outcomes(setup: ScriptedClient, end_us: int = 2 * SECOND) -> list[tuple[str,
 # --- administration ---------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("operation", "arguments"), [
-    (CREATE, {"name": "new", "partitions": 2, "replication_factor": 3, "configs": {}}),
-    ({"f": "delete-topic", "key": "new"}, {"name": "new"}),
-    ({"f": "alter-config", "key": "orders", "name": "retention.ms", "value": "5"},
-     {"resource_type": "topic", "resource_name": "orders", "key": "retention.ms", "value": "5"}),
-    ({"f": "create-acl", "key": "topic:clicks", "principal": "User:client1", "operation": "READ", "permission": "DENY"},
-     {"resource_type": "topic", "resource_name": "clicks", "principal": "User:client1", "operation": "READ",
-      "permission": "DENY"}),
-    ({"f": "elect-leader", "key": "orders-1", "election_type": "preferred"},
-     {"topic": "orders", "partition": 1, "election_type": "preferred"}),
-    ({"f": "reassign", "key": "orders-0", "replicas": [2, 1]}, {"topic": "orders", "partition": 0, "replicas": [2, 1]}),
-])
+@pytest.mark.parametrize(
+    ("operation", "arguments"),
+    [
+        (CREATE, {"name": "new", "partitions": 2, "replication_factor": 3, "configs": {}}),
+        ({"f": "delete-topic", "key": "new"}, {"name": "new"}),
+        (
+            {"f": "alter-config", "key": "orders", "name": "retention.ms", "value": "5"},
+            {"resource_type": "topic", "resource_name": "orders", "key": "retention.ms", "value": "5"},
+        ),
+        (
+            {
+                "f": "create-acl",
+                "key": "topic:clicks",
+                "principal": "User:client1",
+                "operation": "READ",
+                "permission": "DENY",
+            },
+            {
+                "resource_type": "topic",
+                "resource_name": "clicks",
+                "principal": "User:client1",
+                "operation": "READ",
+                "permission": "DENY",
+            },
+        ),
+        (
+            {"f": "elect-leader", "key": "orders-1", "election_type": "preferred"},
+            {"topic": "orders", "partition": 1, "election_type": "preferred"},
+        ),
+        (
+            {"f": "reassign", "key": "orders-0", "replicas": [2, 1]},
+            {"topic": "orders", "partition": 0, "replicas": [2, 1]},
+        ),
+    ],
+)
 def test_an_operation_is_converted_to_its_request(operation: dict[str, Any], arguments: dict[str, Any]) -> None:
     setup = ScriptedClient([operation])
     assert outcomes(setup) == [("ok", None)]
     assert [(r.operation, r.arguments) for r in setup.broker.of(AdminRequest)] == [(operation["f"], arguments)]
 
 
-@pytest.mark.parametrize(("answer", "expected"), [
-    (AdminResponse(errors.NOT_CONTROLLER), ("info", errors.NOT_CONTROLLER)),
-    (AdminResponse(errors.REQUEST_TIMED_OUT), ("info", errors.REQUEST_TIMED_OUT)),
-    (REFUSED, ("info", errors.DISCONNECTED)),
-    (AdminResponse(errors.TOPIC_ALREADY_EXISTS), ("info", errors.TOPIC_ALREADY_EXISTS)),
-    (AdminResponse(errors.INVALID_CONFIG), ("fail", errors.INVALID_CONFIG)),
-])
+@pytest.mark.parametrize(
+    ("answer", "expected"),
+    [
+        (AdminResponse(errors.NOT_CONTROLLER), ("info", errors.NOT_CONTROLLER)),
+        (AdminResponse(errors.REQUEST_TIMED_OUT), ("info", errors.REQUEST_TIMED_OUT)),
+        (REFUSED, ("info", errors.DISCONNECTED)),
+        (AdminResponse(errors.TOPIC_ALREADY_EXISTS), ("info", errors.TOPIC_ALREADY_EXISTS)),
+        (AdminResponse(errors.INVALID_CONFIG), ("fail", errors.INVALID_CONFIG)),
+    ],
+)
 def test_a_write_is_sent_once(answer: Any, expected: tuple[str, str]) -> None:
     setup = ScriptedClient([CREATE])
     setup.broker.answers[AdminRequest] = [answer]
@@ -71,7 +97,10 @@ def test_a_write_is_sent_once(answer: Any, expected: tuple[str, str]) -> None:
 def test_a_write_with_retry_goes_on_until_it_is_certain() -> None:
     setup = ScriptedClient([{**CREATE, "retry": True}])
     setup.broker.answers[AdminRequest] = [
-        AdminResponse(errors.INVALID_REPLICATION_FACTOR), AdminResponse(errors.NOT_CONTROLLER), REFUSED]
+        AdminResponse(errors.INVALID_REPLICATION_FACTOR),
+        AdminResponse(errors.NOT_CONTROLLER),
+        REFUSED,
+    ]
     assert outcomes(setup) == [("ok", None)]
     again = ScriptedClient([{**CREATE, "retry": True}])
     again.broker.answers[AdminRequest] = [REFUSED, AdminResponse(errors.TOPIC_ALREADY_EXISTS)]
@@ -81,7 +110,8 @@ def test_a_write_with_retry_goes_on_until_it_is_certain() -> None:
 @pytest.mark.parametrize(("until_us", "expected"), [(SECOND, ["info"]), (SECOND + 1, ["info", "ok"])])
 def test_an_abandoned_write_is_invoked_again_until_its_deadline(until_us: int, expected: list[str]) -> None:
     setup = ScriptedClient(
-        [{**CREATE, "repeat_until_us": until_us}], config=ClientConfig(default_api_timeout_us=SECOND))
+        [{**CREATE, "repeat_until_us": until_us}], config=ClientConfig(default_api_timeout_us=SECOND)
+    )
     setup.broker.answers[AdminRequest] = [None]
     assert [type_ for type_, _ in outcomes(setup)] == expected
 
@@ -110,14 +140,20 @@ def test_a_final_read_reads_from_the_log_start_to_the_end() -> None:
     ok = setup.run_until(SECOND)[-1]
     assert (ok.type, ok.key) == ("ok", "orders-0")
     assert ok.value == {
-        "records": [[4, "p1-4"], [5, "p1-5"], [6, "p1-6"], [7, "p1-7"]], "log_start_offset": 4, "topic_id": "orders@1"}
+        "records": [[4, "p1-4"], [5, "p1-5"], [6, "p1-6"], [7, "p1-7"]],
+        "log_start_offset": 4,
+        "topic_id": "orders@1",
+    }
     assert [request.principal for request in setup.broker.of(FetchRequest)] == ["User:admin"] * 2
 
 
 def test_a_final_read_starts_over_after_a_failure_at_any_step() -> None:
     setup = ScriptedClient([FINAL_READ])
     setup.broker.answers[ListOffsetsRequest] = [
-        ListOffsetsResponse(None, 0), ListOffsetsResponse(errors.OFFSET_NOT_AVAILABLE), REFUSED]
+        ListOffsetsResponse(None, 0),
+        ListOffsetsResponse(errors.OFFSET_NOT_AVAILABLE),
+        REFUSED,
+    ]
     setup.broker.answers[FetchRequest] = [FetchResponse(errors.NOT_LEADER_OR_FOLLOWER), FetchResponse(None)]
     ok = setup.run_until(5 * SECOND)[-1]
     assert ok.value["records"] == [[0, "p1-0"], [1, "p1-1"]]
@@ -169,8 +205,9 @@ def test_an_invalidated_leader_is_not_replaced_by_an_older_epoch_and_metadata_ex
 
 
 def test_operations_are_invoked_at_their_times_one_after_the_other() -> None:
-    setup = ScriptedClient([
-        {**PRODUCE, "at_us": SECOND}, {**PRODUCE, "at_us": SECOND}, {**PRODUCE, "at_us": 3 * SECOND}])
+    setup = ScriptedClient(
+        [{**PRODUCE, "at_us": SECOND}, {**PRODUCE, "at_us": SECOND}, {**PRODUCE, "at_us": 3 * SECOND}]
+    )
     events = setup.run_until(4 * SECOND)
     assert [event.type for event in events] == ["invoke", "ok"] * 3, "a process has one open operation"
     assert events[0].time_us == SECOND
@@ -194,6 +231,5 @@ def test_a_killed_client_leaves_its_write_in_doubt_and_starts_as_another_process
     assert not setup.client.idle
     setup.client.start()
     events = setup.run_until(3 * SECOND)
-    assert [(event.type, event.process) for event in events] == [
-        ("invoke", 2), ("info", 2), ("invoke", 8), ("ok", 8)]
+    assert [(event.type, event.process) for event in events] == [("invoke", 2), ("info", 2), ("invoke", 8), ("ok", 8)]
     assert setup.client.idle

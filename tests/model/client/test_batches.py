@@ -13,8 +13,17 @@ LOST = ProduceResponse(errors.OUT_OF_ORDER_SEQUENCE_NUMBER)
 
 
 def produce(at_us: int = 0, **fields: Any) -> dict[str, Any]:
-    return {"at_us": at_us, "f": "produce", "topic": "orders", "partition": 0, "count": 2, "acks": -1,
-            "idempotent": True, "batches": 3, **fields}
+    return {
+        "at_us": at_us,
+        "f": "produce",
+        "topic": "orders",
+        "partition": 0,
+        "count": 2,
+        "acks": -1,
+        "idempotent": True,
+        "batches": 3,
+        **fields,
+    }
 
 
 def sent(setup: ScriptedClient) -> list[tuple[int, int, tuple[object, ...]]]:
@@ -24,13 +33,24 @@ def sent(setup: ScriptedClient) -> list[tuple[int, int, tuple[object, ...]]]:
 def test_batches_are_sent_together_and_the_completion_has_each_offset() -> None:
     setup = ScriptedClient([produce(), produce(SECOND, batches=1)])
     setup.broker.answers[ProduceRequest] = [
-        ProduceResponse(None, 7, 3), ProduceResponse(None, 9, 3), ProduceResponse(None, 20, 4)]
+        ProduceResponse(None, 7, 3),
+        ProduceResponse(None, 9, 3),
+        ProduceResponse(None, 20, 4),
+    ]
     invoke, ok, *_ = setup.run_until(3 * SECOND)
     assert sent(setup) == [
-        (0, 0, ("p2-0", "p2-1")), (0, 2, ("p2-2", "p2-3")), (0, 4, ("p2-4", "p2-5")), (0, 6, ("p2-6", "p2-7"))]
+        (0, 0, ("p2-0", "p2-1")),
+        (0, 2, ("p2-2", "p2-3")),
+        (0, 4, ("p2-4", "p2-5")),
+        (0, 6, ("p2-6", "p2-7")),
+    ]
     assert invoke.value["records"] == [f"p2-{number}" for number in range(6)]
     assert (ok.type, ok.value["base_offset"], ok.value["offsets"], ok.value["leader_epochs"]) == (
-        "ok", 7, [7, 8, 9, 10, 20, 21], [3, 3, 3, 3, 4, 4])
+        "ok",
+        7,
+        [7, 8, 9, 10, 20, 21],
+        [3, 3, 3, 3, 4, 4],
+    )
 
 
 def test_a_batch_is_sent_with_new_metadata_before_the_previous_one_is_answered() -> None:
@@ -61,14 +81,25 @@ def test_a_leader_that_has_lost_what_was_acknowledged_gets_the_rest_in_the_next_
     setup.broker.answers[ProduceRequest] = [LOST] * 4
     assert [event.type for event in setup.run_until(3 * SECOND)] == ["invoke", "ok"] * 2
     assert [(epoch, sequence) for epoch, sequence, _ in sent(setup)] == [
-        (0, 0), (0, 1), (0, 2), (0, 3), (0, 1), (1, 0), (1, 1), (1, 2)]
+        (0, 0),
+        (0, 1),
+        (0, 2),
+        (0, 3),
+        (0, 1),
+        (1, 0),
+        (1, 1),
+        (1, 2),
+    ]
 
 
 def test_a_leader_that_took_a_later_batch_first_refuses_the_earlier_one_until_the_time_is_over() -> None:
     """KAFKA-14359: the leader had no state for the producer, so it accepted any sequence."""
     setup = ScriptedClient([produce(count=1, batches=2)])
     setup.broker.answers[ProduceRequest] = [
-        ProduceResponse(errors.NOT_ENOUGH_REPLICAS), ProduceResponse(None, 7, 3), *[LOST] * 20_000]
+        ProduceResponse(errors.NOT_ENOUGH_REPLICAS),
+        ProduceResponse(None, 7, 3),
+        *[LOST] * 20_000,
+    ]
     completion = setup.run_until(setup.client.config.delivery_timeout_us)[-1]
     assert (completion.type, completion.error) == ("info", errors.TIMED_OUT)
     assert {sequence for _, sequence, _ in sent(setup)[2:]} == {0}
@@ -78,21 +109,29 @@ def test_a_denied_produce_fails_when_all_batches_are_answered() -> None:
     setup = ScriptedClient([produce()])
     setup.broker.answers[ProduceRequest] = [ProduceResponse(errors.TOPIC_AUTHORIZATION_FAILED)] * 3
     assert [(event.type, event.error) for event in setup.run_until(SECOND)] == [
-        ("invoke", None), ("fail", errors.TOPIC_AUTHORIZATION_FAILED)]
+        ("invoke", None),
+        ("fail", errors.TOPIC_AUTHORIZATION_FAILED),
+    ]
     assert len(sent(setup)) == 3
 
 
 def test_a_partly_acknowledged_produce_is_indeterminate() -> None:
     setup = ScriptedClient([produce(batches=2)])
     setup.broker.answers[ProduceRequest] = [
-        ProduceResponse(None, 7, 3), ProduceResponse(errors.TOPIC_AUTHORIZATION_FAILED)]
+        ProduceResponse(None, 7, 3),
+        ProduceResponse(errors.TOPIC_AUTHORIZATION_FAILED),
+    ]
     assert [event.type for event in setup.run_until(SECOND)] == ["invoke", "info"]
 
 
 def test_a_producer_that_is_not_idempotent_sends_one_batch() -> None:
     setup = ScriptedClient([produce(idempotent=False)])
     assert setup.run_until(SECOND)[-1].value == {
-        "records": ["p2-0", "p2-1"], "acks": -1, "idempotent": False, "base_offset": 7}
+        "records": ["p2-0", "p2-1"],
+        "acks": -1,
+        "idempotent": False,
+        "base_offset": 7,
+    }
 
 
 def test_no_new_batch_is_sent_during_a_retry_or_beyond_the_limit() -> None:

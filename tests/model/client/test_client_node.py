@@ -59,7 +59,10 @@ def test_an_info_retires_the_process_and_the_client_takes_the_next_id(execution:
 
 def test_records_are_written_once_and_named_after_their_process(execution: Execution) -> None:
     records = [
-        (record, event.process) for event in execution.recorder.events
-        if event.type == INVOKE and event.f == "produce" for record in event.value["records"]]
+        (record, event.process)
+        for event in execution.recorder.events
+        if event.type == INVOKE and event.f == "produce"
+        for record in event.value["records"]
+    ]
     assert len({record for record, _ in records}) == len(records)
     assert all(record.startswith(f"p{process}-") for record, process in records)

@@ -8,8 +8,10 @@ from fencepost.model.client.connections import Connections
 
 def connections() -> tuple[Connections, Any]:
     client = SimpleNamespace(
-        now_us=0, config=SimpleNamespace(backoff_us=lambda failures: 100 << failures),
-        stream=SimpleNamespace(below=lambda count: 0))
+        now_us=0,
+        config=SimpleNamespace(backoff_us=lambda failures: 100 << failures),
+        stream=SimpleNamespace(below=lambda count: 0),
+    )
     return Connections(client), client  # type: ignore[arg-type]
 
 

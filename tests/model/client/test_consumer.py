@@ -35,8 +35,12 @@ def test_a_poll_joins_reads_and_a_commit_names_what_was_read() -> None:
     assert setup.broker.assignment == (("orders", 0), ("orders", 1))
     assert (commit.key, commit.epochs) == ("billing", {"coordinator_epoch": 5})
     assert commit.value == {
-        "offsets": {"orders-0": 2}, "member": "m1", "generation": 1, "record_offset": 40,
-        "partition": "__consumer_offsets-1"}
+        "offsets": {"orders-0": 2},
+        "member": "m1",
+        "generation": 1,
+        "record_offset": 40,
+        "partition": "__consumer_offsets-1",
+    }
     assert [fetch.current_leader_epoch for fetch in setup.broker.of(FetchRequest)] == [3, 3]
 
 
@@ -58,8 +62,9 @@ def test_a_position_out_of_range_begins_again_at_the_log_start() -> None:
 
 def test_a_consumer_rereads_from_the_truncation_offset() -> None:
     """KIP-320: the new leader has other records at the offsets that the consumer has read."""
-    setup = ScriptedClient([consume("poll"), consume("commit-offsets", SECOND), consume("poll", 2 * SECOND),
-                   consume("poll", 3 * SECOND)])
+    setup = ScriptedClient(
+        [consume("poll"), consume("commit-offsets", SECOND), consume("poll", 2 * SECOND), consume("poll", 3 * SECOND)]
+    )
     setup.broker.leaders = {"orders": ("orders@1", [(1, 3)])}
     setup.run_until(2 * SECOND - 1)
     assert setup.broker.read_in == {("orders", 0): 3}
@@ -70,8 +75,9 @@ def test_a_consumer_rereads_from_the_truncation_offset() -> None:
     setup.broker.answers[OffsetsForLeaderEpochRequest] = [OffsetsForLeaderEpochResponse(None, 3, 1)]
     assert setup.run_until(3 * SECOND - 1)[-1].value["records"] == {"orders-0": [[1, "p9-9"]]}
     setup.run_until(4 * SECOND)
-    assert [(asked.current_leader_epoch, asked.leader_epoch)
-            for asked in setup.broker.of(OffsetsForLeaderEpochRequest)] == [(4, 3)], "once for each leader epoch"
+    assert [
+        (asked.current_leader_epoch, asked.leader_epoch) for asked in setup.broker.of(OffsetsForLeaderEpochRequest)
+    ] == [(4, 3)], "once for each leader epoch"
 
 
 def test_a_committed_offset_is_validated_and_an_unknown_epoch_resets_it() -> None:
@@ -86,7 +92,8 @@ def test_the_backoff_grows_while_no_coordinator_is_found() -> None:
     """KIP-580."""
     setup = ScriptedClient([consume("poll")])
     setup.broker.answers[group.FindCoordinatorRequest] = [
-        group.FindCoordinatorResponse(errors.COORDINATOR_NOT_AVAILABLE)] * 20
+        group.FindCoordinatorResponse(errors.COORDINATOR_NOT_AVAILABLE)
+    ] * 20
     setup.run_until(SECOND)
     asked = len(setup.broker.of(group.FindCoordinatorRequest))
     assert 3 <= asked <= 5, "after 100, 200 and 400 ms"
@@ -110,13 +117,21 @@ def test_a_commit_with_nothing_to_commit_is_never_invoked() -> None:
 
 
 def test_a_commit_is_sent_once_and_an_indeterminate_one_ends_the_membership() -> None:
-    setup = ScriptedClient([consume("poll"), consume("commit-offsets", SECOND), consume("commit-offsets", 2 * SECOND),
-                   consume("poll", 3 * SECOND)])
-    setup.broker.answers[group.OffsetCommitRequest] = [
-        group.OffsetCommitResponse(errors.COORDINATOR_NOT_AVAILABLE)]
+    setup = ScriptedClient(
+        [
+            consume("poll"),
+            consume("commit-offsets", SECOND),
+            consume("commit-offsets", 2 * SECOND),
+            consume("poll", 3 * SECOND),
+        ]
+    )
+    setup.broker.answers[group.OffsetCommitRequest] = [group.OffsetCommitResponse(errors.COORDINATOR_NOT_AVAILABLE)]
     events = setup.run_until(5 * SECOND)
     assert completions(events) == [
-        ("ok", "poll", None), ("info", "commit-offsets", errors.COORDINATOR_NOT_AVAILABLE), ("ok", "poll", None)]
+        ("ok", "poll", None),
+        ("info", "commit-offsets", errors.COORDINATOR_NOT_AVAILABLE),
+        ("ok", "poll", None),
+    ]
     assert events[-1].process == 8
     assert len(setup.broker.of(group.OffsetCommitRequest)) == 1
     assert [request.member_id for request in setup.broker.of(group.JoinGroupRequest)] == ["", ""]
@@ -126,7 +141,8 @@ def test_a_commit_without_a_coordinator_is_never_sent() -> None:
     setup = ScriptedClient([consume("poll"), consume("commit-offsets", SECOND)])
     setup.run_until(SECOND // 2)
     setup.broker.answers[group.FindCoordinatorRequest] = [
-        group.FindCoordinatorResponse(errors.COORDINATOR_NOT_AVAILABLE)] * 20_000
+        group.FindCoordinatorResponse(errors.COORDINATOR_NOT_AVAILABLE)
+    ] * 20_000
     setup.broker.answers[group.GroupHeartbeatRequest] = [group.GroupResponse(errors.NOT_COORDINATOR)]
     setup.client.coordinators.note_answer("billing", 1, errors.NOT_COORDINATOR)
     events = setup.run_until(2 * SECOND + setup.client.config.default_api_timeout_us)
@@ -137,12 +153,14 @@ def test_a_commit_without_a_coordinator_is_never_sent() -> None:
 def test_a_partly_refused_commit_records_the_committed_offsets() -> None:
     refused = {"clicks": errors.TOPIC_AUTHORIZATION_FAILED}
     both = ["orders", "clicks"]
-    setup = ScriptedClient([
-        consume("poll", topics=both), *(consume("commit-offsets", SECOND, topics=both) for _ in range(2))])
+    setup = ScriptedClient(
+        [consume("poll", topics=both), *(consume("commit-offsets", SECOND, topics=both) for _ in range(2))]
+    )
     setup.broker.logs[("clicks", 1)] = setup.broker.logs[("orders", 0)]
     setup.broker.answers[group.OffsetCommitRequest] = [
         group.OffsetCommitResponse(None, 5, 40, "__consumer_offsets-1", refused),
-        group.OffsetCommitResponse(None, refused={**refused, "orders": errors.TOPIC_AUTHORIZATION_FAILED})]
+        group.OffsetCommitResponse(None, refused={**refused, "orders": errors.TOPIC_AUTHORIZATION_FAILED}),
+    ]
     invocation, partly, _, none = setup.run_until(2 * SECOND)[-4:]
     assert invocation.value["offsets"] == {"clicks-1": 2, "orders-0": 2}
     assert (partly.type, partly.value["offsets"], partly.value["refused"]) == ("ok", {"orders-0": 2}, refused)
@@ -165,8 +183,12 @@ def test_a_busy_consumer_sends_heartbeats_and_stays_a_member() -> None:
 @pytest.mark.parametrize(("instance", "goodbyes"), [(None, 1), ("i1", 0)])
 def test_a_consumer_that_does_not_poll_for_max_poll_interval_ms_leaves(instance: str | None, goodbyes: int) -> None:
     config = ClientConfig()
-    setup = ScriptedClient([consume("poll", busy_us=config.max_poll_interval_us + 10 * SECOND, instance=instance),
-                   consume("commit-offsets", 1, instance=instance)])
+    setup = ScriptedClient(
+        [
+            consume("poll", busy_us=config.max_poll_interval_us + 10 * SECOND, instance=instance),
+            consume("commit-offsets", 1, instance=instance),
+        ]
+    )
     setup.run_until(config.max_poll_interval_us)
     assert setup.broker.of(group.LeaveGroupRequest) == []
     setup.run_until(config.max_poll_interval_us + 20 * SECOND)
@@ -198,9 +220,13 @@ def test_an_idle_member_rejoins_with_its_id_when_a_heartbeat_reports_a_rebalance
 
 def test_a_busy_member_commits_with_its_old_generation_and_rejoins_at_its_next_poll() -> None:
     interval_us = ClientConfig().heartbeat_interval_us
-    setup = ScriptedClient([
-        consume("poll", busy_us=interval_us + SECOND), consume("commit-offsets", interval_us + SECOND),
-        consume("poll", interval_us + SECOND)])
+    setup = ScriptedClient(
+        [
+            consume("poll", busy_us=interval_us + SECOND),
+            consume("commit-offsets", interval_us + SECOND),
+            consume("poll", interval_us + SECOND),
+        ]
+    )
     setup.run_until(SECOND)
     setup.broker.answers[group.GroupHeartbeatRequest] = [group.GroupResponse(errors.REBALANCE_IN_PROGRESS)]
     setup.run_until(interval_us + 3 * SECOND)
@@ -226,8 +252,9 @@ def test_heartbeats_follow_the_group_to_its_new_coordinator_without_joining_agai
 
 def test_a_member_that_was_removed_comes_back_as_another_one() -> None:
     interval_us = ClientConfig().heartbeat_interval_us
-    setup = ScriptedClient([
-        consume("poll"), consume("commit-offsets", interval_us + SECOND), consume("poll", interval_us + SECOND)])
+    setup = ScriptedClient(
+        [consume("poll"), consume("commit-offsets", interval_us + SECOND), consume("poll", interval_us + SECOND)]
+    )
     setup.run_until(SECOND)
     setup.broker.answers[group.GroupHeartbeatRequest] = [group.GroupResponse(errors.UNKNOWN_MEMBER_ID)]
     setup.run_until(interval_us + 3 * SECOND)
@@ -252,8 +279,9 @@ def test_a_static_member_that_is_fenced_fails_its_poll_and_takes_over_at_the_nex
 
 
 def test_a_restarted_consumer_leaves_the_group_unless_it_crashed() -> None:
-    setup = ScriptedClient([
-        consume("poll"), consume("poll", SECOND, restart="leave"), consume("poll", 2 * SECOND, restart="crash")])
+    setup = ScriptedClient(
+        [consume("poll"), consume("poll", SECOND, restart="leave"), consume("poll", 2 * SECOND, restart="crash")]
+    )
     setup.run_until(3 * SECOND)
     assert [request.member_id for request in setup.broker.of(group.LeaveGroupRequest)] == ["m1"]
     assert [request.member_id for request in setup.broker.of(group.JoinGroupRequest)] == ["", "", ""]
@@ -287,7 +315,8 @@ def test_a_denied_find_coordinator_fails_at_once_and_the_administrator_is_allowe
     for operation in (consume("subscribe"), consume("poll"), fetch_offsets()):
         setup = ScriptedClient([operation])
         setup.broker.answers[group.FindCoordinatorRequest] = [
-            group.FindCoordinatorResponse(errors.GROUP_AUTHORIZATION_FAILED)]
+            group.FindCoordinatorResponse(errors.GROUP_AUTHORIZATION_FAILED)
+        ]
         assert completions(setup.run_until(SECOND)) == [("fail", operation["f"], errors.GROUP_AUTHORIZATION_FAILED)]
         assert len(setup.broker.of(group.FindCoordinatorRequest)) == 1
     setup = ScriptedClient([fetch_offsets("final-offsets")])
@@ -298,11 +327,14 @@ def test_a_denied_find_coordinator_fails_at_once_and_the_administrator_is_allowe
 
 def test_partitions_are_assigned_to_the_subscribers_of_their_topic() -> None:
     setup = ScriptedClient([consume("poll", topics=["clicks", "orders"])])
-    setup.broker.answers[group.JoinGroupRequest] = [group.JoinGroupResponse(
-        None, 1, "m1", "m1", (("m2", ("orders",)), ("m1", ("clicks", "orders"))))]
+    setup.broker.answers[group.JoinGroupRequest] = [
+        group.JoinGroupResponse(None, 1, "m1", "m1", (("m2", ("orders",)), ("m1", ("clicks", "orders"))))
+    ]
     setup.run_until(SECOND)
     assert dict(setup.broker.of(group.SyncGroupRequest)[0].assignments) == {
-        "m1": (("clicks", 0), ("clicks", 1), ("orders", 0)), "m2": (("orders", 1),)}
+        "m1": (("clicks", 0), ("clicks", 1), ("orders", 0)),
+        "m2": (("orders", 1),),
+    }
 
 
 def fetch_offsets(f: str = "fetch-offsets", **fields: Any) -> dict[str, Any]:
@@ -313,8 +345,10 @@ def test_committed_offsets_are_asked_for_until_the_coordinator_answers() -> None
     setup = ScriptedClient([fetch_offsets(require_stable=False)])
     setup.broker.committed[("orders", 1)] = 4
     setup.broker.answers[group.OffsetFetchRequest] = [
-        group.OffsetFetchResponse(errors.COORDINATOR_LOAD_IN_PROGRESS), REFUSED,
-        group.OffsetFetchResponse(errors.UNSTABLE_OFFSET_COMMIT)]
+        group.OffsetFetchResponse(errors.COORDINATOR_LOAD_IN_PROGRESS),
+        REFUSED,
+        group.OffsetFetchResponse(errors.UNSTABLE_OFFSET_COMMIT),
+    ]
     invoke, ok = setup.run_until(SECOND)
     assert invoke.value == {"partitions": ["orders-0", "orders-1"], "require_stable": False}
     assert (ok.value["offsets"], ok.epochs) == ({"orders-0": -1, "orders-1": 4}, {"coordinator_epoch": 5})

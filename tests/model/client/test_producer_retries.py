@@ -11,20 +11,40 @@ from fencepost.model.configuration.shape import Shape
 
 #: The response to a write is lost after the leader has appended it.
 LOST_RESPONSES = [
-    {"kind": "reset", "at_point": {"point": "broker.appended", "count": 1, "from_us": from_us}, "others": "clients",
-     "target": {"role": "here"}} for from_us in range(2_000_000, 5_000_000, 200_000)]
+    {
+        "kind": "reset",
+        "at_point": {"point": "broker.appended", "count": 1, "from_us": from_us},
+        "others": "clients",
+        "target": {"role": "here"},
+    }
+    for from_us in range(2_000_000, 5_000_000, 200_000)
+]
 
 
 def with_producer(properties: dict[str, str], mode: str = "kraft", excuses: bool = True) -> RunResult:
-    return run(with_steady_workload(RunSpec(
-        1, mode, shape=Shape(clients=2), duration_us=5_000_000, faults=LOST_RESPONSES, excuses=excuses,
-        producer_properties={"acks": "all", **properties})))
+    return run(
+        with_steady_workload(
+            RunSpec(
+                1,
+                mode,
+                shape=Shape(clients=2),
+                duration_us=5_000_000,
+                faults=LOST_RESPONSES,
+                excuses=excuses,
+                producer_properties={"acks": "all", **properties},
+            )
+        )
+    )
 
 
 def read_twice(result: RunResult) -> list[str]:
     """The records that the final reads show more than once."""
-    copies = Counter(record for event in result.events if event.f == "final-read" and event.type == "ok"
-                     for _, record in event.value["records"])
+    copies = Counter(
+        record
+        for event in result.events
+        if event.f == "final-read" and event.type == "ok"
+        for _, record in event.value["records"]
+    )
     return sorted(record for record, number in copies.items() if number > 1)
 
 

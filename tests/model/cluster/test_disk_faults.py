@@ -30,6 +30,7 @@ def followers(live: LiveCluster) -> list[int]:
 
 # --- the kernel -------------------------------------------------------------------------------------------------------
 
+
 def test_a_slow_disk_takes_longer_until_it_is_quick_again():
     simulation, _, one, _ = two_nodes(fsync_latency_us=1_000, jitter=0)
     one.disk.slowdown_us += 9_000
@@ -125,6 +126,7 @@ def test_damage_that_was_truncated_away_is_gone():
 
 # --- brokers ----------------------------------------------------------------------------------------------------------
 
+
 @pytest.mark.parametrize("failure", [FULL, BROKEN])
 def test_a_leader_that_cannot_write_answers_so_and_halts(live: LiveCluster, failure: str):
     live.produce("a")
@@ -214,10 +216,12 @@ def test_the_last_copy_of_a_partition_is_neither_wiped_nor_damaged(live: LiveClu
 
 # --- the quorum, and the ensemble -------------------------------------------------------------------------------------
 
+
 def test_a_wiped_voter_comes_back_and_follows(live: LiveCluster):
     (leader,) = live.cluster.roles()["raft-leader"]
     assert live.cluster.last_copy_on(leader, None) == (
-        f"node {leader} leads the quorum or may have the last copy of its metadata")
+        f"node {leader} leads the quorum or may have the last copy of its metadata"
+    )
     voter, other = [node for node in live.cluster.controllers if node != leader]
     assert live.cluster.last_copy_on(voter, None) is None
     live.cluster.wipe_disk(voter)

@@ -25,12 +25,21 @@ def started(mode, recorder):
     config = effective_config("campaign", {}, 3)
     if mode == "zk":
         cluster = ZkCluster(
-            1, Shape(clients=0), config.kafka, config.client, config.zookeeper, config.consumer, physics("campaign"),
-            Composer(), recorder)
+            1,
+            Shape(clients=0),
+            config.kafka,
+            config.client,
+            config.zookeeper,
+            config.consumer,
+            physics("campaign"),
+            Composer(),
+            recorder,
+        )
         write_zookeeper_topics(cluster, TOPICS)
     else:
         cluster = KRaftCluster(
-            1, Shape(clients=0), config.kafka, config.client, physics("campaign"), Composer(), recorder)
+            1, Shape(clients=0), config.kafka, config.client, physics("campaign"), Composer(), recorder
+        )
         write_kraft_topics(cluster, TOPICS)
     cluster.start()
     cluster.run_until(4 * SECOND)
@@ -47,8 +56,10 @@ def ask(cluster, broker, request):
 
 def replicas(cluster, name):
     return {
-        node: broker.replica_manager.partitions[name] for node, broker in cluster.running_brokers().items()
-        if name in broker.replica_manager.partitions}
+        node: broker.replica_manager.partitions[name]
+        for node, broker in cluster.running_brokers().items()
+        if name in broker.replica_manager.partitions
+    }
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
@@ -62,9 +73,13 @@ def test_every_partition_is_led_as_it_was(mode):
             assert hosted[leader].role == "leader"
             assert hosted[leader].isr == (leader, follower)
             assert {(each.leader_epoch, each.high_watermark, each.log.end_offset) for each in hosted.values()} == {
-                (0, 1, 1)}
-    changed = [event for event in recorder.events if event.f == "metadata-write" and any(
-        name.startswith("Partition") for name, _ in event.value["records"])]
+                (0, 1, 1)
+            }
+    changed = [
+        event
+        for event in recorder.events
+        if event.f == "metadata-write" and any(name.startswith("Partition") for name, _ in event.value["records"])
+    ]
     assert changed == [], "the controller changed no topic"
 
 

@@ -47,6 +47,7 @@ def read(text: str) -> GivenZooKeeper:
 
 def refusal(text: str) -> str:
     """Return the single error line for a file with this text."""
+
     def use() -> None:
         effective_config("campaign", {}, 3, zookeeper=read(text).modelled)
 
@@ -73,13 +74,24 @@ def test_modelled_properties_take_effect_and_the_rest_is_listed() -> None:
     assert config.zookeeper_properties["minSessionTimeout"] == "3000"
     assert given.servers == 3
     assert given.not_modelled == [
-        "dataDir", "clientPort", "server.4", "autopurge.purgeInterval", "metricsProvider.httpPort"]
+        "dataDir",
+        "clientPort",
+        "server.4",
+        "autopurge.purgeInterval",
+        "metricsProvider.httpPort",
+    ]
 
 
-@pytest.mark.parametrize(("text", "granted_ms"), [
-    ("", 1800), ("tickTime=2000", 4000), ("tickTime=50", 1000), ("maxSessionTimeout=900", 900),
-    ("tickTime=2000\nminSessionTimeout=10", 1800),
-])
+@pytest.mark.parametrize(
+    ("text", "granted_ms"),
+    [
+        ("", 1800),
+        ("tickTime=2000", 4000),
+        ("tickTime=50", 1000),
+        ("maxSessionTimeout=900", 900),
+        ("tickTime=2000\nminSessionTimeout=10", 1800),
+    ],
+)
 def test_a_session_gets_what_it_asks_for_within_its_bounds(text: str, granted_ms: int) -> None:
     """Brokers ask for 1800 ms; unless something else is set the bounds are 2 and 20 ticks, of 200 ms."""
     config = effective_config("campaign", {}, 3, zookeeper=read(text).modelled)
@@ -101,27 +113,44 @@ def _is_read(name: str, value: str) -> bool:
     return True
 
 
-@pytest.mark.parametrize(("text", "words"), [
-    ("server.1=a:1:2\nserver.2=b:1:2\nsyncLimit=5",
-     "zoo.cfg: initLimit: missing; ZooKeeper does not start an ensemble without it"),
-    ("server.1=a:1:2\nserver.2=b:1:2:observer", "zoo.cfg: observers need more than one voting server"),
-    ("server.1=a:1:2\nstandaloneEnabled=false\ninitLimit=5",
-     "zoo.cfg: syncLimit: missing; ZooKeeper does not start an ensemble without it"),
-    ("\ntickTime=x", "zoo.cfg line 2: tickTime=x: must be a whole number from 2 to 2147483647 (milliseconds)"),
-    ("initLimit=0", "zoo.cfg line 1: initLimit=0: must be a whole number from 1 to 2147483647"),
-    ("peerType=watcher", "zoo.cfg line 1: peerType=watcher: must be participant or observer"),
-    ("electionAlg=1", "zoo.cfg line 1: electionAlg=1: must be 3"),
-    ("syncEnabled=perhaps", "zoo.cfg line 1: syncEnabled=perhaps: must be true or false"),
-    ("clientPort=a", "zoo.cfg line 1: clientPort=a: must be a whole number"),
-    ("server.9=foo", "zoo.cfg line 1: server.9=foo: must be host:port:electionPort, such as zk1:2888:3888 "
-                     "or [2001:db8::1]:2888:3888"),
-    ("minSessionTimeout=9000", "minSessionTimeout=9000: must be at most maxSessionTimeout (4000; the defaults are "
-                               "2 and 20 times tickTime)"),
-    ("maxSessionTimeout=10", "maxSessionTimeout=10: must be at least minSessionTimeout (400; the defaults are "
-                             "2 and 20 times tickTime)"),
-    ("fastleader.maxNotificationInterval=1", "fastleader.maxNotificationInterval=1: must be at least "
-                                             "fastleader.minNotificationInterval (20)"),
-])
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        (
+            "server.1=a:1:2\nserver.2=b:1:2\nsyncLimit=5",
+            "zoo.cfg: initLimit: missing; ZooKeeper does not start an ensemble without it",
+        ),
+        ("server.1=a:1:2\nserver.2=b:1:2:observer", "zoo.cfg: observers need more than one voting server"),
+        (
+            "server.1=a:1:2\nstandaloneEnabled=false\ninitLimit=5",
+            "zoo.cfg: syncLimit: missing; ZooKeeper does not start an ensemble without it",
+        ),
+        ("\ntickTime=x", "zoo.cfg line 2: tickTime=x: must be a whole number from 2 to 2147483647 (milliseconds)"),
+        ("initLimit=0", "zoo.cfg line 1: initLimit=0: must be a whole number from 1 to 2147483647"),
+        ("peerType=watcher", "zoo.cfg line 1: peerType=watcher: must be participant or observer"),
+        ("electionAlg=1", "zoo.cfg line 1: electionAlg=1: must be 3"),
+        ("syncEnabled=perhaps", "zoo.cfg line 1: syncEnabled=perhaps: must be true or false"),
+        ("clientPort=a", "zoo.cfg line 1: clientPort=a: must be a whole number"),
+        (
+            "server.9=foo",
+            "zoo.cfg line 1: server.9=foo: must be host:port:electionPort, such as zk1:2888:3888 "
+            "or [2001:db8::1]:2888:3888",
+        ),
+        (
+            "minSessionTimeout=9000",
+            "minSessionTimeout=9000: must be at most maxSessionTimeout (4000; the defaults are "
+            "2 and 20 times tickTime)",
+        ),
+        (
+            "maxSessionTimeout=10",
+            "maxSessionTimeout=10: must be at least minSessionTimeout (400; the defaults are 2 and 20 times tickTime)",
+        ),
+        (
+            "fastleader.maxNotificationInterval=1",
+            "fastleader.maxNotificationInterval=1: must be at least fastleader.minNotificationInterval (20)",
+        ),
+    ],
+)
 def test_bad_values_are_refused_with_what_is_allowed(text: str, words: str) -> None:
     assert refusal(text) == words
 
@@ -133,16 +162,26 @@ def test_a_file_says_how_many_servers_there_are_and_is_not_contradicted(tmp_path
     assert code == 0
     assert "3 ZooKeeper servers, 1 broker" in output
     assert "server.4" in output
-    assert command(*arguments, "--mode", "zk", "--zookeepers", "5") == (254, "", (
-        "fencepost: zoo.cfg: it names 3 voting servers, but --zookeepers is 5; leave --zookeepers out\n"))
+    assert command(*arguments, "--mode", "zk", "--zookeepers", "5") == (
+        254,
+        "",
+        ("fencepost: zoo.cfg: it names 3 voting servers, but --zookeepers is 5; leave --zookeepers out\n"),
+    )
     assert command(*arguments, "--mode", "kraft")[2] == "fencepost: --zookeeper-properties: use it with --mode zk\n"
     output = command(*arguments)[1]
     assert "3 ZooKeeper servers, 3 brokers; all times divided by 10" in output, "the brokers' and the ensemble's alike"
 
 
 def test_a_spec_keeps_and_applies_zookeeper_properties() -> None:
-    spec = RunSpec(seed=1, mode="zk", shape=Shape(brokers=1, zookeepers=1, clients=1), duration_us=1_000_000,
-                   faults=[], workload=[], zookeeper_properties={"tickTime": "1000", "maxSessionTimeout": "2500"})
+    spec = RunSpec(
+        seed=1,
+        mode="zk",
+        shape=Shape(brokers=1, zookeepers=1, clients=1),
+        duration_us=1_000_000,
+        faults=[],
+        workload=[],
+        zookeeper_properties={"tickTime": "1000", "maxSessionTimeout": "2500"},
+    )
     result = run(spec)
     sessions = [event.value for event in result.events if event.f == "zk-session" and event.value["what"] == "created"]
     assert [session["timeout_us"] for session in sessions] == [2_000_000]

@@ -22,31 +22,47 @@ SECOND = 1_000_000
 # --- the configuration ------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("given", "acks", "idempotent"), [
-    ({}, -1, True), ({"acks": "-1"}, -1, True), ({"acks": "1"}, 1, False), ({"acks": "0"}, 0, False),
-    ({"retries": "0"}, -1, False), ({"enable.idempotence": "false"}, -1, False)])
+@pytest.mark.parametrize(
+    ("given", "acks", "idempotent"),
+    [
+        ({}, -1, True),
+        ({"acks": "-1"}, -1, True),
+        ({"acks": "1"}, 1, False),
+        ({"acks": "0"}, 0, False),
+        ({"retries": "0"}, -1, False),
+        ({"enable.idempotence": "false"}, -1, False),
+    ],
+)
 def test_a_producer_is_idempotent_where_kafkas_is(given: dict[str, str], acks: int, idempotent: bool) -> None:
     producer = effective_config("campaign", {}, 3, producers=given).producer
     assert (producer.required_acks, producer.enable_idempotence) == (acks, idempotent)
 
 
 def test_invalid_producer_settings_are_refused() -> None:
-    for given in ({"acks": "1", "enable.idempotence": "true"}, {"retries": "0", "enable.idempotence": "true"},
-                  {"request.timeout.ms": "20000", "delivery.timeout.ms": "10000"}):
+    for given in (
+        {"acks": "1", "enable.idempotence": "true"},
+        {"retries": "0", "enable.idempotence": "true"},
+        {"request.timeout.ms": "20000", "delivery.timeout.ms": "10000"},
+    ):
         with pytest.raises(PropertyError):
             effective_config(AS_CONFIGURED, {}, 3, producers=given)
 
 
 def test_each_side_has_its_own_times_and_they_are_shortened_as_the_clusters_are() -> None:
     config = effective_config(
-        "campaign", {}, 3, producers={"request.timeout.ms": "10000"}, consumers={"request.timeout.ms": "20000"})
+        "campaign", {}, 3, producers={"request.timeout.ms": "10000"}, consumers={"request.timeout.ms": "20000"}
+    )
     assert (config.producer.request_timeout_us, config.client.request_timeout_us) == (SECOND, 2 * SECOND)
     assert effective_config(AS_CONFIGURED, {}, 3, producers={"retry.backoff.ms": "7"}).producer.retry_backoff_us == 7000
 
 
 def test_a_spec_keeps_client_properties_and_reports_acks() -> None:
-    spec = RunSpec(1, producer_properties={"acks": "1"}, consumer_properties={"max.poll.records": "9"},
-                   sources={"acks": "producer.properties line 3"})
+    spec = RunSpec(
+        1,
+        producer_properties={"acks": "1"},
+        consumer_properties={"max.poll.records": "9"},
+        sources={"acks": "producer.properties line 3"},
+    )
     assert spec_from_data(spec.to_data(), "f") == spec
     assert "producer.properties: acks=1" in cluster_under_test(spec).lines()
 
@@ -56,8 +72,9 @@ def test_a_spec_keeps_client_properties_and_reports_acks() -> None:
 
 @pytest.mark.parametrize(("retries", "requests"), [(0, 1), (2, 3), (9, 6)])
 def test_an_idempotent_producer_retries_as_configured(retries: int, requests: int) -> None:
-    setup = ScriptedClient([{"at_us": 0, "f": "produce", "topic": "orders", "partition": 0, "count": 1, "acks": -1,
-                    "idempotent": True}])
+    setup = ScriptedClient(
+        [{"at_us": 0, "f": "produce", "topic": "orders", "partition": 0, "count": 1, "acks": -1, "idempotent": True}]
+    )
     setup.client.producer_config = replace(setup.client.config, retries=retries)
     setup.broker.answers[ProduceRequest] = [ProduceResponse(errors.NOT_ENOUGH_REPLICAS) for _ in range(5)]
     setup.run_until(5 * SECOND)
@@ -69,7 +86,8 @@ def test_a_leaders_death_can_lose_records_that_needed_only_its_ack(acks: str, ve
     leader = {"role": "leader", "partition": "orders-0"}
     faults = [
         {"kind": "cut-roles", "at_us": 2 * SECOND, "duration_us": SECOND, "target": leader, "others": "brokers"},
-        {"kind": "kill", "at_us": 2_800_000, "duration_us": 2 * SECOND, "target": leader}]
+        {"kind": "kill", "at_us": 2_800_000, "duration_us": 2 * SECOND, "target": leader},
+    ]
     spec = RunSpec(1, duration_us=5 * SECOND, faults=faults, producer_properties={"acks": acks})
     result = run(with_steady_workload(spec))
     assert result.verdict == verdict

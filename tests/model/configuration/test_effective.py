@@ -60,13 +60,16 @@ def test_all_times_are_shortened_by_one_factor_and_nothing_else_is() -> None:
                 assert value == shortened, item.name
 
 
-@pytest.mark.parametrize(("given", "refused"), [
-    ({"broker.heartbeat.interval.ms": "9000"}, False),
-    ({"group.max.session.timeout.ms": "30000"}, False),
-    ({"replica.lag.time.max.ms": "400"}, True),
-    ({"replica.fetch.wait.max.ms": "30001"}, True),
-    ({"default.replication.factor": "4"}, True),
-])
+@pytest.mark.parametrize(
+    ("given", "refused"),
+    [
+        ({"broker.heartbeat.interval.ms": "9000"}, False),
+        ({"group.max.session.timeout.ms": "30000"}, False),
+        ({"replica.lag.time.max.ms": "400"}, True),
+        ({"replica.fetch.wait.max.ms": "30001"}, True),
+        ({"default.replication.factor": "4"}, True),
+    ],
+)
 def test_only_what_kafka_refuses_is_refused(given: dict[str, str], refused: bool) -> None:
     if refused:
         with pytest.raises(PropertyError):
@@ -77,7 +80,8 @@ def test_only_what_kafka_refuses_is_refused(given: dict[str, str], refused: bool
 
 def test_a_spec_keeps_the_profile_and_the_sources() -> None:
     spec = RunSpec(
-        3, profile=SHORTENED, properties={"min.insync.replicas": "2"}, sources={"min.insync.replicas": "f line 5"})
+        3, profile=SHORTENED, properties={"min.insync.replicas": "2"}, sources={"min.insync.replicas": "f line 5"}
+    )
     assert spec_from_data(spec.to_data(), "f") == spec
     assert "sources" not in replace(spec, sources={}).to_data(), "earlier versions read specs without them"
     assert config_of(spec).kafka.default_replication_factor == 1
@@ -86,10 +90,16 @@ def test_a_spec_keeps_the_profile_and_the_sources() -> None:
 @pytest.mark.parametrize(("profile", "verdict"), [(SHORTENED, "invalid"), ("campaign", "valid")])
 def test_the_one_replica_that_kafka_gives_a_topic_is_lost_with_its_power(profile: str, verdict: str) -> None:
     power_loss: dict[str, Any] = {
-        "kind": "power-loss", "at_us": 3_000_000, "duration_us": 500_000,
-        "target": {"role": "leader", "partition": "orders-0"}}
-    result = run(with_steady_workload(
-        RunSpec(1, profile=profile, shape=Shape(3, 3, 6, True), duration_us=4_000_000, faults=[power_loss])))
+        "kind": "power-loss",
+        "at_us": 3_000_000,
+        "duration_us": 500_000,
+        "target": {"role": "leader", "partition": "orders-0"},
+    }
+    result = run(
+        with_steady_workload(
+            RunSpec(1, profile=profile, shape=Shape(3, 3, 6, True), duration_us=4_000_000, faults=[power_loss])
+        )
+    )
     assert result.verdict == verdict
     messages = [violation.message for each in result.results for violation in each.violations]
     assert all("default.replication.factor=1" in message for message in messages)
@@ -100,17 +110,26 @@ def test_the_one_replica_that_kafka_gives_a_topic_is_lost_with_its_power(profile
 
 def test_each_setting_is_printed_with_its_source() -> None:
     spec = RunSpec(
-        1, profile=SHORTENED, properties={"min.insync.replicas": "2"}, topic_config={"flush.messages": "1"},
-        sources={"min.insync.replicas": "/etc/kafka/server.properties line 5"})
+        1,
+        profile=SHORTENED,
+        properties={"min.insync.replicas": "2"},
+        topic_config={"flush.messages": "1"},
+        sources={"min.insync.replicas": "/etc/kafka/server.properties line 5"},
+    )
     cluster = cluster_under_test(spec)
     assert cluster.lines() == [
         "Kafka 4.0 (KRaft), 3 controllers, 3 brokers; all times divided by 10",
         "server.properties: min.insync.replicas=2",
         "topic config: flush.messages=1",
         "Kafka's defaults: default.replication.factor=1, offsets.topic.replication.factor=3, "
-        "unclean.leader.election.enable=false", "Fencepost's producers: acks=all, sometimes 1 or 0"]
+        "unclean.leader.election.enable=false",
+        "Fencepost's producers: acks=all, sometimes 1 or 0",
+    ]
     assert cluster.to_data()["settings"][2] == {
-        "name": "min.insync.replicas", "value": "2", "source": "/etc/kafka/server.properties line 5"}
+        "name": "min.insync.replicas",
+        "value": "2",
+        "source": "/etc/kafka/server.properties line 5",
+    }
 
 
 def test_the_default_cluster_is_described_in_one_line() -> None:
@@ -124,27 +143,41 @@ def test_an_option_that_changes_a_key_setting_prints_all_of_them() -> None:
         "Kafka 4.0 (KRaft), 3 controllers, 3 brokers",
         "the campaign profile: default.replication.factor=3, offsets.topic.replication.factor=3, "
         "min.insync.replicas=2, log.flush.interval.messages=never",
-        "topic config: unclean.leader.election.enable=true", "Fencepost's producers: acks=all, sometimes 1 or 0"]
+        "topic config: unclean.leader.election.enable=true",
+        "Fencepost's producers: acks=all, sometimes 1 or 0",
+    ]
 
 
-@pytest.mark.parametrize(("properties", "brokers", "warning"), [
-    ({}, 3, None), ({}, 1, "no consumer group can work"),
-    ({"min.insync.replicas": "2"}, 3, "min.insync.replicas=2 does not help"),
-    ({"min.insync.replicas": "2", "default.replication.factor": "3"}, 3, None),
-    ({"log.flush.interval.ms": "1000"}, 3, "log.flush.interval.ms has no effect"),
-    ({"log.flush.interval.ms": "1000", "log.flush.scheduler.interval.ms": "1000"}, 3, None),
-    ({"broker.session.timeout.ms": "2000"}, 3, "brokers are fenced between two heartbeats"),
-    ({"broker.session.timeout.ms": "2001"}, 3, None),
-    ({"group.max.session.timeout.ms": "30000"}, 3, "no consumer can join a group")])
+@pytest.mark.parametrize(
+    ("properties", "brokers", "warning"),
+    [
+        ({}, 3, None),
+        ({}, 1, "no consumer group can work"),
+        ({"min.insync.replicas": "2"}, 3, "min.insync.replicas=2 does not help"),
+        ({"min.insync.replicas": "2", "default.replication.factor": "3"}, 3, None),
+        ({"log.flush.interval.ms": "1000"}, 3, "log.flush.interval.ms has no effect"),
+        ({"log.flush.interval.ms": "1000", "log.flush.scheduler.interval.ms": "1000"}, 3, None),
+        ({"broker.session.timeout.ms": "2000"}, 3, "brokers are fenced between two heartbeats"),
+        ({"broker.session.timeout.ms": "2001"}, 3, None),
+        ({"group.max.session.timeout.ms": "30000"}, 3, "no consumer can join a group"),
+    ],
+)
 def test_surprising_combinations_get_a_warning(properties: dict[str, str], brokers: int, warning: str | None) -> None:
     spec = RunSpec(1, profile=SHORTENED, shape=Shape(brokers=brokers), properties=properties)
     surprises = cluster_under_test(spec).surprises
     assert [line.startswith(warning or "?") for line in surprises] == ([] if warning is None else [True])
 
 
-@pytest.mark.parametrize(("name", "value", "matters"), [
-    ("group.max.size", "60", True), ("group.max.size", "2147483647", False),
-    ("log.dirs", "/a,/b", False), ("broker.rack", "a", False), ("num.io.threads", "8", False)])
+@pytest.mark.parametrize(
+    ("name", "value", "matters"),
+    [
+        ("group.max.size", "60", True),
+        ("group.max.size", "2147483647", False),
+        ("log.dirs", "/a,/b", False),
+        ("broker.rack", "a", False),
+        ("num.io.threads", "8", False),
+    ],
+)
 def test_unmodelled_properties_that_might_change_the_verdict(name: str, value: str, matters: bool) -> None:
     assert list(unmodelled_risks([Property(name, value, "f")], "kraft")) == [name] * matters
 
@@ -152,7 +185,8 @@ def test_unmodelled_properties_that_might_change_the_verdict(name: str, value: s
 def test_the_command_prints_the_configuration_below_the_verdict(command: Command) -> None:
     Path("pause.json").write_text('[{"kind": "pause", "at": "1s", "duration": "100ms", "target": "broker"}]')
     code, out, _ = command(
-        "run", "--duration", "2s", "--schedule", "pause.json", "--server-properties", "server.properties")
+        "run", "--duration", "2s", "--schedule", "pause.json", "--server-properties", "server.properties"
+    )
     assert code == 0
     lines = out.partition("\n\n")[2].splitlines()
     assert lines[0] == "config     Kafka 4.0 (KRaft), 3 combined nodes; all times divided by 10"
@@ -163,12 +197,16 @@ def test_the_command_prints_the_configuration_below_the_verdict(command: Command
     assert "not modelled (accepted, without effect): num.io.threads" in verdict
 
 
-@pytest.mark.parametrize(("arguments", "profile"), [
-    ([], "campaign"), (["--profile", "kafka-defaults"], "kafka-defaults"),
-    (["--server-properties", "server.properties"], SHORTENED),
-    (["--server-properties", "server.properties", "--profile", "kafka-defaults"], AS_CONFIGURED),
-    (["--server-properties", "server.properties", "--profile", "campaign"], "campaign"),
-])
+@pytest.mark.parametrize(
+    ("arguments", "profile"),
+    [
+        ([], "campaign"),
+        (["--profile", "kafka-defaults"], "kafka-defaults"),
+        (["--server-properties", "server.properties"], SHORTENED),
+        (["--server-properties", "server.properties", "--profile", "kafka-defaults"], AS_CONFIGURED),
+        (["--server-properties", "server.properties", "--profile", "campaign"], "campaign"),
+    ],
+)
 def test_the_profile_of_a_users_own_file(command: Command, arguments: list[str], profile: str) -> None:
     from fencepost.harness.cli.commands.runs import run as run_command
     from fencepost.harness.cli.options import build_spec
@@ -180,7 +218,10 @@ def test_the_profile_of_a_users_own_file(command: Command, arguments: list[str],
 def test_the_transaction_log_fits_the_brokers_or_is_refused() -> None:
     kafka = effective_config("campaign", {}, 1).kafka
     assert (kafka.transaction_state_log_replication_factor, kafka.transaction_state_log_min_isr) == (1, 1)
-    for given in ({"transaction.state.log.replication.factor": "4"}, {"transaction.version": "3"},
-                  {"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "2"}):
+    for given in (
+        {"transaction.state.log.replication.factor": "4"},
+        {"transaction.version": "3"},
+        {"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "2"},
+    ):
         with pytest.raises(PropertyError, match="must be"):
             effective_config("campaign", given, 3)

@@ -72,8 +72,15 @@ class Broker(Node):
         choices: tuple[tuple[str, dict[str, Any]], ...] = (
             ("create-topic", {"name": topic, "partitions": 2, "replication_factor": 2}),
             ("delete-topic", {"name": topic}),
-            ("alter-config", {"resource_type": "topic", "resource_name": topic, "key": "retention.ms",
-                              "value": str(self.stream.below(1000))}),
+            (
+                "alter-config",
+                {
+                    "resource_type": "topic",
+                    "resource_name": topic,
+                    "key": "retention.ms",
+                    "value": str(self.stream.below(1000)),
+                },
+            ),
         )
         operation, arguments = self.stream.choice(choices)
         return EnvelopeRequest(self.node_id, AdminRequest(operation, arguments))

@@ -96,8 +96,12 @@ def test_an_accepted_change_leaves_evidence_of_the_epochs_before_it() -> None:
     assert accepted.value["isr"] == [1, 2]
     assert accepted.value["broker_epochs"] == [epoch for _, epoch in request.new_isr]
     assert accepted.epochs == {
-        "leader_epoch": 0, "partition_epoch": 0, "broker_epoch": request.broker_epoch,
-        "current_leader_epoch": 0, "current_partition_epoch": 0, "current_broker_epoch": request.broker_epoch,
+        "leader_epoch": 0,
+        "partition_epoch": 0,
+        "broker_epoch": request.broker_epoch,
+        "current_leader_epoch": 0,
+        "current_partition_epoch": 0,
+        "current_broker_epoch": request.broker_epoch,
     }
 
 
@@ -162,8 +166,9 @@ def test_preferred_election_gives_the_lead_back() -> None:
 
 
 def test_the_balancing_task_elects_preferred_leaders() -> None:
-    world = ControllerWorld(replace(
-        CONFIG, auto_leader_rebalance_enable=True, leader_imbalance_check_interval_us=5_000_000))
+    world = ControllerWorld(
+        replace(CONFIG, auto_leader_rebalance_enable=True, leader_imbalance_check_interval_us=5_000_000)
+    )
     world.start_brokers(1, 2)
     world.create_topic(1, 2)
     world.lose_session_of(1)
@@ -200,7 +205,8 @@ def test_an_administrator_may_ask_for_an_unclean_election() -> None:
     partition = world.partition()
     assert (partition.leader, partition.isr, partition.leader_recovery_state) == (2, (2,), "RECOVERING")
     assert world.admin("elect-leader", topic="orders", partition=0, election_type="unclean").error == (
-        errors.ELECTION_NOT_NEEDED)
+        errors.ELECTION_NOT_NEEDED
+    )
     assert world.alter_partition(2).error is None
     assert world.partition().leader_recovery_state == "RECOVERED"
 
@@ -227,8 +233,13 @@ def test_the_task_elects_uncleanly_once_the_topic_allows_it() -> None:
     world.pass_time(4_000_000)
     assert world.partition().leader == NO_LEADER
     world.heartbeat(2)
-    world.admin("alter-config", resource_type="topic", resource_name="orders",
-                key="unclean.leader.election.enable", value="true")
+    world.admin(
+        "alter-config",
+        resource_type="topic",
+        resource_name="orders",
+        key="unclean.leader.election.enable",
+        value="true",
+    )
     world.pass_time(2_100_000)
     assert world.partition().leader == 2
 

@@ -54,20 +54,23 @@ def test_fenced_brokers_are_used_last_and_are_not_in_sync() -> None:
         assert sorted(partition.isr) == [1, 2]
 
 
-@pytest.mark.parametrize(("arguments", "error"), [
-    ({"name": "orders"}, errors.TOPIC_ALREADY_EXISTS),
-    ({"name": "or ders"}, errors.INVALID_TOPIC_EXCEPTION),
-    ({"name": ".."}, errors.INVALID_TOPIC_EXCEPTION),
-    ({"name": "a" * 250}, errors.INVALID_TOPIC_EXCEPTION),
-    ({"name": "b", "partitions": 0}, errors.INVALID_PARTITIONS),
-    ({"name": "b", "replication_factor": 0}, errors.INVALID_REPLICATION_FACTOR),
-    ({"name": "b", "replication_factor": 3}, errors.INVALID_REPLICATION_FACTOR),
-    ({"name": "b", "assignments": [[1, 1]]}, errors.INVALID_REPLICA_ASSIGNMENT),
-    ({"name": "b", "assignments": [[9]]}, errors.INVALID_REPLICA_ASSIGNMENT),
-    ({"name": "b", "assignments": [[3]]}, errors.INVALID_REPLICA_ASSIGNMENT),
-    ({"name": "b", "configs": {"min.insync.replicas": "0"}}, errors.INVALID_CONFIG),
-    ({"name": "b", "configs": {"no.such.config": "1"}}, errors.INVALID_CONFIG),
-])
+@pytest.mark.parametrize(
+    ("arguments", "error"),
+    [
+        ({"name": "orders"}, errors.TOPIC_ALREADY_EXISTS),
+        ({"name": "or ders"}, errors.INVALID_TOPIC_EXCEPTION),
+        ({"name": ".."}, errors.INVALID_TOPIC_EXCEPTION),
+        ({"name": "a" * 250}, errors.INVALID_TOPIC_EXCEPTION),
+        ({"name": "b", "partitions": 0}, errors.INVALID_PARTITIONS),
+        ({"name": "b", "replication_factor": 0}, errors.INVALID_REPLICATION_FACTOR),
+        ({"name": "b", "replication_factor": 3}, errors.INVALID_REPLICATION_FACTOR),
+        ({"name": "b", "assignments": [[1, 1]]}, errors.INVALID_REPLICA_ASSIGNMENT),
+        ({"name": "b", "assignments": [[9]]}, errors.INVALID_REPLICA_ASSIGNMENT),
+        ({"name": "b", "assignments": [[3]]}, errors.INVALID_REPLICA_ASSIGNMENT),
+        ({"name": "b", "configs": {"min.insync.replicas": "0"}}, errors.INVALID_CONFIG),
+        ({"name": "b", "configs": {"no.such.config": "1"}}, errors.INVALID_CONFIG),
+    ],
+)
 def test_bad_creations_are_refused(arguments: dict[str, Any], error: str) -> None:
     world = world_with_brokers(1)
     world.create_topic(1)
@@ -144,15 +147,18 @@ def test_the_same_value_again_writes_nothing() -> None:
     assert world.raft.next_offset == end
 
 
-@pytest.mark.parametrize(("key", "value", "kind", "name", "error"), [
-    ("min.insync.replicas", "0", "topic", "orders", errors.INVALID_CONFIG),
-    ("min.insync.replicas", "many", "topic", "orders", errors.INVALID_CONFIG),
-    ("unclean.leader.election.enable", "perhaps", "topic", "orders", errors.INVALID_CONFIG),
-    ("no.such.config", "1", "topic", "orders", errors.INVALID_CONFIG),
-    ("retention.ms", "1", "topic", "x", errors.UNKNOWN_TOPIC_OR_PARTITION),
-    ("retention.ms", "1", "broker", "9", errors.BROKER_ID_NOT_REGISTERED),
-    ("retention.ms", "1", "group", "g", errors.INVALID_REQUEST),
-])
+@pytest.mark.parametrize(
+    ("key", "value", "kind", "name", "error"),
+    [
+        ("min.insync.replicas", "0", "topic", "orders", errors.INVALID_CONFIG),
+        ("min.insync.replicas", "many", "topic", "orders", errors.INVALID_CONFIG),
+        ("unclean.leader.election.enable", "perhaps", "topic", "orders", errors.INVALID_CONFIG),
+        ("no.such.config", "1", "topic", "orders", errors.INVALID_CONFIG),
+        ("retention.ms", "1", "topic", "x", errors.UNKNOWN_TOPIC_OR_PARTITION),
+        ("retention.ms", "1", "broker", "9", errors.BROKER_ID_NOT_REGISTERED),
+        ("retention.ms", "1", "group", "g", errors.INVALID_REQUEST),
+    ],
+)
 def test_bad_configurations_are_refused(key: str, value: str, kind: str, name: str, error: str) -> None:
     world = world_with_brokers(1)
     world.create_topic(1)
@@ -162,7 +168,10 @@ def test_bad_configurations_are_refused(key: str, value: str, kind: str, name: s
 # --- access control ---------------------------------------------------------------------------------------------------
 
 ENTRY = {
-    "principal": "User:a", "operation": "READ", "permission": "DENY", "resource_type": "topic",
+    "principal": "User:a",
+    "operation": "READ",
+    "permission": "DENY",
+    "resource_type": "topic",
     "resource_name": "orders",
 }
 

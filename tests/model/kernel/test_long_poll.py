@@ -122,9 +122,7 @@ FAULTS: dict[str, Callable[[Network, Poller, Polled], None]] = {
 
 
 @pytest.mark.parametrize("fault", FAULTS.values(), ids=FAULTS)
-def test_any_change_first_wakes_the_idle_poll(
-    fault: Callable[[Network, Poller, Polled], None]
-) -> None:
+def test_any_change_first_wakes_the_idle_poll(fault: Callable[[Network, Poller, Polled], None]) -> None:
     simulation, network, poller, polled = pair()
     now_us = FIRST_US + 3 * ROUND_US + 20_000
     simulation.scheduler.run_until(now_us)

@@ -214,10 +214,15 @@ def test_a_slow_process_that_dies_loses_its_queue() -> None:
     assert two.seen[0][2] > 30_000
 
 
-@pytest.mark.parametrize(("then", "owed"), [
-    (lambda node, reply: None, [{"request": "Ping", "from": 1, "timed_out_us": 5_000}]),
-    (lambda node, reply: reply.send("late"), []), (lambda node, reply: reply.discard(), []),
-    (lambda node, reply: (node.kill(), node.start()), [])])
+@pytest.mark.parametrize(
+    ("then", "owed"),
+    [
+        (lambda node, reply: None, [{"request": "Ping", "from": 1, "timed_out_us": 5_000}]),
+        (lambda node, reply: reply.send("late"), []),
+        (lambda node, reply: reply.discard(), []),
+        (lambda node, reply: (node.kill(), node.start()), []),
+    ],
+)
 def test_a_process_reports_the_responses_that_it_owes(
     then: Callable[[EchoNode, Reply], object], owed: list[dict[str, object]]
 ) -> None:

@@ -53,17 +53,20 @@ def creation_us(live: LiveCluster | LiveZkCluster) -> int:
 
 @pytest.mark.parametrize(("properties", "least_us"), [(METADATA, 2 * 9 * 20 * MS), (ROLE, 8 * 20 * MS)])
 def test_in_kraft_mode_controllers_and_brokers_work_for_each_record_and_brokers_for_each_role(
-    properties: dict[str, str], least_us: int,
+    properties: dict[str, str],
+    least_us: int,
 ) -> None:
     """A part of the work overlaps with sending the metadata to other nodes."""
     worked_us = creation_us(LiveCluster(**properties))
     assert least_us <= worked_us < creation_us(LiveCluster()) + 2 * least_us
 
 
-@pytest.mark.parametrize(("properties", "least_us"), [
-    (METADATA, 8 * 20 * MS), (ROLE, 8 * 20 * MS), (ZNODE, 2 * 8 * 20 * MS)])
+@pytest.mark.parametrize(
+    ("properties", "least_us"), [(METADATA, 8 * 20 * MS), (ROLE, 8 * 20 * MS), (ZNODE, 2 * 8 * 20 * MS)]
+)
 def test_with_zookeeper_brokers_work_for_each_partition_and_role_and_the_controller_for_each_znode(
-    properties: dict[str, str], least_us: int,
+    properties: dict[str, str],
+    least_us: int,
 ) -> None:
     added_us = creation_us(LiveZkCluster(**properties)) - creation_us(LiveZkCluster())
     assert 0.8 * least_us <= added_us < 3 * least_us
@@ -98,8 +101,10 @@ def test_a_list_of_children_takes_a_server_longer_the_more_there_are() -> None:
     assert listing_us(child_work_us=20 * MS) - listing_us() == pytest.approx(4 * 20 * MS, abs=5 * MS)
 
 
-@pytest.mark.parametrize(("operation", "setting", "other"), [
-    ("get_data", "read_work_us", "write_work_us"), ("set_data", "write_work_us", "read_work_us")])
+@pytest.mark.parametrize(
+    ("operation", "setting", "other"),
+    [("get_data", "read_work_us", "write_work_us"), ("set_data", "write_work_us", "read_work_us")],
+)
 def test_servers_work_for_each_read_and_the_leader_for_each_write(operation: str, setting: str, other: str) -> None:
     free_us = ten_answers_us(operation)
     assert 9 * 20 * MS < ten_answers_us(operation, **{setting: 20 * MS}) - free_us < 11 * 20 * MS

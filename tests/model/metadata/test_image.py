@@ -64,12 +64,20 @@ def test_acls_are_removed_by_all_their_fields() -> None:
     assert not image.acls
 
 
-RECORDS = st.lists(st.one_of(
-    st.builds(ConfigRecord, st.just("topic"), st.sampled_from("ab"), st.sampled_from("xy"),
-              st.one_of(st.none(), st.sampled_from("12"))),
-    st.builds(RegisterBrokerRecord, st.integers(1, 3), st.sampled_from("pq"), st.integers(0, 9)),
-    st.just(NoOpRecord()),
-), max_size=12)
+RECORDS = st.lists(
+    st.one_of(
+        st.builds(
+            ConfigRecord,
+            st.just("topic"),
+            st.sampled_from("ab"),
+            st.sampled_from("xy"),
+            st.one_of(st.none(), st.sampled_from("12")),
+        ),
+        st.builds(RegisterBrokerRecord, st.integers(1, 3), st.sampled_from("pq"), st.integers(0, 9)),
+        st.just(NoOpRecord()),
+    ),
+    max_size=12,
+)
 
 
 @given(RECORDS, RECORDS)
@@ -88,12 +96,17 @@ def test_a_snapshot_loaded_over_anything_equals_the_log(log: list[Any], other: l
     source, target = image_of(*log), image_of(*other)
     target.load(source.entries(), source.next_offset, 3)
     assert (target.digest, target.entries(), target.next_offset, target.epoch) == (
-        source.digest, source.entries(), source.next_offset, 3)
+        source.digest,
+        source.entries(),
+        source.next_offset,
+        3,
+    )
 
 
 @given(RECORDS, RECORDS)
 def test_an_empty_image_becomes_the_same_by_a_snapshot_as_by_its_entries_one_by_one(
-    log: list[Any], later: list[Any],
+    log: list[Any],
+    later: list[Any],
 ) -> None:
     source, whole, piecemeal = image_of(*log), image_of(), image_of()
     whole.load(source.entries(), source.next_offset, 3)

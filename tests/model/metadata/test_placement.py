@@ -36,9 +36,11 @@ def written(*faults: dict[str, Any]) -> list[dict[str, Any]]:
 def test_both_algorithms_use_as_many_racks_as_they_can(layout: str) -> None:
     racks = dict(enumerate(layout, 1))
     for seed, factor in product(range(5), range(1, len(layout) + 1)):
-        placed = [*striped_over_racks(list(racks), [], racks, 13, factor, Stream(seed, "s")),
-                  *alternated_over_racks(list(racks), racks, 13, factor, seed, seed * 2),
-                  *striped_topics(5, 5, tuple(racks), factor, racks)[0].replicas]
+        placed = [
+            *striped_over_racks(list(racks), [], racks, 13, factor, Stream(seed, "s")),
+            *alternated_over_racks(list(racks), racks, 13, factor, seed, seed * 2),
+            *striped_topics(5, 5, tuple(racks), factor, racks)[0].replicas,
+        ]
         for replicas in placed:
             assert len(set(replicas)) == len(replicas) == factor
             assert len({racks[broker] for broker in replicas}) == min(factor, len(set(layout)))
@@ -85,7 +87,9 @@ def test_the_disks_of_one_rack_lose_nothing() -> None:
     faults = written({"kind": "wiped-disk", "target": "rack b"})
     result = run(RunSpec(1, shape=ZONES, duration_us=4_000_000, faults=faults))
     assert [(event.time_us, event.node) for event in result.events if event.f == "wiped-disk"] == [
-        (2_000_000, 3), (2_000_000, 4)]
+        (2_000_000, 3),
+        (2_000_000, 4),
+    ]
     assert result.verdict == "valid"
 
 
@@ -123,8 +127,14 @@ def test_all_processes_of_a_rack_stop_and_come_back() -> None:
 
 
 def test_every_kind_with_a_target_hits_a_rack() -> None:
-    values = {"others": "brokers", "direction": "in", "other": "rack c", "loss_per_mille": 100, "rate_ppm": 100,
-              **dict.fromkeys(("latency_us", "delay_us", "period_us", "offset_us"), 100_000)}
+    values = {
+        "others": "brokers",
+        "direction": "in",
+        "other": "rack c",
+        "loss_per_mille": 100,
+        "rate_ppm": 100,
+        **dict.fromkeys(("latency_us", "delay_us", "period_us", "offset_us"), 100_000),
+    }
     shape = Shape(clients=1, racks=("a", "b", "c"))
     for name, kind in KINDS.items():
         if not kind.has_target or not kind.modes or name == "hold-message":  # It holds one message of one node.
@@ -141,19 +151,22 @@ def test_every_kind_with_a_target_hits_a_rack() -> None:
         assert name == "corrupted-record" or not any(event.error for event in events), name
 
 
-@pytest.mark.parametrize(("changes", "message"), [
-    ({"shape": Shape(), "faults": written({"kind": "kill", "target": "rack a"})}, "no racks; set broker.rack"),
-    ({"faults": written({"kind": "kill", "target": "rack d"})}, "there is no rack 'd'"),
-    ({"faults": written({"kind": "kill", "target": "zone a"})}, "did you mean rack"),
-    ({"faults": written({"kind": "kill", "target": "rack"})}, "rack north"),
-    ({"shape": Shape(racks=("a",))}, "racks has 1 name, but the cluster has 3 brokers"),
-    ({"shape": Shape(racks=("a", "", "b"))}, "a rack is a name"),
-    ({"mode": "zk", "shape": Shape(racks=("a", None, "b"))}, "broker.rack is missing on broker 2"),
-    ({"assignments": {"order": [[1, 2, 3]]}}, "did you mean orders"),
-    ({"assignments": {"orders": [1, 2, 3]}}, "a list of brokers for each partition"),
-    ({"assignments": {"orders": [[1, 2, 9]]}}, "the brokers are 1, 2"),
-    ({"assignments": {"orders": [[1, 2, 2]]}}, "3 different brokers, because of default.replication.factor"),
-])
+@pytest.mark.parametrize(
+    ("changes", "message"),
+    [
+        ({"shape": Shape(), "faults": written({"kind": "kill", "target": "rack a"})}, "no racks; set broker.rack"),
+        ({"faults": written({"kind": "kill", "target": "rack d"})}, "there is no rack 'd'"),
+        ({"faults": written({"kind": "kill", "target": "zone a"})}, "did you mean rack"),
+        ({"faults": written({"kind": "kill", "target": "rack"})}, "rack north"),
+        ({"shape": Shape(racks=("a",))}, "racks has 1 name, but the cluster has 3 brokers"),
+        ({"shape": Shape(racks=("a", "", "b"))}, "a rack is a name"),
+        ({"mode": "zk", "shape": Shape(racks=("a", None, "b"))}, "broker.rack is missing on broker 2"),
+        ({"assignments": {"order": [[1, 2, 3]]}}, "did you mean orders"),
+        ({"assignments": {"orders": [1, 2, 3]}}, "a list of brokers for each partition"),
+        ({"assignments": {"orders": [[1, 2, 9]]}}, "the brokers are 1, 2"),
+        ({"assignments": {"orders": [[1, 2, 2]]}}, "3 different brokers, because of default.replication.factor"),
+    ],
+)
 def test_invalid_racks_and_assignments_are_refused(changes: dict[str, Any], message: str) -> None:
     with pytest.raises(InputError, match=message):
         check_spec(replace(RunSpec(1, shape=ZONES), **changes), "spec")
@@ -169,13 +182,22 @@ def test_racks_are_stored_and_shown_only_when_given() -> None:
 
 def given(mode: str, *files: dict[str, str]) -> GivenCluster:
     return read_cluster(
-        [(f"n{place}", [Property(name, value, f"n{place}") for name, value in file.items()])
-         for place, file in enumerate(files)], mode)
+        [
+            (f"n{place}", [Property(name, value, f"n{place}") for name, value in file.items()])
+            for place, file in enumerate(files)
+        ],
+        mode,
+    )
 
 
 def test_racks_follow_the_ids_and_not_the_files() -> None:
-    cluster = given("zk", *({"broker.id": node, "zookeeper.connect": "a,b,c", "broker.rack": rack}
-                            for node, rack in (("10", "x"), ("2", "y"), ("7", "z"))))
+    cluster = given(
+        "zk",
+        *(
+            {"broker.id": node, "zookeeper.connect": "a,b,c", "broker.rack": rack}
+            for node, rack in (("10", "x"), ("2", "y"), ("7", "z"))
+        ),
+    )
     assert (cluster.broker_ids, cluster.racks, cluster.given.without_effect) == ((2, 7, 10), ("y", "z", "x"), [])
 
 
@@ -185,11 +207,18 @@ def test_one_file_does_not_give_the_racks_of_a_cluster() -> None:
     assert "broker.rack is not known for every broker" in cluster.given.remarks[0]
 
 
-@pytest.mark.parametrize(("connect", "servers", "remark"), [
-    ("a:2181,b:2181,c:2181,d:2181,e:2181", 5, ""), ("a:2181, b:2181 ,c/kafka/a,b", 3, ""),
-    ("[::1]:2181,[::1]:2182,[fe80::2]/k", 3, ""), ("a,A:2181,b", 2, ""), ("localhost:2181", 1, ""),
-    ("zk.example.org:2181/kafka", 1, "load balancer"), (",".join("abcdefghi"), 7, "at most 7"),
-])
+@pytest.mark.parametrize(
+    ("connect", "servers", "remark"),
+    [
+        ("a:2181,b:2181,c:2181,d:2181,e:2181", 5, ""),
+        ("a:2181, b:2181 ,c/kafka/a,b", 3, ""),
+        ("[::1]:2181,[::1]:2182,[fe80::2]/k", 3, ""),
+        ("a,A:2181,b", 2, ""),
+        ("localhost:2181", 1, ""),
+        ("zk.example.org:2181/kafka", 1, "load balancer"),
+        (",".join("abcdefghi"), 7, "at most 7"),
+    ],
+)
 def test_the_servers_of_zookeeper_connect(connect: str, servers: int, remark: str) -> None:
     cluster = given("zk", {"zookeeper.connect": connect})
     assert cluster.zookeepers == servers

@@ -13,11 +13,18 @@ _SUBSCRIPTIONS = st.dictionaries(st.sampled_from("abcd"), st.sets(st.sampled_fro
 @settings(max_examples=60, derandomize=True, deadline=None)
 @given(_SUBSCRIPTIONS, _COUNTS, _SUBSCRIPTIONS)
 def test_each_partition_goes_to_one_subscriber(subscriptions, counts, earlier):
-    wanted = sorted((topic, index) for topic, count in counts.items() for index in range(count)
-                    if any(topic in topics for topics in subscriptions.values()))
+    wanted = sorted(
+        (topic, index)
+        for topic, count in counts.items()
+        for index in range(count)
+        if any(topic in topics for topics in subscriptions.values())
+    )
     previous = range_assignment(earlier, dict.fromkeys("xyz", 5))
-    for assigned in (range_assignment(subscriptions, counts), round_robin_assignment(subscriptions, counts),
-                     sticky_assignment(subscriptions, counts, previous)):
+    for assigned in (
+        range_assignment(subscriptions, counts),
+        round_robin_assignment(subscriptions, counts),
+        sticky_assignment(subscriptions, counts, previous),
+    ):
         assert sorted(one for partitions in assigned.values() for one in partitions) == wanted
         assert all(topic in subscriptions[member] for member, own in assigned.items() for topic, _ in own)
 

@@ -60,17 +60,34 @@ def test_reads_whole_batches_up_to_an_end():
     assert log.read(6, 6, 64) == ()
 
 
-@pytest.mark.parametrize(("offset", "epoch", "answer"), [
-    (0, 0, (None, None)), (2, 1, (None, None)), (5, 3, (None, None)), (4, 3, (None, None)),
-    (6, 3, ((3, 5), None)), (3, 1, ((1, 2), None)), (3, 2, ((1, 2), None)), (5, 4, ((3, 5), None)),
-])
+@pytest.mark.parametrize(
+    ("offset", "epoch", "answer"),
+    [
+        (0, 0, (None, None)),
+        (2, 1, (None, None)),
+        (5, 3, (None, None)),
+        (4, 3, (None, None)),
+        (6, 3, ((3, 5), None)),
+        (3, 1, ((1, 2), None)),
+        (3, 2, ((1, 2), None)),
+        (5, 4, ((3, 5), None)),
+    ],
+)
 def test_validates_a_followers_end(offset, epoch, answer):
     assert filled((1, 2), (3, 3)).validate(offset, epoch) == answer
 
 
-@pytest.mark.parametrize(("offset", "epoch", "snapshot"), [
-    (0, 0, True), (1, 1, True), (2, 2, True), (2, 1, False), (3, 0, True), (5, 3, False),
-])
+@pytest.mark.parametrize(
+    ("offset", "epoch", "snapshot"),
+    [
+        (0, 0, True),
+        (1, 1, True),
+        (2, 2, True),
+        (2, 1, False),
+        (3, 0, True),
+        (5, 3, False),
+    ],
+)
 def test_a_fetch_below_the_log_start_gets_the_snapshot(offset, epoch, snapshot):
     log = filled((1, 2), (3, 3))
     earliest = add_snapshot(log, 2, 1)
@@ -133,4 +150,5 @@ def test_reopening_finds_the_same_epochs():
     log = filled((1, 2), (3, 3), (4, 1), disk=disk)
     again = MetadataLog(disk)
     assert [again.end_offset_for_epoch(epoch) for epoch in range(6)] == [
-        log.end_offset_for_epoch(epoch) for epoch in range(6)]
+        log.end_offset_for_epoch(epoch) for epoch in range(6)
+    ]

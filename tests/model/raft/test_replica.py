@@ -54,12 +54,18 @@ def fetch(cluster, leader, offset, last_epoch, epoch=None, replica=2, wait_us=0)
 # --- start-up ---------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("election", "state", "epoch"), [
-    (ElectionState(None, 3, None), "unattached", 3), (ElectionState(None, 3, 2), "unattached", 3),
-    (ElectionState(None, 3, 1), "candidate", 3), (ElectionState(1, 3, None), "resigned", 3),
-    (ElectionState(2, 3, None), "follower", 3), (ElectionState(2, 3, 1), "follower", 3),
-    (ElectionState(1, 0, None), "unattached", 1),
-])
+@pytest.mark.parametrize(
+    ("election", "state", "epoch"),
+    [
+        (ElectionState(None, 3, None), "unattached", 3),
+        (ElectionState(None, 3, 2), "unattached", 3),
+        (ElectionState(None, 3, 1), "candidate", 3),
+        (ElectionState(1, 3, None), "resigned", 3),
+        (ElectionState(2, 3, None), "follower", 3),
+        (ElectionState(2, 3, 1), "follower", 3),
+        (ElectionState(1, 0, None), "unattached", 1),
+    ],
+)
 def test_starts_in_the_state_on_disk(election, state, epoch):
     _, node = lone_voter(election)
     assert (node.raft.state, node.raft.epoch) == (state, epoch)
@@ -113,13 +119,16 @@ def test_vote_errors():
     assert cluster.request(1, VoteRequest(5, 2, 3, 1, 2)).error == errors.INVALID_VOTER_KEY
 
 
-@pytest.mark.parametrize(("election", "granted", "pre_granted"), [
-    (ElectionState(2, 3, None), False, True),  # a follower that has not fetched yet
-    (ElectionState(1, 3, None), False, True),  # resigned
-    (ElectionState(None, 3, 1), False, True),  # candidate
-    (ElectionState(None, 3, 3), False, True),  # voted for another
-    (ElectionState(None, 3, None), True, True),
-])
+@pytest.mark.parametrize(
+    ("election", "granted", "pre_granted"),
+    [
+        (ElectionState(2, 3, None), False, True),  # a follower that has not fetched yet
+        (ElectionState(1, 3, None), False, True),  # resigned
+        (ElectionState(None, 3, 1), False, True),  # candidate
+        (ElectionState(None, 3, 3), False, True),  # voted for another
+        (ElectionState(None, 3, None), True, True),
+    ],
+)
 def test_which_states_grant_votes_in_their_own_epoch(election, granted, pre_granted):
     cluster, _ = lone_voter(election)
     assert vote(cluster, epoch=3, pre_vote=True).vote_granted is pre_granted
@@ -201,8 +210,9 @@ def test_a_second_leader_of_an_epoch_ends_the_process():
     assert not node.running
 
 
-@pytest.mark.parametrize(("successors", "within_us"), [
-    ((), 10 * MS), ((1, 3), 10 * MS), ((3, 1), 60 * MS), ((3, 2), 110 * MS)])
+@pytest.mark.parametrize(
+    ("successors", "within_us"), [((), 10 * MS), ((1, 3), 10 * MS), ((3, 1), 60 * MS), ((3, 2), 110 * MS)]
+)
 def test_end_quorum_epoch_starts_an_election_in_order(successors, within_us):
     cluster, node = lone_voter(ElectionState(2, 5, None))
     begin_us = cluster.now_us
@@ -449,7 +459,8 @@ def test_a_fetch_from_offset_0_gets_the_snapshot_in_chunks():
     entries = []
     while len(entries) < len(expected):
         answer = cluster.request(
-            leader.node_id, FetchSnapshotRequest(4, leader.raft.epoch, snapshot_id, len(entries), 7))
+            leader.node_id, FetchSnapshotRequest(4, leader.raft.epoch, snapshot_id, len(entries), 7)
+        )
         assert answer.error is None
         assert len(answer.entries) <= 7
         entries.extend(answer.entries)

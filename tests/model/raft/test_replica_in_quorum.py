@@ -166,8 +166,12 @@ def test_same_seed_same_history():
 def test_random_faults_break_no_rule(seed):
     stream = Stream(seed, "faults")
     cluster = RaftCluster(
-        stream.choice((3, 3, 4, 5)), observers=stream.below(3), seed=seed, snapshot_every=stream.choice((0, 15, 40)),
-        raft_prevote=stream.chance(3, 4), raft_max_fetch_records=stream.choice((1, 3, 64)),
+        stream.choice((3, 3, 4, 5)),
+        observers=stream.below(3),
+        seed=seed,
+        snapshot_every=stream.choice((0, 15, 40)),
+        raft_prevote=stream.chance(3, 4),
+        raft_max_fetch_records=stream.choice((1, 3, 64)),
     )
     _disturb(cluster, stream, 6 * SECOND)
     cluster.network.heal()

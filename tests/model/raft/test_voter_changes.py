@@ -54,8 +54,11 @@ def remove(cluster: RaftCluster, leader: RaftNode, node_id: int) -> Change:
 
 def broken(cluster: RaftCluster) -> list[str]:
     """The rules that the quorum's checkers find broken."""
-    header = {"voters": list(cluster.voters), "observations": sorted(OBSERVATIONS), "timing": {
-        "controller_quorum_fetch_timeout_us": cluster.config.controller_quorum_fetch_timeout_us}}
+    header = {
+        "voters": list(cluster.voters),
+        "observations": sorted(OBSERVATIONS),
+        "timing": {"controller_quorum_fetch_timeout_us": cluster.config.controller_quorum_fetch_timeout_us},
+    }
     checkers = (elections.RaftElections, quorum_log.RaftLogRules, check_quorum.StaleLeader, pre_vote.LeaderStability)
     return sorted(set(broken_rules(header, cluster.recorder.events, *checkers)))
 
@@ -171,8 +174,9 @@ def test_a_leader_that_removes_itself_needs_all_others_of_three() -> None:
 @pytest.mark.parametrize("bugs", [(), ("REMOVED-LEADER-STAYS",)])
 def test_a_leader_resigns_though_its_removal_took_long(bugs: tuple[str, ...]) -> None:
     """Kafka's leader does not resign here, because it drops that intention when the request times out."""
-    cluster, leader = quorum(voters=4, observers=0, patches=tuple(
-        patch for bug in bugs for patch in all_bugs()[bug].patches))
+    cluster, leader = quorum(
+        voters=4, observers=0, patches=tuple(patch for bug in bugs for patch in all_bugs()[bug].patches)
+    )
     paused = [node for node in cluster.nodes.values() if node is not leader][:2]
     for node in paused:
         node.pause()
@@ -290,11 +294,16 @@ def voters(*ids: int) -> VoterSet:
     return tuple(Voter(node_id, "a") for node_id in ids)
 
 
-@pytest.mark.parametrize(("one", "other", "overlap"), [
-    (voters(1, 2, 3), voters(1, 2, 3, 4), True), (voters(1, 2, 3), voters(1, 2), True),
-    (voters(1, 2, 3), voters(1, 2, 4), True), (voters(1, 2, 3), voters(1, 4, 5), False),
-    (voters(1, 2, 3), voters(1), False),
-])
+@pytest.mark.parametrize(
+    ("one", "other", "overlap"),
+    [
+        (voters(1, 2, 3), voters(1, 2, 3, 4), True),
+        (voters(1, 2, 3), voters(1, 2), True),
+        (voters(1, 2, 3), voters(1, 2, 4), True),
+        (voters(1, 2, 3), voters(1, 4, 5), False),
+        (voters(1, 2, 3), voters(1), False),
+    ],
+)
 def test_majorities_overlap_if_one_changes_at_a_time(one: VoterSet, other: VoterSet, overlap: bool) -> None:
     assert have_overlapping_majorities(one, other) == have_overlapping_majorities(other, one) == overlap
 

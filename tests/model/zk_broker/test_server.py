@@ -63,9 +63,20 @@ def test_a_leader_waits_for_an_isr_member_that_is_no_longer_a_replica(bugs: tupl
     leaving, staying = (broker for broker in (1, 2, 3) if broker != leader)
     live.cluster.kill(leaving)
     partition = partition_of(live, leader)
-    partition.become_leader(PartitionRegistration(
-        (leader, staying), (leader, staying, leaving), (), (), leader, partition.leader_epoch,
-        partition.partition_epoch + 1, "RECOVERED", (), ()))
+    partition.become_leader(
+        PartitionRegistration(
+            (leader, staying),
+            (leader, staying, leaving),
+            (),
+            (),
+            leader,
+            partition.leader_epoch,
+            partition.partition_epoch + 1,
+            "RECOVERED",
+            (),
+            (),
+        )
+    )
     assert live.produce("first").error == error
 
 
@@ -94,8 +105,10 @@ def requests_from(live: LiveZkCluster, broker: int, controller_epoch: int, broke
     state = live.state(leader=broker, leader_epoch=99, partition_epoch=99)
     sender = (ZOMBIE, controller_epoch, broker_epoch)
     return [
-        LeaderAndIsrRequest(*sender, (state,)), UpdateMetadataRequest(*sender, (state,), (broker,)),
-        StopReplicaRequest(*sender, (StopReplicaState("orders", 0, EPOCH_DURING_DELETE, True),))]
+        LeaderAndIsrRequest(*sender, (state,)),
+        UpdateMetadataRequest(*sender, (state,), (broker,)),
+        StopReplicaRequest(*sender, (StopReplicaState("orders", 0, EPOCH_DURING_DELETE, True),)),
+    ]
 
 
 @pytest.mark.parametrize("index", [0, 1, 2])
@@ -131,10 +144,16 @@ def test_a_new_controller_is_accepted_and_remembered(live: LiveZkCluster, index:
     assert accepted.epochs["controller_epoch"] == known + 1
 
 
-@pytest.mark.parametrize(("bug", "index", "is_old_controller"), [
-    ("ZOMBIE-CTRL-LEADER-AND-ISR", 0, True), ("ZOMBIE-CTRL-UPDATE-METADATA", 1, True),
-    ("ZOMBIE-CTRL-STOP-REPLICA", 2, True), ("KIP-380-A-BROKER", 0, False), ("ZOMBIE-CTRL", 2, True),
-])
+@pytest.mark.parametrize(
+    ("bug", "index", "is_old_controller"),
+    [
+        ("ZOMBIE-CTRL-LEADER-AND-ISR", 0, True),
+        ("ZOMBIE-CTRL-UPDATE-METADATA", 1, True),
+        ("ZOMBIE-CTRL-STOP-REPLICA", 2, True),
+        ("KIP-380-A-BROKER", 0, False),
+        ("ZOMBIE-CTRL", 2, True),
+    ],
+)
 def test_without_the_check_a_stale_request_is_accepted(bug: str, index: int, is_old_controller: bool) -> None:
     live = LiveZkCluster((bug,))
     live.create_topic()
@@ -153,11 +172,15 @@ def lead(live: LiveZkCluster, broker: int, **changes: Any) -> Any:
     return live.ask(broker, request)
 
 
-@pytest.mark.parametrize(("changes", "error"), [
-    ({"leader_epoch": 0}, errors.STALE_CONTROLLER_EPOCH), ({"leader_epoch": -1}, errors.STALE_CONTROLLER_EPOCH),
-    ({"leader_epoch": 5, "topic_id": "orders@other"}, errors.INCONSISTENT_TOPIC_ID),
-    ({"leader_epoch": 5, "replicas": ()}, errors.UNKNOWN_TOPIC_OR_PARTITION),
-])
+@pytest.mark.parametrize(
+    ("changes", "error"),
+    [
+        ({"leader_epoch": 0}, errors.STALE_CONTROLLER_EPOCH),
+        ({"leader_epoch": -1}, errors.STALE_CONTROLLER_EPOCH),
+        ({"leader_epoch": 5, "topic_id": "orders@other"}, errors.INCONSISTENT_TOPIC_ID),
+        ({"leader_epoch": 5, "replicas": ()}, errors.UNKNOWN_TOPIC_OR_PARTITION),
+    ],
+)
 def test_a_role_is_refused_partition_by_partition(live: LiveZkCluster, changes: dict[str, Any], error: str) -> None:
     broker = follower(live)
     answer = lead(live, broker, **changes)
@@ -266,8 +289,13 @@ def test_a_change_of_configuration_reaches_every_broker(live: LiveZkCluster) -> 
 def test_what_changed_while_the_session_was_gone_is_read_in_the_next(live: LiveZkCluster) -> None:
     broker = live.others[0]
     live.cluster.pause(broker)
-    acl = {"principal": "User:a", "operation": "READ", "permission": "DENY", "resource_type": "topic",
-           "resource_name": "orders"}
+    acl = {
+        "principal": "User:a",
+        "operation": "READ",
+        "permission": "DENY",
+        "resource_type": "topic",
+        "resource_name": "orders",
+    }
     assert live.ask(live.controller_id, AdminRequest("create-acl", acl)).error is None
     assert live.cluster.expire_session(broker)
     live.run(SECOND)

@@ -29,13 +29,19 @@ def operation(at_us: int, client: int, f: str, **fields: Any) -> dict[str, Any]:
 
 def create(partitions: int = 1) -> dict[str, Any]:
     return operation(
-        SECOND, WRITER, "create-topic", key="orders", partitions=partitions, replication_factor=3, configs={},
-        retry=True)
+        SECOND,
+        WRITER,
+        "create-topic",
+        key="orders",
+        partitions=partitions,
+        replication_factor=3,
+        configs={},
+        retry=True,
+    )
 
 
 def produce(at_us: int, count: int = 4) -> dict[str, Any]:
-    return operation(
-        at_us, WRITER, "produce", topic="orders", partition=0, count=count, acks=-1, idempotent=True)
+    return operation(at_us, WRITER, "produce", topic="orders", partition=0, count=count, acks=-1, idempotent=True)
 
 
 def final(at_us: int, f: str = "final-offsets") -> dict[str, Any]:
@@ -43,12 +49,24 @@ def final(at_us: int, f: str = "final-offsets") -> dict[str, Any]:
 
 
 def play(
-    config: dict[str, str], workload: list[dict[str, Any]], faults: tuple[dict[str, Any], ...] = (),
-    duration_us: int = 10 * SECOND, **spec: Any,
+    config: dict[str, str],
+    workload: list[dict[str, Any]],
+    faults: tuple[dict[str, Any], ...] = (),
+    duration_us: int = 10 * SECOND,
+    **spec: Any,
 ) -> RunResult:
-    result = run(RunSpec(
-        seed=1, mode="zk", shape=Shape(clients=3), duration_us=duration_us, consumer_config=config, workload=workload,
-        faults=list(faults), **spec))
+    result = run(
+        RunSpec(
+            seed=1,
+            mode="zk",
+            shape=Shape(clients=3),
+            duration_us=duration_us,
+            consumer_config=config,
+            workload=workload,
+            faults=list(faults),
+            **spec,
+        )
+    )
     assert result.crash is None, result.crash.details
     return result
 
@@ -70,33 +88,50 @@ def owners(result: RunResult) -> list[tuple[str, str | None]]:
 # --- groups -----------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("partitions", "shares"), [
-    (5, [[0, 1], [2, 3], [4]]), (3, [[0], [1], [2]]), (2, [[0], [1], []]), (0, [[], [], []])])
+@pytest.mark.parametrize(
+    ("partitions", "shares"), [(5, [[0, 1], [2, 3], [4]]), (3, [[0], [1], [2]]), (2, [[0], [1], []]), (0, [[], [], []])]
+)
 def test_ranges_are_contiguous_and_the_first_ones_are_larger(partitions: int, shares: list[list[int]]) -> None:
     assert [list(own_range(partitions, ["a", "b", "c"], consumer)) for consumer in ("a", "b", "c")] == shares
     assert not own_range(partitions, ["a", "b"], "c")
 
 
 def test_consumers_share_a_topics_partitions_and_take_over_when_one_leaves() -> None:
-    result = play(IN_ZOOKEEPER, [
-        create(partitions=2), operation(3 * SECOND, FIRST, "subscribe"), operation(4 * SECOND, HEIR, "subscribe"),
-        operation(6 * SECOND, FIRST, "subscribe", group="other")])
+    result = play(
+        IN_ZOOKEEPER,
+        [
+            create(partitions=2),
+            operation(3 * SECOND, FIRST, "subscribe"),
+            operation(4 * SECOND, HEIR, "subscribe"),
+            operation(6 * SECOND, FIRST, "subscribe", group="other"),
+        ],
+    )
     assert [event.value["assignment"] for event in of(result, "subscribe")] == [
-        ["orders-0", "orders-1"], ["orders-1"], ["orders-0", "orders-1"]]
+        ["orders-0", "orders-1"],
+        ["orders-1"],
+        ["orders-0", "orders-1"],
+    ]
     billing = [event for event in result.events if event.f == "partition-owned" and event.key == "billing"]
     held: dict[str, str] = {}
     for event in billing:
         held[event.value["partition"]] = event.value["owner"] or ""
     assert {name: owner.split("-")[0] for name, owner in held.items()} == {
-        "orders-0": "billing_client1", "orders-1": "billing_client1"}
+        "orders-0": "billing_client1",
+        "orders-1": "billing_client1",
+    }
     assert result.verdict == "valid"
 
 
 @pytest.mark.parametrize(("how", "waits_us"), [("leave", (0, 100 * MS)), ("crash", (300 * MS, 2 * SECOND))])
 def test_a_crashed_consumers_partitions_wait_for_its_session(how: str, waits_us: tuple[int, int]) -> None:
-    result = play(IN_ZOOKEEPER, [
-        create(), operation(3 * SECOND, FIRST, "subscribe"),
-        operation(5 * SECOND, FIRST, "poll", group="other", restart=how)])
+    result = play(
+        IN_ZOOKEEPER,
+        [
+            create(),
+            operation(3 * SECOND, FIRST, "subscribe"),
+            operation(5 * SECOND, FIRST, "poll", group="other", restart=how),
+        ],
+    )
     claims = [event for event in result.events if event.f == "partition-owned" and event.key == "billing"]
     assert [event.value["owner"] is None for event in claims] == [False, True]
     assert waits_us[0] <= claims[1].time_us - 5 * SECOND < waits_us[1]
@@ -104,11 +139,17 @@ def test_a_crashed_consumers_partitions_wait_for_its_session(how: str, waits_us:
 
 def test_a_consumer_whose_session_has_expired_begins_again_as_the_same_consumer() -> None:
     cut = {
-        "kind": "cut-roles", "at_us": 4 * SECOND, "duration_us": 3 * SECOND, "target": {"role": "node", "id": 1001},
-        "others": "zookeepers"}
-    result = play(IN_ZOOKEEPER, [
-        create(), produce(2500 * MS), operation(3 * SECOND, FIRST, "subscribe"), operation(9 * SECOND, FIRST, "poll")],
-        (cut,))
+        "kind": "cut-roles",
+        "at_us": 4 * SECOND,
+        "duration_us": 3 * SECOND,
+        "target": {"role": "node", "id": 1001},
+        "others": "zookeepers",
+    }
+    result = play(
+        IN_ZOOKEEPER,
+        [create(), produce(2500 * MS), operation(3 * SECOND, FIRST, "subscribe"), operation(9 * SECOND, FIRST, "poll")],
+        (cut,),
+    )
     assert owners(result) == [("orders-0", "billing_client0"), ("orders-0", None), ("orders-0", "billing_client0")]
     claims = [event.value for event in result.events if event.f == "partition-owned" and event.value["owner"]]
     assert claims[0]["owner"] == claims[1]["owner"]
@@ -117,9 +158,14 @@ def test_a_consumer_whose_session_has_expired_begins_again_as_the_same_consumer(
 
 
 def test_a_group_waits_for_its_topic() -> None:
-    result = play(IN_ZOOKEEPER, [
-        {**create(), "at_us": 5 * SECOND}, operation(3 * SECOND, FIRST, "subscribe"),
-        operation(7 * SECOND, FIRST, "subscribe")])
+    result = play(
+        IN_ZOOKEEPER,
+        [
+            {**create(), "at_us": 5 * SECOND},
+            operation(3 * SECOND, FIRST, "subscribe"),
+            operation(7 * SECOND, FIRST, "subscribe"),
+        ],
+    )
     assert [event.value["assignment"] for event in of(result, "subscribe")] == [[], ["orders-0"]]
 
 
@@ -127,17 +173,28 @@ def test_a_group_waits_for_its_topic() -> None:
 
 
 def test_offsets_are_written_read_and_resumed_from() -> None:
-    result = play(IN_ZOOKEEPER, [
-        create(), produce(2500 * MS), operation(3 * SECOND, FIRST, "poll"),
-        operation(4 * SECOND, FIRST, "commit-offsets"), operation(4500 * MS, FIRST, "commit-offsets"),
-        produce(5 * SECOND), operation(6 * SECOND, FIRST, "poll", restart="leave"), final(8 * SECOND)])
+    result = play(
+        IN_ZOOKEEPER,
+        [
+            create(),
+            produce(2500 * MS),
+            operation(3 * SECOND, FIRST, "poll"),
+            operation(4 * SECOND, FIRST, "commit-offsets"),
+            operation(4500 * MS, FIRST, "commit-offsets"),
+            produce(5 * SECOND),
+            operation(6 * SECOND, FIRST, "poll", restart="leave"),
+            final(8 * SECOND),
+        ],
+    )
     commits = of(result, "commit-offsets")
     assert [commit.value["offsets"] for commit in commits] == [{"orders-0": 4}] * 2
     (accepted,) = [event for event in result.events if event.f == "offset-commit-accepted"]
     # The second commit is skipped, because the consumer has already written that offset.
     assert [commit.value["zxids"] for commit in commits] == [{"orders-0": accepted.value["zxid"]}, {}]
     assert [[offset for offset, _ in poll.value["records"]["orders-0"]] for poll in of(result, "poll")] == [
-        [0, 1, 2, 3], [4, 5, 6, 7]]
+        [0, 1, 2, 3],
+        [4, 5, 6, 7],
+    ]
     (read,) = of(result, "final-offsets")
     assert read.value["offsets"] == {"orders-0": 4}
     assert read.value["zxids"]["orders-0"] >= accepted.value["zxid"]
@@ -148,9 +205,16 @@ def test_offsets_are_written_read_and_resumed_from() -> None:
 PAUSE = {"kind": "pause", "at_us": 4500 * MS, "duration_us": 3500 * MS, "target": {"role": "node", "id": 1001}}
 #: The first consumer has read up to 8 and committed 4. It is paused before its next commit; the second takes over.
 ZOMBIE = [
-    create(), produce(2500 * MS), operation(3 * SECOND, FIRST, "poll"), operation(3200 * MS, FIRST, "commit-offsets"),
-    produce(3400 * MS), operation(4 * SECOND, FIRST, "poll"), operation(5 * SECOND, FIRST, "commit-offsets"),
-    produce(5200 * MS), operation(6500 * MS, HEIR, "poll"), operation(7 * SECOND, HEIR, "commit-offsets"),
+    create(),
+    produce(2500 * MS),
+    operation(3 * SECOND, FIRST, "poll"),
+    operation(3200 * MS, FIRST, "commit-offsets"),
+    produce(3400 * MS),
+    operation(4 * SECOND, FIRST, "poll"),
+    operation(5 * SECOND, FIRST, "commit-offsets"),
+    produce(5200 * MS),
+    operation(6500 * MS, HEIR, "poll"),
+    operation(7 * SECOND, HEIR, "commit-offsets"),
     operation(9 * SECOND, WRITER, "fetch-offsets", group="billing", partitions=[["orders", 0]]),
 ]
 
@@ -159,8 +223,11 @@ def test_a_zombie_overwrites_the_commit_of_the_next_owner() -> None:
     result = play(IN_ZOOKEEPER, ZOMBIE, (PAUSE,))
     assert rules(result) == {STALE: 1, MONOTONE: 1}
     assert owners(result) == [
-        ("orders-0", "billing_client0"), ("orders-0", None), ("orders-0", "billing_client1"),
-        *owners(result)[3:]]
+        ("orders-0", "billing_client0"),
+        ("orders-0", None),
+        ("orders-0", "billing_client1"),
+        *owners(result)[3:],
+    ]
     assert [commit.value["offsets"]["orders-0"] for commit in of(result, "commit-offsets")] == [4, 12, 8]
     assert of(result, "fetch-offsets")[0].value["offsets"] == {"orders-0": 8}
     (found,) = [v for each in result.results for v in each.violations if v.rule == MONOTONE]
@@ -193,11 +260,18 @@ def test_the_bug_is_the_setting() -> None:
 
 
 COMMIT_ONCE = [
-    create(), produce(2500 * MS), operation(3 * SECOND, FIRST, "poll"), operation(5 * SECOND, FIRST, "commit-offsets"),
-    final(9 * SECOND)]
+    create(),
+    produce(2500 * MS),
+    operation(3 * SECOND, FIRST, "poll"),
+    operation(5 * SECOND, FIRST, "commit-offsets"),
+    final(9 * SECOND),
+]
 CRASH = {
-    "kind": "kill", "at_point": {"point": "consumer.commit-answered", "count": 1, "from_us": SECOND},
-    "duration_us": SECOND, "target": {"role": "here"}}
+    "kind": "kill",
+    "at_point": {"point": "consumer.commit-answered", "count": 1, "from_us": SECOND},
+    "duration_us": SECOND,
+    "target": {"role": "here"},
+}
 
 
 def test_a_crash_between_the_two_writes_leaves_the_stores_different() -> None:
@@ -226,8 +300,9 @@ def test_dual_commit_as_a_bug() -> None:
 
 def test_clients_find_brokers_in_zookeeper_and_lose_sight_of_those_that_are_gone() -> None:
     kill = {"kind": "kill", "at_us": 4 * SECOND, "duration_us": 4 * SECOND, "target": {"role": "node", "id": 2}}
-    execution = Execution(RunSpec(
-        seed=1, mode="zk", consumer_config=IN_ZOOKEEPER, duration_us=9 * SECOND, workload=[], faults=[kill]))
+    execution = Execution(
+        RunSpec(seed=1, mode="zk", consumer_config=IN_ZOOKEEPER, duration_us=9 * SECOND, workload=[], faults=[kill])
+    )
     client = execution.cluster.clients[0]
     seen = [client.bootstrap]
     for at_us in (3 * SECOND, 7500 * MS, 11 * SECOND):
@@ -238,8 +313,15 @@ def test_clients_find_brokers_in_zookeeper_and_lose_sight_of_those_that_are_gone
 
 def test_no_operation_begins_before_a_broker_is_known() -> None:
     cut = [
-        {"kind": "link", "at_us": 0, "duration_us": 5 * SECOND, "target": {"role": "node", "id": 1003},
-         "other": {"role": "node", "id": server}} for server in (201, 202, 203)]
+        {
+            "kind": "link",
+            "at_us": 0,
+            "duration_us": 5 * SECOND,
+            "target": {"role": "node", "id": 1003},
+            "other": {"role": "node", "id": server},
+        }
+        for server in (201, 202, 203)
+    ]
     result = play(IN_ZOOKEEPER, [create()], tuple(cut))
     assert [event.time_us > 5 * SECOND for event in of(result, "create-topic", INVOKE)] == [True]
 

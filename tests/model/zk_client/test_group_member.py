@@ -30,8 +30,7 @@ class ScriptedZkClient:
         self.session_id, self.last_zxid = 11, 100
         self.ended = ""
 
-    def start(self) -> None:
-        ...
+    def start(self) -> None: ...
 
     def close(self) -> None:
         self.ended = "closed"
@@ -45,8 +44,11 @@ class ScriptedZkClient:
     def answer(self, *results: zk.ZkResult, resent: bool = False) -> list[Any]:
         """Answer the oldest request: with one result for all, or one for each of the last operations."""
         operations, callback, context = self.asked.pop(0)
-        given = list(results) * len(operations) if len(results) == 1 else [zk.ZkResult()] * (
-            len(operations) - len(results)) + list(results)
+        given = (
+            list(results) * len(operations)
+            if len(results) == 1
+            else [zk.ZkResult()] * (len(operations) - len(results)) + list(results)
+        )
         callback([ZkOutcome(op, result, resent) for op, result in zip(operations, given, strict=True)], *context)
         return operations
 
@@ -106,7 +108,8 @@ class MemberSetup:
         self.zk_client.answer(zk.ZkResult(value=("orders",)))
         if self.zk_client.asked and isinstance(self.zk_client.asked[0][0][0], zk.GetDataOp):
             self.zk_client.answer(
-                zk.ZkResult(zk.NONODE) if offset is None else zk.ZkResult(value=offset, stat=stat(version=3)))
+                zk.ZkResult(zk.NONODE) if offset is None else zk.ZkResult(value=offset, stat=stat(version=3))
+            )
 
     def join(self) -> None:
         self.register()
@@ -125,7 +128,8 @@ def setup() -> MemberSetup:
 def test_a_member_registers_reads_claims_and_begins_at_the_committed_offset(setup: MemberSetup) -> None:
     assert setup.member.member_id == "g_client4-5000-00000abc"
     assert setup.zk_client.asked[0][0][-1] == zk.CreateOp(
-        f"/consumers/g/ids/{setup.member.member_id}", ("orders",), True)
+        f"/consumers/g/ids/{setup.member.member_id}", ("orders",), True
+    )
     setup.register()
     setup.read()
     assert setup.zk_client.asked[0][0][-1] == zk.CreateOp(OWNER, setup.member.member_id, True)
@@ -295,15 +299,17 @@ def test_a_write_is_repeated_in_the_next_session_and_creates_what_is_missing(set
     assert setup.zk_client.answer(zk.ZkResult(zk.SESSIONEXPIRED)) == [write]
     assert setup.zk_client.answer(zk.ZkResult(zk.NONODE)) == [write]
     assert setup.zk_client.answer(zk.ZkResult(zk.NODEEXISTS)) == [
-        zk.CreateOp("/consumers/g", None), zk.CreateOp("/consumers/g/offsets", None),
-        zk.CreateOp("/consumers/g/offsets/orders", None), zk.CreateOp(OFFSET, "9")]
+        zk.CreateOp("/consumers/g", None),
+        zk.CreateOp("/consumers/g/offsets", None),
+        zk.CreateOp("/consumers/g/offsets/orders", None),
+        zk.CreateOp(OFFSET, "9"),
+    ]
     assert not reported
     assert setup.zk_client.answer(zk.ZkResult(stat=stat())) == [write]
     assert reported == [({("orders", 0): 7}, None)]
 
 
-@pytest.mark.parametrize(("offset", "mark"), [
-    ("5", zk.SetDataOp(OFFSET, "5", 3)), (None, zk.CreateOp(OFFSET, "-1"))])
+@pytest.mark.parametrize(("offset", "mark"), [("5", zk.SetDataOp(OFFSET, "5", 3)), (None, zk.CreateOp(OFFSET, "-1"))])
 def test_a_fenced_claim_rewrites_the_offset(offset: str | None, mark: zk.MultiPart) -> None:
     setup = MemberSetup(offset_fencing=True)
     setup.register()
@@ -311,11 +317,18 @@ def test_a_fenced_claim_rewrites_the_offset(offset: str | None, mark: zk.MultiPa
     assert setup.zk_client.asked[0][0][-1] == zk.MultiOp((zk.CreateOp(OWNER, setup.member.member_id, True), mark))
 
 
-@pytest.mark.parametrize(("error", "resent", "reported"), [
-    (zk.BADVERSION, False, zk.BADVERSION), (zk.BADVERSION, True, zk.CONNECTIONLOSS),
-    (zk.SESSIONEXPIRED, False, zk.SESSIONEXPIRED)])
+@pytest.mark.parametrize(
+    ("error", "resent", "reported"),
+    [
+        (zk.BADVERSION, False, zk.BADVERSION),
+        (zk.BADVERSION, True, zk.CONNECTIONLOSS),
+        (zk.SESSIONEXPIRED, False, zk.SESSIONEXPIRED),
+    ],
+)
 def test_a_fenced_commit_names_the_version_and_its_refusal_is_certain_only_at_once(
-    error: str, resent: bool, reported: str,
+    error: str,
+    resent: bool,
+    reported: str,
 ) -> None:
     setup = MemberSetup(offset_fencing=True)
     setup.register()

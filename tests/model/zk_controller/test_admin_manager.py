@@ -57,13 +57,16 @@ def test_a_topic_is_created_with_leaders_and_its_configuration():
     assert admin.world.tree.data(znodes.config_path("topic", "orders")).entries == (("retention.ms", "1"),)
 
 
-@pytest.mark.parametrize(("arguments", "error"), [
-    ({"name": "."}, "INVALID_TOPIC_EXCEPTION"),
-    ({"name": "a", "partitions": 0}, "INVALID_PARTITIONS"),
-    ({"name": "a", "replication_factor": 4}, "INVALID_REPLICATION_FACTOR"),
-    ({"name": "a", "assignments": [[1, 9]]}, "INVALID_REPLICA_ASSIGNMENT"),
-    ({"name": "a", "configs": {"min.insync.replicas": "none"}}, "INVALID_CONFIG"),
-])
+@pytest.mark.parametrize(
+    ("arguments", "error"),
+    [
+        ({"name": "."}, "INVALID_TOPIC_EXCEPTION"),
+        ({"name": "a", "partitions": 0}, "INVALID_PARTITIONS"),
+        ({"name": "a", "replication_factor": 4}, "INVALID_REPLICATION_FACTOR"),
+        ({"name": "a", "assignments": [[1, 9]]}, "INVALID_REPLICA_ASSIGNMENT"),
+        ({"name": "a", "configs": {"min.insync.replicas": "none"}}, "INVALID_CONFIG"),
+    ],
+)
 def test_a_bad_topic_is_refused(arguments, error):
     admin = Administrator()
     assert admin.error("create-topic", **arguments) == error
@@ -93,8 +96,10 @@ def test_only_the_controller_changes_topics_but_any_broker_changes_settings():
     assert admin.error("create-topic", name="orders") == "NOT_CONTROLLER"
     assert admin.error("delete-topic", name="orders") == "NOT_CONTROLLER"
     admin.world.create_topic((1, 2))
-    assert admin.error(
-        "alter-config", resource_type="topic", resource_name="orders", key="retention.ms", value="5") is None
+    assert (
+        admin.error("alter-config", resource_type="topic", resource_name="orders", key="retention.ms", value="5")
+        is None
+    )
     [name] = admin.world.tree.children(znodes.CONFIG_CHANGES)
     assert admin.world.tree.data(f"{znodes.CONFIG_CHANGES}/{name}") == znodes.ConfigChangeZnode("topics/orders")
 
@@ -129,8 +134,11 @@ def test_a_setting_is_written_even_if_it_seems_unchanged(monkeypatch: pytest.Mon
     other = None if value else "3"
     assert admin.error("alter-config", **setting, value=other) is None
     read, answers = admin.world.tree._read, [old]
-    monkeypatch.setattr(admin.world.tree, "_read", lambda operation, session: (
-        answers.pop() if answers and operation.path == path else read(operation, session)))
+    monkeypatch.setattr(
+        admin.world.tree,
+        "_read",
+        lambda operation, session: answers.pop() if answers and operation.path == path else read(operation, session),
+    )
     assert admin.error("alter-config", **setting, value=value) is None
     assert answers == []
     assert admin.world.tree.data(path).entries == ((("min.insync.replicas", value),) if value else ())
@@ -152,8 +160,13 @@ def test_settings_are_set_and_deleted_and_checked():
 
 
 def test_acls_come_and_go_and_are_notified():
-    acl = {"principal": "User:a", "operation": "READ", "permission": "DENY", "resource_type": "topic",
-           "resource_name": "orders"}
+    acl = {
+        "principal": "User:a",
+        "operation": "READ",
+        "permission": "DENY",
+        "resource_type": "topic",
+        "resource_name": "orders",
+    }
     assert Administrator().error("create-acl", **acl) == "SECURITY_DISABLED"
     admin = Administrator(config=replace(CONFIG, authorizer_class_name="kafka.security.authorizer.AclAuthorizer"))
     path = znodes.acl_path("topic", "orders")

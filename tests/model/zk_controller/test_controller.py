@@ -108,8 +108,11 @@ def test_a_zombie_whose_controller_znode_vanished_cannot_write_and_resigns():
     assert 1 not in world.active
     assert world.state("late").controller_epoch == 2
     writers = [
-        event.node for event in world.observed("metadata-write") if (event.epochs or {})["controller_epoch"] == 1
-        and any(record[1].get("topic_id") == "late@1" for record in event.value["records"])]
+        event.node
+        for event in world.observed("metadata-write")
+        if (event.epochs or {})["controller_epoch"] == 1
+        and any(record[1].get("topic_id") == "late@1" for record in event.value["records"])
+    ]
     assert writers == []
 
 

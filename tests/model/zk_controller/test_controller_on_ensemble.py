@@ -49,7 +49,8 @@ class ReportingPeer(QuorumPeer):
             nodes = self.tree.snapshot().nodes
             metadata.resync(
                 [(path, node.data, node.version, node.czxid, node.mzxid) for path, node in nodes.items()],
-                self.tree.last_zxid)
+                self.tree.last_zxid,
+            )
         super().apply(transaction)
         metadata.apply(transaction)
 
@@ -80,8 +81,7 @@ class Cluster:
     def add_brokers(self, chroot: str) -> None:
         first = max(self.ensemble.network.nodes.keys() & set(range(11, 90)), default=FIRST_BROKER - 1) + 1
         for broker_id in range(first, first + 3):
-            node = EnsembleBroker(
-                broker_id, f"broker {broker_id}", self.ensemble.simulation, self.ensemble.network)
+            node = EnsembleBroker(broker_id, f"broker {broker_id}", self.ensemble.simulation, self.ensemble.network)
             node.config, node.ensemble, node.chroot = CONFIG, self.ensemble, chroot
             self.brokers[broker_id] = node
             node.start()
@@ -92,8 +92,7 @@ class Cluster:
         return [i for i, node in self.brokers.items() if node.running and node.controller.is_active]
 
     def state(self, topic: str = "orders") -> znodes.PartitionStateZnode:
-        found: znodes.PartitionStateZnode = self.ensemble.ask(
-            self.host, "get_data", znodes.state_path(topic, 0)).value
+        found: znodes.PartitionStateZnode = self.ensemble.ask(self.host, "get_data", znodes.state_path(topic, 0)).value
         return found
 
     def create_topic(self, *replicas: int, topic: str = "orders") -> None:
@@ -270,7 +269,8 @@ def test_processes_that_start_together_create_the_missing_paths_and_a_later_one_
     def start() -> None:
         node = ensemble.client()
         client = KafkaZkClient(
-            node, 10, lambda listener: ZooKeeperClient(node, node.timeouts, node.servers, "", listener))
+            node, 10, lambda listener: ZooKeeperClient(node, node.timeouts, node.servers, "", listener)
+        )
         client.start()
         create_persistent_paths(client, answers.append)
 

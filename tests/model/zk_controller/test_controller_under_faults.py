@@ -27,9 +27,20 @@ class Chaos:
         self.stream = Stream(seed, "chaos")
         self.topics = 0
         self.actions: list[Callable[[], None]] = [
-            self.crash, self.bounce, self.expire, self.pause, self.lose_an_answer, self.delete_controller,
-            self.create_topic, self.create_topic, self.delete_topic, self.reassign, self.elect, self.shrink,
-            self.shut_down, self.cut,
+            self.crash,
+            self.bounce,
+            self.expire,
+            self.pause,
+            self.lose_an_answer,
+            self.delete_controller,
+            self.create_topic,
+            self.create_topic,
+            self.delete_topic,
+            self.reassign,
+            self.elect,
+            self.shrink,
+            self.shut_down,
+            self.cut,
         ]
 
     def run(self, steps: int) -> None:
@@ -63,8 +74,15 @@ class Chaos:
                 isr = tuple((replica, -1) for replica in context.assignment(partition).replicas)
                 epoch = self.world[state.leader].registrar.broker_epoch
                 request = AlterPartitionRequest(
-                    state.leader, epoch, context.topics[partition[0]], partition[1], state.leader_epoch, version, isr,
-                    state.leader_recovery_state)
+                    state.leader,
+                    epoch,
+                    context.topics[partition[0]],
+                    partition[1],
+                    state.leader_epoch,
+                    version,
+                    isr,
+                    state.leader_recovery_state,
+                )
                 assert self.world.ask(active, request).error is None
 
     def broker(self) -> int:
@@ -120,14 +138,18 @@ class Chaos:
 
     def reassign(self) -> None:
         arguments = {
-            "topic": self.topic(), "partition": 0, "replicas": self.stream.sample(list(range(1, BROKERS + 1)), 2)}
+            "topic": self.topic(),
+            "partition": 0,
+            "replicas": self.stream.sample(list(range(1, BROKERS + 1)), 2),
+        }
         for broker_id in self.world.active:
             self.world[broker_id].controller.reassign(arguments, lambda response: None)
 
     def elect(self) -> None:
         for broker_id in self.world.active:
             self.world[broker_id].controller.elect_leader(
-                {"topic": self.topic(), "partition": 1, "election_type": "preferred"}, lambda response: None)
+                {"topic": self.topic(), "partition": 1, "election_type": "preferred"}, lambda response: None
+            )
 
     def shrink(self) -> None:
         """A leader shrinks its ISR to itself (protocol version 2.6 or older)."""
@@ -137,8 +159,7 @@ class Chaos:
             if state.leader >= 0:
                 self.world.tree.operate(zk.SetDataOp(path, state._replace(isr=(state.leader,)), version))
                 change = znodes.IsrChangeZnode(((path.split("/")[3], 0),))
-                self.world.tree.operate(
-                    zk.CreateOp(f"{znodes.ISR_CHANGES}/isr_change_", change, sequential=True))
+                self.world.tree.operate(zk.CreateOp(f"{znodes.ISR_CHANGES}/isr_change_", change, sequential=True))
 
     def shut_down(self) -> None:
         for broker_id in self.world.active[:1]:
@@ -158,7 +179,8 @@ class Chaos:
         context = world[active].controller.parts.context
         assert context.epoch == int(world.tree.data(znodes.CONTROLLER_EPOCH))
         assert context.live_brokers == {
-            broker_id: world.tree.nodes[znodes.broker_path(broker_id)][1] for broker_id in range(1, BROKERS + 1)}
+            broker_id: world.tree.nodes[znodes.broker_path(broker_id)][1] for broker_id in range(1, BROKERS + 1)
+        }
         assert sorted(context.topics) == list(world.tree.children(znodes.TOPICS))
         assert world.tree.children(znodes.DELETE_TOPICS) == ()
         for topic in context.topics:

@@ -31,8 +31,10 @@ class Leader:
         return answers[0]
 
 
-@pytest.mark.parametrize(("version", "uses"), [
-    ("3.9", True), ("2.7", True), ("2.7-IV2", True), ("2.7-IV1", False), ("2.6", False), ("0.10.2-IV0", False)])
+@pytest.mark.parametrize(
+    ("version", "uses"),
+    [("3.9", True), ("2.7", True), ("2.7-IV2", True), ("2.7-IV1", False), ("2.6", False), ("0.10.2-IV0", False)],
+)
 def test_which_versions_use_alter_partition(version, uses):
     assert uses_alter_partition(replace(CONFIG, inter_broker_protocol_version=version)) == uses
 
@@ -71,8 +73,10 @@ def test_the_controller_is_notified_of_all_changes_in_one_delayed_batch():
     leader.change(2)
     leader.world.settle(OLD.isr_change_linger_us + 2 * OLD.isr_change_check_interval_us)
     notifications = [
-        operation for node, operation in leader.world.tree.writes
-        if node == 2 and isinstance(operation, zk.CreateOp) and operation.path.startswith(znodes.ISR_CHANGES)]
+        operation
+        for node, operation in leader.world.tree.writes
+        if node == 2 and isinstance(operation, zk.CreateOp) and operation.path.startswith(znodes.ISR_CHANGES)
+    ]
     assert leader.world[1].metadata()[-1].isr == (2,)
     assert len(notifications) == 1
     assert leader.world.tree.children(znodes.ISR_CHANGES) == ()

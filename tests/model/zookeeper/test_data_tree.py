@@ -60,28 +60,31 @@ def test_the_root_of_a_new_tree_has_cversion_minus_one():
     assert stat_of(Leader(), "/").cversion == -1
 
 
-@pytest.mark.parametrize(("operation", "error"), [
-    (CreateOp("/a", ""), "NODEEXISTS"),
-    (CreateOp("/", ""), "NODEEXISTS"),
-    (CreateOp("/x/y", ""), "NONODE"),
-    (CreateOp("/a/", ""), "BADARGUMENTS"),
-    (CreateOp("x", ""), "BADARGUMENTS"),
-    (CreateOp("/x/y", "", acl=()), "INVALIDACL"),
-    (CreateOp("/x", "", acl=CREATOR_ALL_ACL), "INVALIDACL"),
-    (CreateOp("/x", "", acl=(Acl(ALL, "digest", "nohash"),)), "INVALIDACL"),
-    (DeleteOp("/x"), "NONODE"),
-    (DeleteOp("/a"), "NOTEMPTY"),
-    (DeleteOp("/a", 3), "BADVERSION"),
-    (DeleteOp("/"), "BADARGUMENTS"),
-    (DeleteOp("/zookeeper"), "BADARGUMENTS"),
-    (SetDataOp("/x", ""), "NONODE"),
-    (SetDataOp("/a", "", 1), "BADVERSION"),
-    (SetDataOp("/a/", ""), "BADARGUMENTS"),
-    (SetAclOp("/x", ()), "INVALIDACL"),
-    (SetAclOp("/a", OPEN_ACL, 1), "BADVERSION"),
-    (CheckOp("/x"), "NONODE"),
-    (CheckOp("/a", 1), "BADVERSION"),
-])
+@pytest.mark.parametrize(
+    ("operation", "error"),
+    [
+        (CreateOp("/a", ""), "NODEEXISTS"),
+        (CreateOp("/", ""), "NODEEXISTS"),
+        (CreateOp("/x/y", ""), "NONODE"),
+        (CreateOp("/a/", ""), "BADARGUMENTS"),
+        (CreateOp("x", ""), "BADARGUMENTS"),
+        (CreateOp("/x/y", "", acl=()), "INVALIDACL"),
+        (CreateOp("/x", "", acl=CREATOR_ALL_ACL), "INVALIDACL"),
+        (CreateOp("/x", "", acl=(Acl(ALL, "digest", "nohash"),)), "INVALIDACL"),
+        (DeleteOp("/x"), "NONODE"),
+        (DeleteOp("/a"), "NOTEMPTY"),
+        (DeleteOp("/a", 3), "BADVERSION"),
+        (DeleteOp("/"), "BADARGUMENTS"),
+        (DeleteOp("/zookeeper"), "BADARGUMENTS"),
+        (SetDataOp("/x", ""), "NONODE"),
+        (SetDataOp("/a", "", 1), "BADVERSION"),
+        (SetDataOp("/a/", ""), "BADARGUMENTS"),
+        (SetAclOp("/x", ()), "INVALIDACL"),
+        (SetAclOp("/a", OPEN_ACL, 1), "BADVERSION"),
+        (CheckOp("/x"), "NONODE"),
+        (CheckOp("/a", 1), "BADVERSION"),
+    ],
+)
 def test_invalid_writes_get_zookeepers_errors(operation, error):
     leader = leader_with("/a", "/a/b")
     before = leader.tree.digest
@@ -142,8 +145,10 @@ def test_closing_a_session_deletes_its_outstanding_ephemerals():
     leader = leader_with("/gone")
     leader.write(CreateOp("/deleted", "", ephemeral=True))
     outstanding = [
-        leader.prepare(CreateOp("/e", "", ephemeral=True)), leader.prepare(DeleteOp("/deleted")),
-        leader.prepare(CloseSessionOp())]
+        leader.prepare(CreateOp("/e", "", ephemeral=True)),
+        leader.prepare(DeleteOp("/deleted")),
+        leader.prepare(CloseSessionOp()),
+    ]
     for each in outstanding:
         assert leader.apply(each).error is None
     assert leader.tree.children("/") == ("gone", "zookeeper")
@@ -160,9 +165,16 @@ def test_ephemerals_have_no_children():
 
 def test_a_multi_is_one_transaction():
     leader = leader_with("/epoch")
-    result = leader.write(MultiOp((
-        CheckOp("/epoch", 0), CreateOp("/controller", "1", ephemeral=True), SetDataOp("/epoch", "2", 0),
-        SetDataOp("/controller", "3"))))
+    result = leader.write(
+        MultiOp(
+            (
+                CheckOp("/epoch", 0),
+                CreateOp("/controller", "1", ephemeral=True),
+                SetDataOp("/epoch", "2", 0),
+                SetDataOp("/controller", "3"),
+            )
+        )
+    )
     assert [part.error for part in result.results] == [None] * 4
     assert result.results[1].path == "/controller"
     assert leader.tree.get("/controller").mzxid == leader.tree.get("/epoch").mzxid == zxid_of(1, 2)
@@ -220,8 +232,7 @@ SINGLES = st.one_of(
     st.builds(DeleteOp, PATHS, VERSIONS),
     st.builds(SetDataOp, PATHS, st.sampled_from("xy"), VERSIONS),
 )
-OPERATIONS = st.one_of(
-    SINGLES, st.builds(MultiOp, st.lists(SINGLES, max_size=3).map(tuple)), st.just(CloseSessionOp()))
+OPERATIONS = st.one_of(SINGLES, st.builds(MultiOp, st.lists(SINGLES, max_size=3).map(tuple)), st.just(CloseSessionOp()))
 
 
 @given(st.lists(OPERATIONS, max_size=20), st.integers(0, 20))

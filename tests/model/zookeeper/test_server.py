@@ -85,8 +85,9 @@ def test_a_server_has_no_part_in_an_election_before_its_log_is_durable():
     assert (late.peer.leader, late.peer.learner) == (None, None)
     ensemble.run(SECOND)
     ensemble.settle()
-    assert [event.value["leader"] for event in ensemble.events("zk-state") if event.node == late.node_id][-1] \
-        == ensemble.leader().node_id
+    assert [event.value["leader"] for event in ensemble.events("zk-state") if event.node == late.node_id][
+        -1
+    ] == ensemble.leader().node_id
     assert ensemble.violations() == []
 
 
@@ -222,8 +223,10 @@ def test_an_ensemble_can_start_with_a_tree():
     assert ensemble.violations() == []
 
 
-@pytest.mark.parametrize(("znodes", "words"), [
-    ([("/a/b", "")], "/a/b: its parent is missing"), ([("/a", ""), ("/a", "")], "/a: it already exists")])
+@pytest.mark.parametrize(
+    ("znodes", "words"),
+    [([("/a/b", "")], "/a/b: its parent is missing"), ([("/a", ""), ("/a", "")], "/a: it already exists")],
+)
 def test_a_preloaded_tree_must_be_consistent(znodes, words):
     with pytest.raises(ValueError, match=words):
         synthesise(znodes)
@@ -252,7 +255,9 @@ def test_a_deposed_leader_that_was_paused_can_answer_a_sync_with_old_data():
     for seed in range(1, 9):
         ensemble = Ensemble(3, seed)
         leader = ensemble.settle()
-        reader = ensemble.client(servers=(leader.node_id,), )
+        reader = ensemble.client(
+            servers=(leader.node_id,),
+        )
         assert ensemble.ask(reader, "create", "/a", "old").error is None
         leader.pause()
         ensemble.elect(leader)
@@ -415,10 +420,13 @@ def leave_a_write_behind(write, patches=()) -> Ensemble:
     return ensemble
 
 
-@pytest.mark.parametrize("write", [
-    lambda client: client.set_data("/a", "late", -1, lambda result: None),
-    lambda client: client.multi((CheckOp("/a", -1), SetDataOp("/a", "late")), lambda result: None),
-])
+@pytest.mark.parametrize(
+    "write",
+    [
+        lambda client: client.set_data("/a", "late", -1, lambda result: None),
+        lambda client: client.multi((CheckOp("/a", -1), SetDataOp("/a", "late")), lambda result: None),
+    ],
+)
 def test_the_write_of_a_connection_that_the_session_has_left_is_refused(write):
     ensemble = leave_a_write_behind(write)
     assert ensemble.leader().peer.tree.get("/a").data == "new"
@@ -463,14 +471,22 @@ def test_watches_fire_on_reconnect_for_changes_during_the_disconnect():
     for server in ensemble.servers:
         ensemble.cut_both(watcher.node_id, server)
     watcher.client._reconnect()
-    assert ensemble.ask(writer, "multi", (
-        SetDataOp("/data", "x"), CreateOp("/new", ""), CreateOp("/parent/child", ""))).error is None
+    assert (
+        ensemble.ask(
+            writer, "multi", (SetDataOp("/data", "x"), CreateOp("/new", ""), CreateOp("/parent/child", ""))
+        ).error
+        is None
+    )
     assert ensemble.ask(writer, "delete", "/gone", -1).error is None
     ensemble.network.heal()
     ensemble.run_until(lambda: watcher.client.state == "connected")
     ensemble.run(10 * MS)
     assert sorted(each for each in watcher.seen if isinstance(each, tuple)) == [
-        ("changed", "/data"), ("child", "/parent"), ("created", "/new"), ("deleted", "/gone")]
+        ("changed", "/data"),
+        ("child", "/parent"),
+        ("created", "/new"),
+        ("deleted", "/gone"),
+    ]
     assert ensemble.violations() == []
 
 
@@ -483,8 +499,13 @@ def test_the_race_for_the_controller_has_one_winner():
     results = []
     for host in hosts:
         host.client.multi(
-            (CreateOp("/controller", str(host.node_id), ephemeral=True), SetDataOp("/controller_epoch", "1", 0),
-             CheckOp("/controller_epoch", 1)), results.append)
+            (
+                CreateOp("/controller", str(host.node_id), ephemeral=True),
+                SetDataOp("/controller_epoch", "1", 0),
+                CheckOp("/controller_epoch", 1),
+            ),
+            results.append,
+        )
     ensemble.run(50 * MS)
     assert sorted(str(result.error) for result in results) == ["NODEEXISTS"] * 4 + ["None"]
 

@@ -9,10 +9,17 @@ from fencepost import model
 from fencepost.nemesis.core.failpoints import PARTITION_POINTS, POINTS, QUORUM_POINTS, ZK_QUORUM_POINTS, points_of
 
 _NAME = re.compile(
-    r'"((?:raft|controller|broker|coordinator|transaction|zookeeper|consumer|migration)\.[a-z]+(?:-[a-z]+)*)"')
+    r'"((?:raft|controller|broker|coordinator|transaction|zookeeper|consumer|migration)\.[a-z]+(?:-[a-z]+)*)"'
+)
 #: The packages that only one mode uses.
-_MODE_OF = {"raft": "kraft", "controller": "kraft", "zookeeper": "zk", "zk_controller": "zk", "zk_client": "zk",
-            "migration": "migration"}
+_MODE_OF = {
+    "raft": "kraft",
+    "controller": "kraft",
+    "zookeeper": "zk",
+    "zk_controller": "zk",
+    "zk_client": "zk",
+    "migration": "migration",
+}
 #: Kafka properties whose names look like failpoints.
 _NO_POINTS = ("broker.id", "broker.rack", "transaction.version", "zookeeper.connect")
 SEEDS = range(60)
@@ -36,8 +43,11 @@ def test_the_table_has_every_point_of_the_model_in_its_modes_and_no_other() -> N
 
 def test_every_call_names_its_point_in_a_form_that_this_test_finds() -> None:
     (top,) = map(Path, model.__path__)
-    calls = [call for path in sorted(top.rglob("*.py"))
-             for call in re.findall(r"\.at_point\((.*)\)\n", path.read_text(encoding="utf-8"))]
+    calls = [
+        call
+        for path in sorted(top.rglob("*.py"))
+        for call in re.findall(r"\.at_point\((.*)\)\n", path.read_text(encoding="utf-8"))
+    ]
     others = [call for call in calls if not _NAME.search(call)]
     assert sorted(others) == ["COMMIT_ANSWERED", "_POINTS[state]", "point"]
     assert len(calls) > len(others)

@@ -15,9 +15,13 @@ from fencepost.nemesis.schedule.validation import Topology, check_schedule
 KRAFT = FaultTiming(2_000_000, 28_000_000, 200_000, 900_000, 3_000_000, 3_000_000, ("orders-0", "__consumer_offsets-0"))
 TIMINGS = {"kraft": KRAFT, "zk": replace(KRAFT, quorum="zookeepers"), "migration": replace(KRAFT, is_migration=True)}
 CASES = [
-    *((entry, mode) for entry in (*registry.GENERAL, registry.FIRST_START, *registry.SEQUENCES)
-      for mode in entry.modes),
-    *((entry, "migration") for entry in (*registry.GENERAL, *registry.MIGRATION_SEQUENCES))]
+    *(
+        (entry, mode)
+        for entry in (*registry.GENERAL, registry.FIRST_START, *registry.SEQUENCES)
+        for mode in entry.modes
+    ),
+    *((entry, "migration") for entry in (*registry.GENERAL, *registry.MIGRATION_SEQUENCES)),
+]
 
 
 @pytest.mark.parametrize(("entry", "mode"), CASES, ids=[f"{entry.name}-{mode}" for entry, mode in CASES])

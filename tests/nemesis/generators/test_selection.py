@@ -18,16 +18,19 @@ from fencepost.nemesis.schedule.reading import fault_from_data, kinds_of, schedu
 
 SEEDS = range(60)
 TIMINGS = {
-    mode: FaultTiming(2_000_000, 28_000_000, 200_000, 900_000, 3_000_000, 3_000_000, ("orders-0",
-        "__consumer_offsets-0"),
-                 quorum)
-    for mode, quorum in (("kraft", "controllers"), ("zk", "zookeepers"))}
+    mode: FaultTiming(
+        2_000_000, 28_000_000, 200_000, 900_000, 3_000_000, 3_000_000, ("orders-0", "__consumer_offsets-0"), quorum
+    )
+    for mode, quorum in (("kraft", "controllers"), ("zk", "zookeepers"))
+}
 
 
 @cache
 def generated(mode: str, selection: str, seeds: int = len(SEEDS)) -> list[list[Fault]]:
-    return [generate_schedule(lambda name, seed=seed: Stream(seed, name), TIMINGS[mode], selection, seed)
-            for seed in SEEDS[:seeds]]
+    return [
+        generate_schedule(lambda name, seed=seed: Stream(seed, name), TIMINGS[mode], selection, seed)
+        for seed in SEEDS[:seeds]
+    ]
 
 
 @pytest.fixture
@@ -66,8 +69,11 @@ def test_schedules_are_generated_for_any_timeouts(quorum: str, scales: tuple[int
 def test_some_seeds_remove_a_server_or_one_of_each_role_permanently(mode: str) -> None:
     remaining = [[fault for fault in faults if fault.remains] for faults in generated(mode, "all")]
     assert 0 < sum(map(bool, remaining)) < len(SEEDS) // 3
-    roles = {tuple(fault.target["role"] for fault in sorted(faults, key=lambda fault: fault.target["role"]))
-             for faults in remaining if faults}
+    roles = {
+        tuple(fault.target["role"] for fault in sorted(faults, key=lambda fault: fault.target["role"]))
+        for faults in remaining
+        if faults
+    }
     quorum = "zookeeper" if mode == "zk" else "controller"
     assert roles <= {("broker",), (quorum,), ("broker", quorum)}
     assert {fault.kind for faults in remaining for fault in faults} <= {"isolate", "kill", "pause", "power-loss"}
@@ -85,7 +91,8 @@ def test_general_reaches_most_kinds_and_leaves_each_off_in_some_seeds(mode: str)
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 @pytest.mark.parametrize(
-    "selection", ["all", "general", "core, kill", "flap,clock-jump", "kill", "link, slow ,one-way"])
+    "selection", ["all", "general", "core, kill", "flap,clock-jump", "kill", "link, slow ,one-way"]
+)
 def test_generated_schedules_round_trip(mode: str, selection: str) -> None:
     for faults in generated(mode, selection, 20):
         data = json.loads(json.dumps([fault.to_data() for fault in faults]))
@@ -104,7 +111,8 @@ def test_every_kind_can_be_asked_for_alone(mode: str) -> None:
 
 def test_kinds_can_be_added_to_all() -> None:
     for plain, more in zip(
-            generated("kraft", "all", 20), generated("kraft", "all,add-controller,remove-controller", 20), strict=True):
+        generated("kraft", "all", 20), generated("kraft", "all,add-controller,remove-controller", 20), strict=True
+    ):
         named = [fault for fault in more if fault.kind in ("add-controller", "remove-controller")]
         assert named
         assert [fault for fault in more if fault not in named] == plain
@@ -113,15 +121,19 @@ def test_kinds_can_be_added_to_all() -> None:
 def test_opt_in_kinds_are_generated_only_if_named() -> None:
     assert "controller-exception" not in {fault.kind for faults in generated("kraft", "all") for fault in faults}
     assert {fault.kind for faults in generated("kraft", "controller-exception", 20) for fault in faults} == {
-        "controller-exception"}
+        "controller-exception"
+    }
 
 
-@pytest.mark.parametrize(("selection", "mode", "message"), [
-    ("earthquake", "kraft", "unknown kind of fault 'earthquake'; `fencepost faults` lists them all"),
-    ("kill,", "zk", "unknown kind of fault ''"),
-    ("kill,crash", "zk", "unknown kind of fault 'crash'; did you mean kill?"),
-    ("expire-session", "kraft", "expire-session is a kind of fault of --mode zk only"),
-])
+@pytest.mark.parametrize(
+    ("selection", "mode", "message"),
+    [
+        ("earthquake", "kraft", "unknown kind of fault 'earthquake'; `fencepost faults` lists them all"),
+        ("kill,", "zk", "unknown kind of fault ''"),
+        ("kill,crash", "zk", "unknown kind of fault 'crash'; did you mean kill?"),
+        ("expire-session", "kraft", "expire-session is a kind of fault of --mode zk only"),
+    ],
+)
 def test_a_kind_that_the_mode_does_not_know_is_refused(selection: str, mode: str, message: str) -> None:
     with pytest.raises(FaultError, match=message):
         selected_kinds(selection, mode)
@@ -137,7 +149,8 @@ def test_the_command_refuses_it_in_one_line(fencepost: Command, arguments: tuple
 
 def test_a_run_of_chosen_kinds_stores_its_schedule_and_replays(fencepost: Command, tmp_path: Any) -> None:
     code, output, _ = fencepost(
-        "run", "--seed", 1, "--faults", "flap", "--duration", "4s", "--store", tmp_path, "--json")
+        "run", "--seed", 1, "--faults", "flap", "--duration", "4s", "--store", tmp_path, "--json"
+    )
     assert code == 0
     struck = json.loads(output)["coverage"]["faults"]
     assert list(struck) == ["flap"]
@@ -146,6 +159,7 @@ def test_a_run_of_chosen_kinds_stores_its_schedule_and_replays(fencepost: Comman
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_a_hundred_and_fifty_consecutive_seeds_repeat_every_sequence_that_has_a_turn(mode: str) -> None:
-    schedules = {repr(generate_schedule(lambda name: Stream(1, name), TIMINGS[mode], "all", seed))
-                 for seed in range(503, 653, 5)}
+    schedules = {
+        repr(generate_schedule(lambda name: Stream(1, name), TIMINGS[mode], "all", seed)) for seed in range(503, 653, 5)
+    }
     assert len(schedules) == sum(mode in entry.modes and entry.turns > 0 for entry in SEQUENCES)

@@ -19,8 +19,8 @@ Live = LiveCluster | LiveZkCluster
 def inject(live: Live, *faults: dict[str, Any]) -> Injector:
     """Inject the faults now, for two seconds."""
     parsed = [
-        fault_from_data({"at_us": live.cluster.now_us, "duration_us": 2 * SECOND, **fault}, "test")
-        for fault in faults]
+        fault_from_data({"at_us": live.cluster.now_us, "duration_us": 2 * SECOND, **fault}, "test") for fault in faults
+    ]
     injector = Injector(live.cluster, parsed, lambda index: Stream(1, f"fault {index}"))
     injector.start()
     live.run(MS)
@@ -30,8 +30,10 @@ def inject(live: Live, *faults: dict[str, Any]) -> Injector:
 def operations(live: Live) -> list[tuple[str, str, str | None]]:
     """Return the operator's requests with their answers."""
     return [
-        (event.type, event.f, event.key) for event in live.recorder.events
-        if event.process is not None and event.process >= OPERATORS_PROCESS]
+        (event.type, event.f, event.key)
+        for event in live.recorder.events
+        if event.process is not None and event.process >= OPERATORS_PROCESS
+    ]
 
 
 def skipped(live: Live) -> list[str | None]:
@@ -70,7 +72,8 @@ def test_replicas_are_different_brokers(replicas: Any) -> None:
 
 def test_replicas_must_be_existing_brokers() -> None:
     fault = fault_from_data(
-        {"kind": "reassign-partition", "at_us": 0, "duration_us": 0, "partition": "orders-0", "replicas": [1, 7]}, "f")
+        {"kind": "reassign-partition", "at_us": 0, "duration_us": 0, "partition": "orders-0", "replicas": [1, 7]}, "f"
+    )
     with pytest.raises(FaultError, match=r"^f: fault 0: replicas: there is no broker 7; there are brokers 1 to 3$"):
         check_schedule([fault], Topology("zk", (), (1, 2, 3), (201,), (1001,)), "f")
 
@@ -144,8 +147,7 @@ def test_a_broker_is_removed_and_added_again(live: Live) -> None:
     assert not live.cluster.is_running(leader)
     in_kraft = isinstance(live, LiveCluster)
     key = str(leader)
-    assert operations(live) == [
-        ("invoke", "unregister-broker", key), ("ok", "unregister-broker", key)] * in_kraft
+    assert operations(live) == [("invoke", "unregister-broker", key), ("ok", "unregister-broker", key)] * in_kraft
     assert all(leader not in broker.image.brokers for broker in live.cluster.running_brokers().values())
     live.run(6 * SECOND)
     (now,) = live.cluster.leaders_of("orders-0")
@@ -161,8 +163,11 @@ def test_a_delayed_operator_does_not_unregister_a_broker_that_has_returned(kind:
     broker = live.leader()
     for controller in live.cluster.controllers:
         live.cluster.kill(controller)
-    injector = inject(live, {"kind": "create-topic", "topic": "passing-a"},
-                      {"kind": kind, "target": {"role": "node", "id": broker}, "duration_us": 8 * SECOND})
+    injector = inject(
+        live,
+        {"kind": "create-topic", "topic": "passing-a"},
+        {"kind": kind, "target": {"role": "node", "id": broker}, "duration_us": 8 * SECOND},
+    )
     live.run(2 * SECOND)
     live.cluster.kill(broker)
     live.run(100 * MS)
@@ -247,8 +252,13 @@ def test_operators_replace_a_voter_that_has_lost_its_disk(changeable: LiveCluste
 
 def test_a_disk_that_the_majority_needs_is_not_wiped(changeable: LiveCluster) -> None:
     """The first voter that lost its disk has not been replaced yet."""
-    inject(changeable, *({"kind": "wiped-disk", "target": {"role": "standby-controller"}, "asked": asked}
-                         for asked in (True, False, False, False)))
+    inject(
+        changeable,
+        *(
+            {"kind": "wiped-disk", "target": {"role": "standby-controller"}, "asked": asked}
+            for asked in (True, False, False, False)
+        ),
+    )
     assert any("no majority would be left" in str(why) or "last copy" in str(why) for why in skipped(changeable))
 
 
@@ -260,15 +270,21 @@ def test_one_voter_moves_at_a_time(changeable: LiveCluster) -> None:
     assert all(map(changeable.cluster.is_found, changeable.cluster.voters()))
 
 
-@pytest.mark.parametrize(("fields", "message"), [
-    ({"kind": "reassign-partition"}, "reassign-partition needs partition: the name of a topic-partition"),
-    ({"kind": "reassign-partition", "partition": "orders"}, "partition must be the name of a topic-partition"),
-    ({"kind": "elect-leader", "partition": "orders-0", "election": "free"}, "election must be preferred or unclean"),
-    ({"kind": "create-topic", "topic": ""}, "topic must be the name of a topic"),
-    ({"kind": "alter-config", "topic": "orders", "setting": "retention.ms"}, "setting must be name=value"),
-    ({"kind": "delete-topic", "topic": "orders", "setting": "a=b"}, "delete-topic has no field setting"),
-    ({"kind": "remove-broker"}, "remove-broker needs a target"),
-])
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [
+        ({"kind": "reassign-partition"}, "reassign-partition needs partition: the name of a topic-partition"),
+        ({"kind": "reassign-partition", "partition": "orders"}, "partition must be the name of a topic-partition"),
+        (
+            {"kind": "elect-leader", "partition": "orders-0", "election": "free"},
+            "election must be preferred or unclean",
+        ),
+        ({"kind": "create-topic", "topic": ""}, "topic must be the name of a topic"),
+        ({"kind": "alter-config", "topic": "orders", "setting": "retention.ms"}, "setting must be name=value"),
+        ({"kind": "delete-topic", "topic": "orders", "setting": "a=b"}, "delete-topic has no field setting"),
+        ({"kind": "remove-broker"}, "remove-broker needs a target"),
+    ],
+)
 def test_a_wrong_fault_is_refused(fields: dict[str, Any], message: str) -> None:
     with pytest.raises(FaultError, match=message):
         fault_from_data({"at_us": 1, "duration_us": 1, **fields}, "schedule.json")

@@ -61,7 +61,7 @@ def test_the_run_replays(kind: str) -> None:
     result = run_with(kind)
     again = Execution(result.spec)
     again.run_until(BEGIN_US + LENGTH_US + 500_000)
-    assert again.recorder.events == result.events[:len(again.recorder.events)]
+    assert again.recorder.events == result.events[: len(again.recorder.events)]
     assert again.recorder.events[-1].time_us > BEGIN_US + LENGTH_US
     assert result.digest != run_with(None).digest
 
@@ -74,12 +74,21 @@ def test_the_fault_has_a_description(kind: str) -> None:
     assert not any(f"{kind} struck" in line for line in lines)
 
 
-@pytest.mark.parametrize(("kind", "observed"), [
-    ("flap", "controller-claimed"), ("loss", "controller-claimed"), ("hold", "controller-claimed"),
-    ("latency-spikes", "raft-state"), ("restart-loop", "controller-claimed"),
-    ("rolling-restart", "controller-claimed"), ("slow-node", "controller-claimed"), ("clock-skew", "raft-state"),
-    ("clock-drift", "raft-state"), ("clock-jump", "raft-state"),
-])
+@pytest.mark.parametrize(
+    ("kind", "observed"),
+    [
+        ("flap", "controller-claimed"),
+        ("loss", "controller-claimed"),
+        ("hold", "controller-claimed"),
+        ("latency-spikes", "raft-state"),
+        ("restart-loop", "controller-claimed"),
+        ("rolling-restart", "controller-claimed"),
+        ("slow-node", "controller-claimed"),
+        ("clock-skew", "raft-state"),
+        ("clock-drift", "raft-state"),
+        ("clock-jump", "raft-state"),
+    ],
+)
 def test_the_cluster_shows_it(kind: str, observed: str) -> None:
     assert count_during_fault(run_with(None), observed) == 0
     assert count_during_fault(run_with(kind), observed) > 0
@@ -99,14 +108,38 @@ def test_a_fault_of_the_schedule_is_read_as_it_is_written() -> None:
 
 def test_a_follower_whose_fetches_find_nothing_comes_back_into_the_isr() -> None:
     """The link to its leader is cut until the ISR is about to shrink; nothing is written after that."""
-    faults = [{"kind": "link", "at_us": 2_000_000, "duration_us": 4_500_000,
-               "target": {"role": "follower", "partition": "orders-0"},
-               "other": {"role": "leader", "partition": "orders-0"}}]
+    faults = [
+        {
+            "kind": "link",
+            "at_us": 2_000_000,
+            "duration_us": 4_500_000,
+            "target": {"role": "follower", "partition": "orders-0"},
+            "other": {"role": "leader", "partition": "orders-0"},
+        }
+    ]
     workload = [
-        {"at_us": 500_000, "client": 0, "f": "create-topic", "key": "orders", "partitions": 1, "replication_factor": 3,
-         "configs": {}, "retry": True},
-        {"at_us": 2_500_000, "client": 0, "f": "produce", "topic": "orders", "partition": 0, "count": 1, "acks": -1,
-         "idempotent": False, "asked": False}]
+        {
+            "at_us": 500_000,
+            "client": 0,
+            "f": "create-topic",
+            "key": "orders",
+            "partitions": 1,
+            "replication_factor": 3,
+            "configs": {},
+            "retry": True,
+        },
+        {
+            "at_us": 2_500_000,
+            "client": 0,
+            "f": "produce",
+            "topic": "orders",
+            "partition": 0,
+            "count": 1,
+            "acks": -1,
+            "idempotent": False,
+            "asked": False,
+        },
+    ]
     result = run(RunSpec(seed=1, mode="zk", steady=True, duration_us=10_000_000, faults=faults, workload=workload))
     assert result.verdict == "valid", [result.words() for result in result.results if result.violations]
     assert sorted([event.value["isr"] for event in result.events if event.f == "isr-changed"][-1]) == [1, 2, 3]

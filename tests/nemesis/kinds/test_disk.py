@@ -16,7 +16,8 @@ from fencepost.nemesis.schedule.reading import fault_from_data
 def inject(live: LiveCluster, *faults: dict[str, Any]) -> Injector:
     """Inject the faults now, for one second."""
     parsed = [
-        fault_from_data({"at_us": live.cluster.now_us, "duration_us": SECOND, **fault}, "test") for fault in faults]
+        fault_from_data({"at_us": live.cluster.now_us, "duration_us": SECOND, **fault}, "test") for fault in faults
+    ]
     injector = Injector(live.cluster, parsed, lambda index: Stream(1, f"fault {index}"))
     injector.start()
     live.run(1)
@@ -47,8 +48,11 @@ def recorded(live: LiveCluster) -> list[tuple[str, list[int], str | None]]:
 
 def test_slow_fsyncs_are_slow_for_a_while(live: LiveCluster) -> None:
     node = live.cluster.node(standby(live))
-    inject(live, {"kind": "slow-fsync", "delay_us": 7_000, "target": at(node.node_id)},
-           {"kind": "slow-fsync", "delay_us": 1_000, "target": at(node.node_id), "duration_us": SECOND // 2})
+    inject(
+        live,
+        {"kind": "slow-fsync", "delay_us": 7_000, "target": at(node.node_id)},
+        {"kind": "slow-fsync", "delay_us": 1_000, "target": at(node.node_id), "duration_us": SECOND // 2},
+    )
     assert node.disk.slowdown_us == 8_000
     live.run(SECOND // 2)
     assert node.disk.slowdown_us == 7_000
@@ -83,8 +87,11 @@ def test_a_node_that_cannot_write_is_down_until_the_disk_is_repaired(live: LiveC
 
 def test_a_disk_is_repaired_when_the_last_fault_ends(live: LiveCluster) -> None:
     target = at(live.leader())
-    inject(live, {"kind": "full-disk", "target": target, "duration_us": 50 * MS},
-           {"kind": "io-error", "target": target, "duration_us": 100 * MS})
+    inject(
+        live,
+        {"kind": "full-disk", "target": target, "duration_us": 50 * MS},
+        {"kind": "io-error", "target": target, "duration_us": 100 * MS},
+    )
     live.run(60 * MS)
     assert live.cluster.node(target["id"]).disk.failure == "broken"
     live.run(60 * MS)
@@ -93,8 +100,11 @@ def test_a_disk_is_repaired_when_the_last_fault_ends(live: LiveCluster) -> None:
 
 def test_a_process_is_started_once_both_faults_of_its_disk_are_over(live: LiveCluster) -> None:
     leader = live.leader()
-    injector = inject(live, {"kind": "io-error", "target": at(leader), "duration_us": 10 * SECOND},
-                      {"kind": "full-disk", "target": at(leader), "duration_us": 10 * SECOND})
+    injector = inject(
+        live,
+        {"kind": "io-error", "target": at(leader), "duration_us": 10 * SECOND},
+        {"kind": "full-disk", "target": at(leader), "duration_us": 10 * SECOND},
+    )
     live.run(900 * MS)
     assert not live.cluster.is_running(leader)
     injector.heal(SECOND)
@@ -106,8 +116,11 @@ def test_a_process_is_started_once_both_faults_of_its_disk_are_over(live: LiveCl
 def test_the_heal_repairs_every_disk(live: LiveCluster) -> None:
     leader, voter = live.leader(), standby(live)
     injector = inject(
-        live, {"kind": "log-directory-gone", "target": at(leader)}, {"kind": "stalled-disk", "target": at(voter)},
-        {"kind": "wiped-disk", "target": at(1 + leader % 3)})
+        live,
+        {"kind": "log-directory-gone", "target": at(leader)},
+        {"kind": "stalled-disk", "target": at(voter)},
+        {"kind": "wiped-disk", "target": at(1 + leader % 3)},
+    )
     assert not live.cluster.is_running(leader)
     injector.heal(SECOND)
     assert live.cluster.is_running(leader)
@@ -166,27 +179,41 @@ def test_a_fault_that_could_lose_committed_data_is_skipped(live: LiveCluster) ->
     for broker in (1, 2, 3):
         if broker != leader:
             live.cluster.kill(broker)
-    inject(live, {"kind": "wiped-disk", "target": at(leader)}, {"kind": "wiped-disk", "target": at(quorum_leader)},
-           {"kind": "corrupted-record", "file": "orders-0", "target": at(leader)},
-           {"kind": "corrupted-record", "file": LOG_FILE, "target": at(quorum_leader)},
-           {"kind": "corrupted-record", "file": "orders-7", "target": at(leader)},
-           {"kind": "slow-fsync", "delay_us": 1, "target": {"role": "client"}})
+    inject(
+        live,
+        {"kind": "wiped-disk", "target": at(leader)},
+        {"kind": "wiped-disk", "target": at(quorum_leader)},
+        {"kind": "corrupted-record", "file": "orders-0", "target": at(leader)},
+        {"kind": "corrupted-record", "file": LOG_FILE, "target": at(quorum_leader)},
+        {"kind": "corrupted-record", "file": "orders-7", "target": at(leader)},
+        {"kind": "slow-fsync", "delay_us": 1, "target": {"role": "client"}},
+    )
     partition, quorum = (
         f"node {leader} may have the last copy of orders-0",
-        f"node {quorum_leader} leads the quorum or may have the last copy of its metadata")
+        f"node {quorum_leader} leads the quorum or may have the last copy of its metadata",
+    )
     client = live.cluster.client_ids[0]
     assert [error for _, _, error in recorded(live)] == [
-        partition, quorum, partition, quorum, f"node {leader} has no record there", f"node {client} is a client"]
+        partition,
+        quorum,
+        partition,
+        quorum,
+        f"node {leader} has no record there",
+        f"node {client} is a client",
+    ]
     assert not live.events("disk-lost")
 
 
-@pytest.mark.parametrize(("fields", "message"), [
-    ({"kind": "slow-fsync"}, "slow-fsync needs delay: "),
-    ({"kind": "slow-fsync", "delay_us": -1}, "delay_us must be a whole number of microseconds"),
-    ({"kind": "stalled-disk", "delay_us": 1}, "stalled-disk has no field delay_us"),
-    ({"kind": "corrupted-record", "file": ""}, "file must be the name of a log"),
-    ({"kind": "full-disk", "file": "orders-0"}, "full-disk has no field file"),
-])
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [
+        ({"kind": "slow-fsync"}, "slow-fsync needs delay: "),
+        ({"kind": "slow-fsync", "delay_us": -1}, "delay_us must be a whole number of microseconds"),
+        ({"kind": "stalled-disk", "delay_us": 1}, "stalled-disk has no field delay_us"),
+        ({"kind": "corrupted-record", "file": ""}, "file must be the name of a log"),
+        ({"kind": "full-disk", "file": "orders-0"}, "full-disk has no field file"),
+    ],
+)
 def test_a_wrong_disk_fault_is_refused(fields: dict[str, Any], message: str) -> None:
     with pytest.raises(FaultError, match=message):
         fault_from_data({"at_us": 1, "duration_us": 1, "target": {"role": "broker"}, **fields}, "schedule.json")

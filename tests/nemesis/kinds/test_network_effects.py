@@ -33,17 +33,21 @@ def reached(observed: ObservedRun, node: int | None) -> set[int]:
 def quorum_changes(observed: ObservedRun, mode: str, state: str) -> list[int | None]:
     """Return the quorum members that entered the state during the fault."""
     f = {"kraft": "raft-state", "zk": "zk-state"}[mode]
-    return [event.node for event in observed.seen(f, state=state)
-            if event.node in _QUORUM[mode] and event.time_us < HEAL_US]
+    return [
+        event.node for event in observed.seen(f, state=state) if event.node in _QUORUM[mode] and event.time_us < HEAL_US
+    ]
 
 
 def answered(observed: ObservedRun, partition: str, leader: int | None) -> int:
     """Return the number of writes that the leader acknowledged during the fault, except those already in flight."""
-    return sum(BEGIN_US + _UNDER_WAY_US < event.time_us < HEAL_US
-               for event in observed.seen("produce-answered", partition, leader))
+    return sum(
+        BEGIN_US + _UNDER_WAY_US < event.time_us < HEAL_US
+        for event in observed.seen("produce-answered", partition, leader)
+    )
 
 
 # --- one node ---------------------------------------------------------------------------------------------------------
+
 
 @pytest.mark.parametrize("mode", MODES)
 def test_an_isolated_active_controller_is_replaced_and_steps_down(mode: str) -> None:
@@ -77,12 +81,17 @@ def test_a_leader_that_hears_nothing_gets_no_writes_and_one_that_is_not_heard_ca
     for direction in ("in", "out"):
         observed = observe(mode, {"kind": "one-way", "direction": direction, "target": LEADER})
         appended[direction] = [
-            event for event in observed.seen("log-append", ORDERS, observed.target, role="leader")
-            if event.time_us < HEAL_US]
+            event
+            for event in observed.seen("log-append", ORDERS, observed.target, role="leader")
+            if event.time_us < HEAL_US
+        ]
         # The lost request is retransmitted after the heal, so its client still waits.
         assert bool(observed.in_doubt()) == (direction == "out")
-        assert not [end for _, end in observed.writes()
-                    if end.type == "ok" and end.time_us < HEAL_US and end.epochs == {"leader_epoch": 0}]
+        assert not [
+            end
+            for _, end in observed.writes()
+            if end.type == "ok" and end.time_us < HEAL_US and end.epochs == {"leader_epoch": 0}
+        ]
     assert appended["in"] == []
     assert appended["out"]
     assert not observe(mode).in_doubt()
@@ -106,6 +115,7 @@ def test_a_follower_that_hears_nothing_leaves_the_isr(mode: str) -> None:
 
 
 # --- one node and others ----------------------------------------------------------------------------------------------
+
 
 @pytest.mark.parametrize("mode", MODES)
 def test_a_broker_cut_off_from_the_quorum_is_fenced_and_leaves_the_isr(mode: str) -> None:
@@ -135,12 +145,14 @@ def test_a_follower_cut_off_from_its_leader_leaves_only_that_isr(mode: str) -> N
 @pytest.mark.parametrize("mode", MODES)
 @pytest.mark.parametrize(("fields", "ways"), [({}, 2), ({"direction": "in"}, 1), ({"direction": "out"}, 1)])
 def test_over_a_slow_link_each_answer_takes_the_latency_longer(mode: str, fields: dict[str, str], ways: int) -> None:
-    observed = observe(mode, {
-        "kind": "slow", "others": "clients", "latency_us": _LATENCY_US, "target": LEADER, **fields})
+    observed = observe(
+        mode, {"kind": "slow", "others": "clients", "latency_us": _LATENCY_US, "target": LEADER, **fields}
+    )
     longest_us = max(observe(mode).answer_times_us())
     assert observed.answer_times_us()
-    assert all(ways * _LATENCY_US <= time_us <= ways * _LATENCY_US + 2 * longest_us
-               for time_us in observed.answer_times_us())
+    assert all(
+        ways * _LATENCY_US <= time_us <= ways * _LATENCY_US + 2 * longest_us for time_us in observed.answer_times_us()
+    )
     other = next(partition for partition in PARTITIONS if partition != ORDERS)
     assert max(observed.answer_times_us(other)) < _LATENCY_US
 
@@ -148,8 +160,9 @@ def test_over_a_slow_link_each_answer_takes_the_latency_longer(mode: str, fields
 @pytest.mark.parametrize("mode", MODES)
 def test_a_reset_makes_an_applied_write_indeterminate_and_the_client_reconnects(mode: str) -> None:
     # Between the leader's append and its answer.
-    observed = observe(mode, {
-        "kind": "reset", "others": "clients", "target": LEADER, "at_us": BEGIN_US + 500, "duration_us": 0})
+    observed = observe(
+        mode, {"kind": "reset", "others": "clients", "target": LEADER, "at_us": BEGIN_US + 500, "duration_us": 0}
+    )
     assert not observe(mode).in_doubt()
     (doubtful,) = observed.in_doubt()
     assert (doubtful.error, doubtful.time_us) == ("DISCONNECTED", observed.fault.time_us)
@@ -161,11 +174,15 @@ def test_a_reset_makes_an_applied_write_indeterminate_and_the_client_reconnects(
 
 # --- everybody --------------------------------------------------------------------------------------------------------
 
+
 @pytest.mark.parametrize("mode", MODES)
 def test_the_half_without_the_quorum_is_fenced_and_its_writes_stop(mode: str) -> None:
     observed = observe(mode, {"kind": "halves", "draws": 2})
-    (inside,) = {frozenset(reached(observed, node)) for node in _QUORUM[mode] if len(
-        reached(observed, node) & _QUORUM[mode]) == 2}
+    (inside,) = {
+        frozenset(reached(observed, node))
+        for node in _QUORUM[mode]
+        if len(reached(observed, node) & _QUORUM[mode]) == 2
+    }
     cut_off = _BROKERS - inside
     assert 0 < len(cut_off) < len(_BROKERS)
     assert {broker for time_us, broker in observed.fenced() if time_us < HEAL_US} == cut_off
@@ -205,8 +222,11 @@ def test_over_a_bridge_one_leader_is_agreed_upon_but_the_halves_do_not_replicate
     assert quorum_changes(observed, mode, {"kraft": "leader", "zk": "leading"}[mode]) == []
     # Without the bridge brokers are fenced.
     assert observe(mode, {"kind": "halves", "draws": 2}).fenced()
-    apart = [(partition, leader) for partition, leader in observed.leaders_before().items()
-             if not reached(observed, leader) >= _BROKERS]
+    apart = [
+        (partition, leader)
+        for partition, leader in observed.leaders_before().items()
+        if not reached(observed, leader) >= _BROKERS
+    ]
     assert apart
     for partition, leader in apart:
         assert {replica for _, replica in observed.out_of_isr(partition)} == _BROKERS - reached(observed, leader)

@@ -90,12 +90,19 @@ def test_a_power_loss_loses_unsynced_data_and_a_kill_does_not(mode: str) -> None
     for kind in ("kill", "power-loss"):
         observed = observe(mode, {"kind": kind, "target": LEADER})
         written = max(
-            event.value["base_offset"] + len(event.value["records"]) for event in observed.events
-            if event.f == "log-append" and event.key == ORDERS and event.node == observed.target
-            and event.time_us <= BEGIN_US)
+            event.value["base_offset"] + len(event.value["records"])
+            for event in observed.events
+            if event.f == "log-append"
+            and event.key == ORDERS
+            and event.node == observed.target
+            and event.time_us <= BEGIN_US
+        )
         (opened,) = observed.seen("log-opened", ORDERS, observed.target)
-        lost = [event for event in observed.seen("disk-lost", node=observed.target)
-                if str(event.key).startswith(f"{ORDERS}/")]
+        lost = [
+            event
+            for event in observed.seen("disk-lost", node=observed.target)
+            if str(event.key).startswith(f"{ORDERS}/")
+        ]
         ends[kind] = written, opened.value["end_offset"], [event.value["from_offset"] for event in lost]
     written, found, lost_from = ends["kill"]
     assert (found, lost_from) == (written, [])
@@ -122,8 +129,11 @@ def test_a_broker_in_a_restart_loop_registers_again_and_loses_its_leadership(mod
     def registered(of: ObservedRun) -> list[str]:
         if mode == "zk":
             return [event.value["incarnation_id"] for event in of.seen("broker-registered", node=observed.target)]
-        return [event.value["incarnation_id"]
-                for event in of.seen("broker-registration", broker=observed.target) if event.error is None]
+        return [
+            event.value["incarnation_id"]
+            for event in of.seen("broker-registration", broker=observed.target)
+            if event.error is None
+        ]
 
     assert registered(observe(mode)) == []
     assert len(registered(observed)) == len(set(registered(observed))) > 1
@@ -172,7 +182,12 @@ def test_a_permanently_removed_node_stays_down_and_the_others_recover(kind: str,
     leaders = {event.key: event.node for event in result.events if event.f == "leader-start"}
     assert fault.node not in [leaders[partition] for partition in PARTITIONS]
     # It has exchanged no messages with the other nodes since.
-    assert not [event for event in result.events if event.node == fault.node and event.time_us > heal.time_us
-                and event.f in ("log-append", "high-watermark", "metadata-applied", "node-resumed", "node-started")]
+    assert not [
+        event
+        for event in result.events
+        if event.node == fault.node
+        and event.time_us > heal.time_us
+        and event.f in ("log-append", "high-watermark", "metadata-applied", "node-resumed", "node-started")
+    ]
     last = [event for event in result.events if event.f == "produce" and event.key == ORDERS][-1]
     assert last.type == "ok"

@@ -18,8 +18,10 @@ LINKS = [link for controller in CONTROLLERS for link in ((controller, 2), (2, co
 #: One fault of each kind that has a duration, with the attribute of the fake cluster that it changes.
 LASTING: list[tuple[dict[str, Any], str]] = [
     ({"kind": "flap", "others": "controllers", "period_us": 2_000, "target": BROKER}, "cuts"),
-    ({"kind": "latency-spikes", "others": "controllers", "latency_us": 900, "period_us": 2_000, "target": BROKER},
-     "slow"),
+    (
+        {"kind": "latency-spikes", "others": "controllers", "latency_us": 900, "period_us": 2_000, "target": BROKER},
+        "slow",
+    ),
     ({"kind": "loss", "others": "controllers", "loss_per_mille": 300, "target": BROKER}, "loss"),
     ({"kind": "hold", "others": "controllers", "target": BROKER}, "held"),
     ({"kind": "stutter", "period_us": 2_000, "target": BROKER}, "paused"),
@@ -56,8 +58,18 @@ def states(cluster: FakeCluster, what: str, until_us: int, step_us: int = 100) -
 def is_whole(cluster: FakeCluster) -> bool:
     """Return whether all effects of faults are undone."""
     cluster.slow = {link: extra_us for link, extra_us in cluster.slow.items() if extra_us}
-    return not any((cluster.cuts, cluster.slow, cluster.loss, cluster.held, cluster.slowness, cluster.clocks,
-                    cluster.down, cluster.paused))
+    return not any(
+        (
+            cluster.cuts,
+            cluster.slow,
+            cluster.loss,
+            cluster.held,
+            cluster.slowness,
+            cluster.clocks,
+            cluster.down,
+            cluster.paused,
+        )
+    )
 
 
 @pytest.mark.parametrize(("fault", "what"), LASTING, ids=lambda value: value["kind"] if isinstance(value, dict) else "")
@@ -99,8 +111,11 @@ def test_two_of_a_kind_at_once_are_both_undone(fault: dict[str, Any], what: str)
 
 def test_every_kind_beyond_the_core_is_tried_here() -> None:
     tried = {fault["kind"] for fault, _ in LASTING} | {"reset", "clock-jump", "hold-message"}
-    beyond = {name for name, kind in KINDS.items() if kind.plane in ("network", "process", "clock")
-              and kind.modes == ("kraft", "zk")} - {*CORE_KINDS, *CORE_ZOOKEEPER_KINDS}
+    beyond = {
+        name
+        for name, kind in KINDS.items()
+        if kind.plane in ("network", "process", "clock") and kind.modes == ("kraft", "zk")
+    } - {*CORE_KINDS, *CORE_ZOOKEEPER_KINDS}
     assert beyond <= tried, f"add a fault of {sorted(beyond - tried)} to LASTING"
 
 
@@ -121,14 +136,23 @@ def test_spikes_have_random_heights_and_the_links_are_fast_between_them() -> Non
     assert heights.count({0}) > 10
 
 
-@pytest.mark.parametrize(("direction", "links"), [
-    ("in", [(controller, 2) for controller in CONTROLLERS]), ("out", [(2, controller) for controller in CONTROLLERS]),
-    (None, LINKS),
-])
-@pytest.mark.parametrize(("kind", "fields", "what"), [
-    ("loss", {"loss_per_mille": 300}, "loss"), ("hold", {}, "held"), ("flap", {"period_us": SECOND}, "cuts"),
-    ("latency-spikes", {"period_us": SECOND, "latency_us": 10_000}, "slow"),
-])
+@pytest.mark.parametrize(
+    ("direction", "links"),
+    [
+        ("in", [(controller, 2) for controller in CONTROLLERS]),
+        ("out", [(2, controller) for controller in CONTROLLERS]),
+        (None, LINKS),
+    ],
+)
+@pytest.mark.parametrize(
+    ("kind", "fields", "what"),
+    [
+        ("loss", {"loss_per_mille": 300}, "loss"),
+        ("hold", {}, "held"),
+        ("flap", {"period_us": SECOND}, "cuts"),
+        ("latency-spikes", {"period_us": SECOND, "latency_us": 10_000}, "slow"),
+    ],
+)
 def test_traffic_is_disturbed_in_one_direction_or_both(
     kind: str, fields: dict[str, int], what: str, direction: str | None, links: list[tuple[int, int]]
 ) -> None:
@@ -174,7 +198,8 @@ def test_a_rolling_restart_shuts_down_one_node_after_another() -> None:
     assert [time_us for time_us, _ in asked] == [1_000, 21_000, 41_000]
     assert sorted(node for _, node in asked) == [1, 2, 3]
     assert [(time_us, node) for time_us, what, node in cluster.log if what == "start"] == [
-        (time_us + 10_000, node) for time_us, node in asked]
+        (time_us + 10_000, node) for time_us, node in asked
+    ]
 
 
 def test_a_rolling_restart_of_an_empty_role_is_skipped() -> None:
@@ -197,15 +222,18 @@ def test_a_clock_drifts_by_its_rate(rate_ppm: int, off_us: int) -> None:
     assert cluster.clocks.get(2, 0) == off_us
 
 
-@pytest.mark.parametrize(("fields", "message"), [
-    ({"kind": "flap", "others": "brokers", "target": BROKER}, "flap needs period: "),
-    ({"kind": "flap", "others": "brokers", "period_us": 10, "target": BROKER}, "from 1000, not 10"),
-    ({"kind": "loss", "others": "brokers", "loss_per_mille": 1001, "target": BROKER}, "from 1 to 1000, not 1001"),
-    ({"kind": "clock-jump", "offset_us": 0, "target": BROKER}, "not 0"),
-    ({"kind": "clock-drift", "rate_ppm": -1_000_000, "target": BROKER}, "from -900000"),
-    ({"kind": "rolling-restart", "others": "kings", "period_us": 1_000}, "others must be controllers, brokers"),
-    ({"kind": "hold", "others": "brokers", "period_us": 1_000, "target": BROKER}, "hold has no field period_us"),
-])
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [
+        ({"kind": "flap", "others": "brokers", "target": BROKER}, "flap needs period: "),
+        ({"kind": "flap", "others": "brokers", "period_us": 10, "target": BROKER}, "from 1000, not 10"),
+        ({"kind": "loss", "others": "brokers", "loss_per_mille": 1001, "target": BROKER}, "from 1 to 1000, not 1001"),
+        ({"kind": "clock-jump", "offset_us": 0, "target": BROKER}, "not 0"),
+        ({"kind": "clock-drift", "rate_ppm": -1_000_000, "target": BROKER}, "from -900000"),
+        ({"kind": "rolling-restart", "others": "kings", "period_us": 1_000}, "others must be controllers, brokers"),
+        ({"kind": "hold", "others": "brokers", "period_us": 1_000, "target": BROKER}, "hold has no field period_us"),
+    ],
+)
 def test_invalid_fields_are_refused_in_one_line(fields: dict[str, Any], message: str) -> None:
     with pytest.raises(FaultError, match=message) as caught:
         fault_from_data({"at_us": 1, "duration_us": 1, **fields}, "faults.json: fault 0")

@@ -12,7 +12,8 @@ from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import fault_from_data
 
 TIMING = FaultTiming(
-    2_000_000, 28_000_000, 200_000, 1_800_000, 3_000_000, 3_000_000, ("orders-0", "__consumer_offsets-0"), "zookeepers")
+    2_000_000, 28_000_000, 200_000, 1_800_000, 3_000_000, 3_000_000, ("orders-0", "__consumer_offsets-0"), "zookeepers"
+)
 
 
 def inject(fault: dict[str, Any], kind: type[FakeCluster] = FakeZkCluster) -> tuple[FakeCluster, Injector]:
@@ -54,14 +55,17 @@ def test_an_operator_deletes_the_controllers_znode_once() -> None:
 def test_an_impossible_deletion_is_skipped() -> None:
     cluster, _ = inject({"kind": "delete-controller"}, FakeCluster)
     cluster.scheduler.run_until(10_000)
-    assert [event.error for event in cluster.recorder.events] == [
-        "there is no /controller that somebody could delete"]
+    assert [event.error for event in cluster.recorder.events] == ["there is no /controller that somebody could delete"]
 
 
 @pytest.mark.parametrize("fault", [{"kind": "expire-session"}, {"kind": "slow-controller", "delay_us": 70}])
-@pytest.mark.parametrize(("cluster", "target"), [
-    (FakeCluster, {"role": "broker"}), (FakeZkCluster, {"role": "zookeeper"}),
-])
+@pytest.mark.parametrize(
+    ("cluster", "target"),
+    [
+        (FakeCluster, {"role": "broker"}),
+        (FakeZkCluster, {"role": "zookeeper"}),
+    ],
+)
 def test_a_node_without_a_session_is_skipped(
     fault: dict[str, Any], cluster: type[FakeCluster], target: dict[str, Any]
 ) -> None:
@@ -85,10 +89,17 @@ def test_halves_include_the_ensemble() -> None:
     assert {end for link in cluster.cuts for end in link} == {1, 2, 3, 201, 202, 203}
 
 
-@pytest.mark.parametrize(("role", "nodes"), [
-    ("active-controller", (1,)), ("standby-controller", (2, 3)), ("controller", (1, 2, 3)),
-    ("zookeeper", (201, 202, 203)), ("zookeeper-leader", (201,)), ("zookeeper-follower", (202, 203)),
-])
+@pytest.mark.parametrize(
+    ("role", "nodes"),
+    [
+        ("active-controller", (1,)),
+        ("standby-controller", (2, 3)),
+        ("controller", (1, 2, 3)),
+        ("zookeeper", (201, 202, 203)),
+        ("zookeeper-leader", (201,)),
+        ("zookeeper-follower", (202, 203)),
+    ],
+)
 def test_roles_are_those_of_the_mode(role: str, nodes: tuple[int, ...]) -> None:
     cluster, _ = inject({"kind": "pause", "target": {"role": role}})
     cluster.scheduler.run_until(2_000)

@@ -63,11 +63,15 @@ def test_a_fault_can_follow_the_end_of_another() -> None:
 
 
 def test_a_held_message_arrives_at_its_until_and_other_connections_work() -> None:
-    events = history({
-        "kind": "hold-message", "duration": "2s",
-        "at_point": {"point": "sent:BrokerRegistrationRequest", "on": "node 1", "from": "1s"},
-        "until": {"point": "observed:metadata-applied", "on": "node 1", "delay": "300ms"}},
-        {"kind": "shutdown", "at": "1s", "duration": "100ms", "target": "node 1"})
+    events = history(
+        {
+            "kind": "hold-message",
+            "duration": "2s",
+            "at_point": {"point": "sent:BrokerRegistrationRequest", "on": "node 1", "from": "1s"},
+            "until": {"point": "observed:metadata-applied", "on": "node 1", "delay": "300ms"},
+        },
+        {"kind": "shutdown", "at": "1s", "duration": "100ms", "target": "node 1"},
+    )
     held, released = first(events, "hold-message"), first(events, "ended-early")
     assert held.value["message"] == "BrokerRegistrationRequest"
     assert 300_000 <= released.time_us - held.time_us < 1_000_000
@@ -75,23 +79,33 @@ def test_a_held_message_arrives_at_its_until_and_other_connections_work() -> Non
 
 
 def test_waiting_for_general_points_does_not_change_the_run() -> None:
-    waiting = [{**PAUSE, "at_point": {"point": point, "count": 10**6}}
-               for point in ("sent:RaftFetchRequest", "received:VoteRequest", "synced:any", "observed:raft-state")]
+    waiting = [
+        {**PAUSE, "at_point": {"point": point, "count": 10**6}}
+        for point in ("sent:RaftFetchRequest", "received:VoteRequest", "synced:any", "observed:raft-state")
+    ]
     assert history(DEPOSE, *waiting) == history(DEPOSE)
 
 
-@pytest.mark.parametrize(("fault", "message"), [
-    ({**PAUSE, "at_point": {"point": "sent:VoteReqest"}}, "is not known; did you mean sent:VoteRequest"),
-    ({**PAUSE, "at_point": {"point": "sent:Proposal"}}, "is never reached in KRaft mode"),
-    ({**PAUSE, "at_point": {"point": "fault:ended"}}, "give the fault's name as after"),
-    ({**PAUSE, "at_point": {"point": "synced:log", "after": "none"}}, "after is 'none', but no fault has that name"),
-    ({**PAUSE, "at_point": {"point": "synced:log", "on": "here"}}, "here is not known before"),
-    ({**PAUSE, "target": "peer", "at_point": {"point": "synced:log"}}, "peer is the other end of a message"),
-    ({"kind": "hold-message", "at": "1s", "duration": "1s"}, "hold-message needs a message"),
-    ({**DEPOSE, "until": {"point": "nothing"}}, "until: point 'nothing' is not known"),
-    ({"kind": "reset", "at": "1s", "target": "broker", "others": "clients", "until": {"point": "synced:log"}},
-     "this one has no duration"),
-])
+@pytest.mark.parametrize(
+    ("fault", "message"),
+    [
+        ({**PAUSE, "at_point": {"point": "sent:VoteReqest"}}, "is not known; did you mean sent:VoteRequest"),
+        ({**PAUSE, "at_point": {"point": "sent:Proposal"}}, "is never reached in KRaft mode"),
+        ({**PAUSE, "at_point": {"point": "fault:ended"}}, "give the fault's name as after"),
+        (
+            {**PAUSE, "at_point": {"point": "synced:log", "after": "none"}},
+            "after is 'none', but no fault has that name",
+        ),
+        ({**PAUSE, "at_point": {"point": "synced:log", "on": "here"}}, "here is not known before"),
+        ({**PAUSE, "target": "peer", "at_point": {"point": "synced:log"}}, "peer is the other end of a message"),
+        ({"kind": "hold-message", "at": "1s", "duration": "1s"}, "hold-message needs a message"),
+        ({**DEPOSE, "until": {"point": "nothing"}}, "until: point 'nothing' is not known"),
+        (
+            {"kind": "reset", "at": "1s", "target": "broker", "others": "clients", "until": {"point": "synced:log"}},
+            "this one has no duration",
+        ),
+    ],
+)
 def test_a_wrong_trigger_is_refused(fault: dict[str, Any], message: str) -> None:
     with pytest.raises(InputError, match=message):
         spec_of(fault)
@@ -99,14 +113,21 @@ def test_a_wrong_trigger_is_refused(fault: dict[str, Any], message: str) -> None
 
 def test_a_fault_that_follows_a_removed_one_gets_a_fixed_time() -> None:
     ended = {"point": "fault:ended", "after": "first", "from": "1s", "delay": "5ms"}
-    faults = schedule_from_data(spec_of(
-        DEPOSE, {**PAUSE, "at_point": ended}, {**PAUSE, "target": "broker", "at_point": ended, "until": ended}
-    ).faults or [], "test")
+    faults = schedule_from_data(
+        spec_of(
+            DEPOSE, {**PAUSE, "at_point": ended}, {**PAUSE, "target": "broker", "at_point": ended, "until": ended}
+        ).faults
+        or [],
+        "test",
+    )
     [kept] = without_dangling(faults[1:])
     assert (kept.at_us, kept.triggers, kept.target) == (1_005_000, {}, {"role": "broker"})
 
 
 def test_every_type_of_message_is_a_class_of_the_model() -> None:
-    sources = "".join(path.read_text(encoding="utf-8") for folder in ("protocol", "zookeeper")
-                      for path in (Path(fencepost.model.__file__).parent / folder).glob("*.py"))
+    sources = "".join(
+        path.read_text(encoding="utf-8")
+        for folder in ("protocol", "zookeeper")
+        for path in (Path(fencepost.model.__file__).parent / folder).glob("*.py")
+    )
     assert set(MESSAGES["migration"]) <= set(re.findall(r"^class (\w+)", sources, re.MULTILINE))

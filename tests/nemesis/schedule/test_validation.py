@@ -47,8 +47,11 @@ IMPOSSIBLE = [
     ("kraft", [kill(kind="cut-roles", others="zookeepers")], "fault 0: others: zookeepers need --mode zk"),
     ("kraft", [{**_AT_POINT, "at_point": {"point": "broker.nosuch"}}], "fault 0: at_point: point 'broker.nosuch' is "),
     ("kraft", [{**_AT_POINT, "at_point": {"point": "zookeeper.proposed"}}], "is never reached in KRaft mode; did "),
-    ("zk", [{**_AT_POINT, "at_point": {"point": "raft.appended"}}],
-     "is never reached in ZooKeeper mode; did you mean "),
+    (
+        "zk",
+        [{**_AT_POINT, "at_point": {"point": "raft.appended"}}],
+        "is never reached in ZooKeeper mode; did you mean ",
+    ),
     ("kraft", [kill(target="here")], "fault 0: target: here is .* use it with at_point"),
     ("kraft", [kill(kind="link", target="node 1", other="node 1")], "fault 0: other is the target itself"),
     ("kraft", [kill(target="leader orders")], "fault 0: target: partition must be a topic and a number"),
@@ -82,34 +85,52 @@ POINTLESS = [
     ("kraft", [{**_AT_POINT, "name": "a", "at_point": {"point": "broker.appended", "by": "a"}}], "by is 'a', but that"),
     ("kraft", [kill(at="31s")], "at: the fault would begin at 31 s, but all faults end at 30 s"),
     ("kraft", [{**_AT_POINT, "at_point": {"point": "broker.appended", "from": "31s"}}], "at_point: from: the fault"),
-    ("kraft", [kill(target="node 1"), kill(target="node 1", at="3.5s")],
-     "fault 1: kill of node 1 at 3.5 s contradicts fault 0, kill at 3 s, which keeps it down until 4 s"),
-    ("kraft", [kill(target="node 1", kind="pause", at="3.2s"), kill(target="node 1", kind="power-loss")],
-     "fault 0: pause of node 1 at 3.2 s contradicts fault 1, power-loss at 3 s"),
-    ("kraft", [kill(target="node 1", remains=True, duration=None), kill(target="node 1", kind="shutdown", at="20s")],
-     "fault 1: shutdown .* contradicts fault 0, .* down permanently"),
+    (
+        "kraft",
+        [kill(target="node 1"), kill(target="node 1", at="3.5s")],
+        "fault 1: kill of node 1 at 3.5 s contradicts fault 0, kill at 3 s, which keeps it down until 4 s",
+    ),
+    (
+        "kraft",
+        [kill(target="node 1", kind="pause", at="3.2s"), kill(target="node 1", kind="power-loss")],
+        "fault 0: pause of node 1 at 3.2 s contradicts fault 1, power-loss at 3 s",
+    ),
+    (
+        "kraft",
+        [kill(target="node 1", remains=True, duration=None), kill(target="node 1", kind="shutdown", at="20s")],
+        "fault 1: shutdown .* contradicts fault 0, .* down permanently",
+    ),
     ("kraft", [kill(target="node 1"), kill(target="node 1", kind="remove-broker", at="3s")], "contradicts fault 0"),
 ]
 
 #: (mode, schedule): similar to those above, but valid.
 FINE = [
-    ("kraft", [kill(target="node 3")]), ("kraft", [kill(target="node 103")]), ("kraft", [kill(target="node 1006")]),
+    ("kraft", [kill(target="node 3")]),
+    ("kraft", [kill(target="node 103")]),
+    ("kraft", [kill(target="node 1006")]),
     ("zk", [kill(target="node 203")]),
     ("kraft", [{"kind": "add-broker", "at": "2s", "duration": "1s", "partition": "orders-0"}, kill(target="node 4")]),
-    ("zk", [kill(kind="expire-session")]), ("zk", [kill(target="zookeeper")]), ("zk", [kill(target="controller")]),
-    ("zk", [kill(kind="cut-roles", others="controllers")]), ("zk", [kill(kind="cut-roles", others="zookeepers")]),
+    ("zk", [kill(kind="expire-session")]),
+    ("zk", [kill(target="zookeeper")]),
+    ("zk", [kill(target="controller")]),
+    ("zk", [kill(kind="cut-roles", others="controllers")]),
+    ("zk", [kill(kind="cut-roles", others="zookeepers")]),
     ("kraft", [kill(kind="add-controller", target=None)]),
-    ("kraft", [_AT_POINT]), ("zk", [{**_AT_POINT, "at_point": {"point": "zookeeper.proposed"}}]),
+    ("kraft", [_AT_POINT]),
+    ("zk", [{**_AT_POINT, "at_point": {"point": "zookeeper.proposed"}}]),
     ("kraft", [kill(kind="link", target="node 1", other="node 2")]),
     ("kraft", [kill(kind="link", target="broker", other="broker")]),
-    ("kraft", [kill(target="leader temporary-a-1")]), ("kraft", [kill(target="coordinator __consumer_offsets-0")]),
+    ("kraft", [kill(target="leader temporary-a-1")]),
+    ("kraft", [kill(target="coordinator __consumer_offsets-0")]),
     ("kraft", [{"kind": "create-topic", "at": "3s", "duration": "0s", "topic": "mine"}, kill(target="leader mine-1")]),
     ("kraft", [{**_CONFIG, "setting": "retention.ms=5000"}]),
     ("kraft", [kill(kind="corrupted-record", file="__cluster_metadata-0")]),
-    ("kraft", [kill(target="client")]), ("kraft", [kill(kind="wiped-disk", target="broker")]),
+    ("kraft", [kill(target="client")]),
+    ("kraft", [kill(kind="wiped-disk", target="broker")]),
     ("kraft", [kill(kind="remove-broker", target="leader orders-0")]),
     ("zk", [kill(kind="remove-broker", target="active-controller")]),
-    ("kraft", [kill(), kill(target="previous", at="4s")]), ("kraft", [_AT_POINT, kill(target="previous", at="4s")]),
+    ("kraft", [kill(), kill(target="previous", at="4s")]),
+    ("kraft", [_AT_POINT, kill(target="previous", at="4s")]),
     ("kraft", [kill(name="a"), kill(target="struck a", at="5s")]),
     ("kraft", [{**_AT_POINT, "target": "struck a"}, kill(name="a", at="5s")]),
     ("kraft", [kill(name="a", at="5s"), {**_AT_POINT, "at_point": {"point": "broker.appended", "by": "a"}}]),
@@ -120,7 +141,8 @@ FINE = [
     ("kraft", [kill(target="node 1", kind="pause"), kill(target="node 1", kind="pause", at="3.5s")]),
     ("kraft", [kill(target="node 1"), kill(target="node 1", kind="isolate", at="3.5s")]),
     ("kraft", [kill(target="node 1", kind="shutdown"), kill(target="node 1", at="3.2s")]),
-    ("kraft", [kill(duration="5ms")]), ("kraft", []),
+    ("kraft", [kill(duration="5ms")]),
+    ("kraft", []),
 ]
 
 
@@ -181,9 +203,15 @@ def fencepost(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str
     return in_process(monkeypatch, capsys)
 
 
-@pytest.mark.parametrize("text", [
-    json.dumps([kill(target="node 99")]), json.dumps([kill(at="31s")]), "null",
-    '[{"kind": "kill", "at": "1s", "at": "2s", "duration": "1s", "target": "broker"}]'])
+@pytest.mark.parametrize(
+    "text",
+    [
+        json.dumps([kill(target="node 99")]),
+        json.dumps([kill(at="31s")]),
+        "null",
+        '[{"kind": "kill", "at": "1s", "at": "2s", "duration": "1s", "target": "broker"}]',
+    ],
+)
 @pytest.mark.parametrize("command", [("run", "--seed", "1"), ("campaign", "--seeds", "2")])
 def test_bad_schedules_end_a_command_with_one_line(
     fencepost: Command, tmp_path: Path, text: str, command: tuple[str, ...]

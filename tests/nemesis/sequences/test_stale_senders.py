@@ -43,8 +43,10 @@ def repeating(sequence: FaultSequence, seed: int, mode: str = "kraft") -> RunSpe
     timing = fault_timing_of(spec, config_of(spec), phases(spec.mode, spec.duration_us, config_of(spec))).normalized()
     draws = Stream(seed, "story")
     faults = [
-        fault.to_data() for at_us in range(timing.begin_us, timing.end_us, 3 * SECOND_US)
-        for fault in sequence(draws, timing, "orders-0", at_us)]
+        fault.to_data()
+        for at_us in range(timing.begin_us, timing.end_us, 3 * SECOND_US)
+        for fault in sequence(draws, timing, "orders-0", at_us)
+    ]
     return replace(spec, faults=faults)
 
 
@@ -53,11 +55,14 @@ def assert_detected(spec: RunSpec, bug: str, rule: str) -> None:
     assert run_until_broken(replace(spec, bugs=(bug,)), rule) is not None
 
 
-@pytest.mark.parametrize(("sequence", "owner", "guard"), [
-    (dead_broker, ClusterControl, "is_stale_heartbeat"),
-    (dead_leader, ReplicationControl, "is_stale_broker_epoch"),
-    (dead_leader, ClusterControl, "is_duplicate_registration"),
-])
+@pytest.mark.parametrize(
+    ("sequence", "owner", "guard"),
+    [
+        (dead_broker, ClusterControl, "is_stale_heartbeat"),
+        (dead_leader, ReplicationControl, "is_stale_broker_epoch"),
+        (dead_leader, ClusterControl, "is_duplicate_registration"),
+    ],
+)
 def test_a_cluster_without_the_check_is_detected(
     sequence: FaultSequence, owner: type, guard: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -74,29 +79,54 @@ def test_a_coordinator_that_accepts_an_old_generation_is_detected(monkeypatch: p
     (reset,) = left_behind_member(Stream(1, "story"), timing, "orders-0", 0)
     assert reset.at_point is not None
     second_rebalance = replace(reset, at_point=replace(reset.at_point, count=2))
-    spec = replace(spec, faults=[second_rebalance.to_data()], workload=[
-        {"at_us": 300_000, "client": 0, "f": "create-topic", "key": "orders", "partitions": 2, "replication_factor": 3,
-         "configs": {}, "retry": True},
-        *({"at_us": at_us, "client": client, "f": "poll", "group": "billing", "topics": ["orders"], "instance": None}
-          for client, at_us in enumerate((300_000, 800_000)))])
+    spec = replace(
+        spec,
+        faults=[second_rebalance.to_data()],
+        workload=[
+            {
+                "at_us": 300_000,
+                "client": 0,
+                "f": "create-topic",
+                "key": "orders",
+                "partitions": 2,
+                "replication_factor": 3,
+                "configs": {},
+                "retry": True,
+            },
+            *(
+                {
+                    "at_us": at_us,
+                    "client": client,
+                    "f": "poll",
+                    "group": "billing",
+                    "topics": ["orders"],
+                    "instance": None,
+                }
+                for client, at_us in enumerate((300_000, 800_000))
+            ),
+        ],
+    )
     assert run(spec).verdict == "valid"
     monkeypatch.setattr(GroupMembership, "is_other_generation", lambda *_: False)
     assert run_until_broken(spec, "EpochFencing") is not None
 
 
-@pytest.mark.parametrize(("sequence", "seed", "mode", "bug", "rule"), [
-    (replaced_process, 2, "kraft", "LATE-REGISTRATION", "EventuallyUnfenced"),
-    (lost_response, 1, "zk", "ZK-LOST-ALTER-PARTITION", "IsrEventuallyConverges"),
-    (late_fencing, 1, "kraft", "KIP-841", "NoFencedBrokerInIsr"),
-    (unanswered_change, 4, "zk", "ZK-LOST-NEW-PARTITION", "EventuallyMetadataConverges"),
-    (paused_controller, 2, "kraft", "KAFKA-14154", "IsrBoundedTime"),
-    (deaf_follower, 10, "kraft", "KAFKA-7164", "LogMatching"),
-    (repeated_deletion, 2, "zk", "LATE-CONTROL-REQUEST", "EventuallyMetadataConverges"),
-    (uncommitted_change, 1, "kraft", "KAFKA-14457", "AcknowledgedMetadataWrite"),
-    (busy_controller, 1, "kraft", "KAFKA-15019", "NoSpuriousFencing"),
-    (emptied_follower, 4, "kraft", "KAFKA-15221", "UncleanReplicaExcluded"),
-    (last_deletion, 1, "zk", "LATE-CONTROL-REQUEST", "EventuallyMetadataConverges"),
-])
+@pytest.mark.parametrize(
+    ("sequence", "seed", "mode", "bug", "rule"),
+    [
+        (replaced_process, 2, "kraft", "LATE-REGISTRATION", "EventuallyUnfenced"),
+        (lost_response, 1, "zk", "ZK-LOST-ALTER-PARTITION", "IsrEventuallyConverges"),
+        (late_fencing, 1, "kraft", "KIP-841", "NoFencedBrokerInIsr"),
+        (unanswered_change, 4, "zk", "ZK-LOST-NEW-PARTITION", "EventuallyMetadataConverges"),
+        (paused_controller, 2, "kraft", "KAFKA-14154", "IsrBoundedTime"),
+        (deaf_follower, 10, "kraft", "KAFKA-7164", "LogMatching"),
+        (repeated_deletion, 2, "zk", "LATE-CONTROL-REQUEST", "EventuallyMetadataConverges"),
+        (uncommitted_change, 1, "kraft", "KAFKA-14457", "AcknowledgedMetadataWrite"),
+        (busy_controller, 1, "kraft", "KAFKA-15019", "NoSpuriousFencing"),
+        (emptied_follower, 4, "kraft", "KAFKA-15221", "UncleanReplicaExcluded"),
+        (last_deletion, 1, "zk", "LATE-CONTROL-REQUEST", "EventuallyMetadataConverges"),
+    ],
+)
 def test_a_known_bug_is_found_by_its_sequence(
     sequence: FaultSequence, seed: int, mode: str, bug: str, rule: str
 ) -> None:
@@ -107,11 +137,18 @@ def test_a_held_deletion_of_a_client_removes_the_next_topic_of_that_name() -> No
     spec = repeating(repeated_deletion, 2)
     faults = (spec.faults or [])[:4]
     (hold,) = [fault for fault in faults if fault["kind"] == "hold"]
-    creation = {"f": "create-topic", "key": "temporary-a", "partitions": 1, "replication_factor": 3, "configs": {},
-                "retry": True}
+    creation = {
+        "f": "create-topic",
+        "key": "temporary-a",
+        "partitions": 1,
+        "replication_factor": 3,
+        "configs": {},
+        "retry": True,
+    }
     workload = [
         {"at_us": 500_000, "client": 4, **creation},
         {"at_us": hold["at_us"] + 100_000, "client": 4, "f": "delete-topic", "key": "temporary-a"},
-        {"at_us": hold["at_us"] + hold["duration_us"] - 400_000, "client": 5, **creation}]
+        {"at_us": hold["at_us"] + hold["duration_us"] - 400_000, "client": 5, **creation},
+    ]
     spec = with_steady_workload(replace(spec, faults=faults, workload=workload))
     assert_detected(spec, "LATE-FORWARDED-REQUEST", "TopicLastsUntilDeleted")

@@ -13,13 +13,20 @@ from wire_exchanges.peer import Peer
 VERSION = "4.4.0"
 #: The settings of both brokers.
 PROPERTIES = {
-    "default.replication.factor": "1", "min.insync.replicas": "1", "group.initial.rebalance.delay.ms": "0",
-    "offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "1",
-    "transaction.state.log.num.partitions": "1", "transaction.state.log.replication.factor": "1",
-    "transaction.state.log.min.isr": "1"}
+    "default.replication.factor": "1",
+    "min.insync.replicas": "1",
+    "group.initial.rebalance.delay.ms": "0",
+    "offsets.topic.num.partitions": "1",
+    "offsets.topic.replication.factor": "1",
+    "transaction.state.log.num.partitions": "1",
+    "transaction.state.log.replication.factor": "1",
+    "transaction.state.log.min.isr": "1",
+}
 EXCHANGES: dict[str, Callable[[Peer], None]] = {
     exchange.__name__: exchange
-    for module in (records, groups, transactions, administration) for exchange in module.EXCHANGES}
+    for module in (records, groups, transactions, administration)
+    for exchange in module.EXCHANGES
+}
 STORED = Path(__file__).with_name(f"kafka-{VERSION}.txt")
 
 

@@ -19,8 +19,14 @@ def subscription(topic: Topic) -> bytes:
 
 
 def joining(group: str, topic: Topic, **more: Any) -> dict[str, Any]:
-    return {"group_id": group, "session_timeout": 600_000, "rebalance_timeout": 60_000, "protocol_type": "consumer",
-            "protocols": [{"name": "range", "metadata": subscription(topic)}], **more}
+    return {
+        "group_id": group,
+        "session_timeout": 600_000,
+        "rebalance_timeout": 60_000,
+        "protocol_type": "consumer",
+        "protocols": [{"name": "range", "metadata": subscription(topic)}],
+        **more,
+    }
 
 
 def stable_member(peer: Peer, group: str, topic: Topic, version: int = 9, **more: Any) -> dict[str, Any]:
@@ -29,8 +35,14 @@ def stable_member(peer: Peer, group: str, topic: Topic, version: int = 9, **more
     if joined["error_code"] == "MEMBER_ID_REQUIRED":
         joined = peer.ask("join_group", version, **joining(group, topic, member_id=joined["member_id"], **more))
     member = {"group_id": group, "member_id": joined["member_id"], "generation_id": joined["generation_id"], **more}
-    peer.ask("sync_group", min(version, 5), **member, protocol_type="consumer", protocol_name="range",
-             assignments=[{"member_id": joined["member_id"], "assignment": b"opaque"}])
+    peer.ask(
+        "sync_group",
+        min(version, 5),
+        **member,
+        protocol_type="consumer",
+        protocol_name="range",
+        assignments=[{"member_id": joined["member_id"], "assignment": b"opaque"}],
+    )
     return member
 
 
@@ -39,8 +51,11 @@ def offsets(topic: Topic, *partitions: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 def commit(peer: Peer, group: str, topics: Any, version: int = 8, generation_id: int = -1, **more: Any) -> None:
-    peer.ask("offset_commit", version, **{
-        "group_id": group, "generation_id_or_member_epoch": generation_id, "topics": topics, **more})
+    peer.ask(
+        "offset_commit",
+        version,
+        **{"group_id": group, "generation_id_or_member_epoch": generation_id, "topics": topics, **more},
+    )
 
 
 def fetch_offsets(peer: Peer, group: str, topic: Topic | None, version: int = 8, **more: Any) -> None:
@@ -67,22 +82,37 @@ def versions_of_the_classic_protocol(peer: Peer) -> None:
         peer.ask("describe_groups", min(version, 6), groups=[member["group_id"]], include_authorized_operations=True)
         peer.ask("leave_group", min(version, 5), **member, members=[member, {"member_id": "unknown"}])
     for version in range(6):
-        peer.ask("list_groups", version, only=lambda response: [
-            one for one in response["groups"] if one["group_id"] == "versions-1"])
+        peer.ask(
+            "list_groups",
+            version,
+            only=lambda response: [one for one in response["groups"] if one["group_id"] == "versions-1"],
+        )
 
 
 def invalid_classic_requests(peer: Peer) -> None:
     await_coordinator(peer)
     topic = peer.topic()
-    for wrong in ({"group_id": ""}, {"session_timeout": 1}, {"session_timeout": 1 << 30}, {"member_id": "unknown"},
-                  {"protocols": []}, {"protocol_type": ""}):
+    for wrong in (
+        {"group_id": ""},
+        {"session_timeout": 1},
+        {"session_timeout": 1 << 30},
+        {"member_id": "unknown"},
+        {"protocols": []},
+        {"protocol_type": ""},
+    ):
         peer.ask("join_group", 9, **{**joining("refused", topic), **wrong})
     member = stable_member(peer, "classic", topic)
     for wrong in ({"protocol_type": "connect"}, {"protocols": [{"name": "sticky"}]}, {"member_id": "unknown"}):
         peer.ask("join_group", 6, **joining("classic", topic, **wrong))
     protocol = {"protocol_type": "consumer", "protocol_name": "range"}
-    for wrong in ({"generation_id": 7}, {"member_id": "unknown"}, {"member_id": ""}, {"group_id": "missing"},
-                  {"group_id": ""}, {"group_instance_id": "unknown"}):
+    for wrong in (
+        {"generation_id": 7},
+        {"member_id": "unknown"},
+        {"member_id": ""},
+        {"group_id": "missing"},
+        {"group_id": ""},
+        {"group_instance_id": "unknown"},
+    ):
         peer.ask("heartbeat", 4, **{**member, **wrong})
         peer.ask("sync_group", 5, **{**member, **protocol, **wrong})
         commit(peer, "", offsets(topic), **{**member, **wrong})
@@ -119,8 +149,9 @@ def committed_offsets(peer: Peer) -> None:
     for version in (2, 8, 10):
         fetch_offsets(peer, "offsets", None, version)
     commit(peer, "offsets", offsets(topic, {"committed_metadata": "x" * 4097}, {"partition_index": 1}))
-    commit(peer, "offsets", offsets(
-        topic, {"partition_index": 2}, {"committed_offset": -9, "committed_metadata": None}))
+    commit(
+        peer, "offsets", offsets(topic, {"partition_index": 2}, {"committed_offset": -9, "committed_metadata": None})
+    )
     fetch_offsets(peer, "offsets", topic)
     commit(peer, "offsets", offsets(("missing", None)))
     commit(peer, "offsets", offsets(("", UNKNOWN_UUID)), 10)
@@ -139,14 +170,24 @@ def group_deletion(peer: Peer) -> None:
     commit(peer, "", offsets(topic) + offsets(other), **member)
     named = [{"name": name, "partitions": [{"partition_index": 0}]} for name in ("missing", topic[0], other[0])]
     for group in ("deleted", "missing", ""):
-        peer.ask("offset_delete", 0, group_id=group, topics=named, only=lambda response: [
-            response["error_code"], *sorted(response["topics"], key=lambda one: one["name"])])
+        peer.ask(
+            "offset_delete",
+            0,
+            group_id=group,
+            topics=named,
+            only=lambda response: [response["error_code"], *sorted(response["topics"], key=lambda one: one["name"])],
+        )
     fetch_offsets(peer, "deleted", None)
     for version, group in enumerate(("deleted", "missing")):
         peer.ask("delete_groups", version, groups_names=[group])
     for states, types in ((["stable"], []), (["Empty"], []), ([], ["Classic"]), ([], ["consumer"])):
-        peer.ask("list_groups", 5, states_filter=states, types_filter=types, only=lambda response: [
-            one for one in response["groups"] if one["group_id"] == "deleted"])
+        peer.ask(
+            "list_groups",
+            5,
+            states_filter=states,
+            types_filter=types,
+            only=lambda response: [one for one in response["groups"] if one["group_id"] == "deleted"],
+        )
     peer.ask("leave_group", 2, **member)
     peer.ask("delete_groups", 2, groups_names=["deleted"])
     fetch_offsets(peer, "deleted", None)
@@ -158,12 +199,28 @@ def group_deletion(peer: Peer) -> None:
 def consumer_protocol(peer: Peer) -> None:
     await_coordinator(peer)
     topic = peer.topic(partitions=2)
-    join = {"group_id": "modern", "member_id": "one", "member_epoch": 0, "rebalance_timeout": 60_000,
-            "subscribed_topic_names": [topic[0]], "topic_partitions": []}
+    join = {
+        "group_id": "modern",
+        "member_id": "one",
+        "member_epoch": 0,
+        "rebalance_timeout": 60_000,
+        "subscribed_topic_names": [topic[0]],
+        "topic_partitions": [],
+    }
     for wrong in (
-        {"group_id": ""}, {"member_id": ""}, {"member_epoch": -3}, {"member_epoch": 5}, {"rebalance_timeout": -1},
-        {"topic_partitions": None}, {"subscribed_topic_names": None}, {"server_assignor": "unknown"}, {"rack_id": ""},
-        {"instance_id": ""}, {"member_epoch": -2}, {"member_epoch": -1}, {"subscribed_topic_regex": "("},
+        {"group_id": ""},
+        {"member_id": ""},
+        {"member_epoch": -3},
+        {"member_epoch": 5},
+        {"rebalance_timeout": -1},
+        {"topic_partitions": None},
+        {"subscribed_topic_names": None},
+        {"server_assignor": "unknown"},
+        {"rack_id": ""},
+        {"instance_id": ""},
+        {"member_epoch": -2},
+        {"member_epoch": -1},
+        {"subscribed_topic_regex": "("},
     ):
         peer.ask("consumer_group_heartbeat", 1, **{**join, "group_id": "refused-modern", **wrong})
     epoch = peer.ask("consumer_group_heartbeat", 1, **join)["member_epoch"]
@@ -186,5 +243,11 @@ def consumer_protocol(peer: Peer) -> None:
 
 
 EXCHANGES = (
-    coordinators, versions_of_the_classic_protocol, invalid_classic_requests, static_members, committed_offsets,
-    group_deletion, consumer_protocol)
+    coordinators,
+    versions_of_the_classic_protocol,
+    invalid_classic_requests,
+    static_members,
+    committed_offsets,
+    group_deletion,
+    consumer_protocol,
+)

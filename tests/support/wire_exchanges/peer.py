@@ -11,8 +11,18 @@ from wire_messages import request_frame, response_data
 
 #: Fields that depend on the installation, or are free text.
 _IGNORED = (
-    "throttle_time", "host", "port", "cluster_id", "error_message", "batch_index_error_message", "documentation",
-    "log_dir", "total_bytes", "usable_bytes", "session_id")
+    "throttle_time",
+    "host",
+    "port",
+    "cluster_id",
+    "error_message",
+    "batch_index_error_message",
+    "documentation",
+    "log_dir",
+    "total_bytes",
+    "usable_bytes",
+    "session_id",
+)
 #: Fields whose values a broker chooses. They are numbered in the order in which they appear.
 _CHOSEN = ("producer_id", "member_id", "leader")
 _YEAR_2020_MS = 1_577_836_800_000
@@ -62,9 +72,18 @@ class Peer:
     def topic(self, suffix: str = "", partitions: int = 1, **configs: str) -> tuple[str, uuid.UUID]:
         """Create a topic with a name of this exchange, and return its name and id when it can be written."""
         name = f"{self.name.replace('_', '-')}{suffix}"
-        created = self.silently("create_topics", 7, topics=[{
-            "name": name, "num_partitions": partitions, "replication_factor": 1,
-            "configs": [{"name": key.replace("_", "."), "value": value} for key, value in configs.items()]}])
+        created = self.silently(
+            "create_topics",
+            7,
+            topics=[
+                {
+                    "name": name,
+                    "num_partitions": partitions,
+                    "replication_factor": 1,
+                    "configs": [{"name": key.replace("_", "."), "value": value} for key, value in configs.items()],
+                }
+            ],
+        )
         assert created["topics"][0]["error_code"] is None, created
         self.await_partitions(name, partitions)
         return name, created["topics"][0]["topic_id"]
@@ -72,8 +91,11 @@ class Peer:
     def await_partitions(self, topic: str, count: int) -> None:
         self.until(
             lambda response: not any(one["error_code"] for one in response["topics"][0]["partitions"]),
-            "list_offsets", 7, replica_id=-1,
-            topics=[{"name": topic, "partitions": [{"partition_index": n, "timestamp": -1} for n in range(count)]}])
+            "list_offsets",
+            7,
+            replica_id=-1,
+            topics=[{"name": topic, "partitions": [{"partition_index": n, "timestamp": -1} for n in range(count)]}],
+        )
 
     def _text(self, field: str, value: Any) -> str:
         """Return a value as one line, without the fields that are empty, None or -1."""
@@ -95,8 +117,19 @@ class Peer:
 
 def _batches(data: bytes) -> list[dict[str, int]]:
     """Return the header of each complete batch, and a checksum of its records."""
-    names = ("offset", "length", "epoch", "attributes", "last_delta", "time", "max_time", "producer_id",
-             "producer_epoch", "sequence", "count")
+    names = (
+        "offset",
+        "length",
+        "epoch",
+        "attributes",
+        "last_delta",
+        "time",
+        "max_time",
+        "producer_id",
+        "producer_epoch",
+        "sequence",
+        "count",
+    )
     batches = []
     while len(data) >= 61 and len(data) >= (end := 12 + struct.unpack_from(">i", data, 8)[0]):
         header = dict(zip(names, struct.unpack_from(">qii5xhiqqqhii", data), strict=True))

@@ -10,8 +10,13 @@ Topic = tuple[str, Any]
 
 
 def produced(topic: Topic, records: bytes | None, index: int = 0, acks: int = -1, **more: Any) -> dict[str, Any]:
-    return {"acks": acks, **more, "topic_data": [
-        {"name": topic[0], "topic_id": topic[1], "partition_data": [{"index": index, "records": records}]}]}
+    return {
+        "acks": acks,
+        **more,
+        "topic_data": [
+            {"name": topic[0], "topic_id": topic[1], "partition_data": [{"index": index, "records": records}]}
+        ],
+    }
 
 
 def produce(peer: Peer, topic: Topic, records: bytes | None, version: int = 11, **more: Any) -> None:
@@ -20,13 +25,26 @@ def produce(peer: Peer, topic: Topic, records: bytes | None, version: int = 11, 
 
 def fetch(peer: Peer, topic: Topic, offset: int, version: int = 12, part: Any = (), **more: Any) -> None:
     partitions = [{"partition": 0, "fetch_offset": offset, "partition_max_bytes": 1 << 20, **dict(part)}]
-    peer.ask("fetch", version, **{"max_wait": 0, "min_bytes": 1, "topics": [
-        {"topic": topic[0], "topic_id": topic[1], "partitions": partitions}], **more})
+    peer.ask(
+        "fetch",
+        version,
+        **{
+            "max_wait": 0,
+            "min_bytes": 1,
+            "topics": [{"topic": topic[0], "topic_id": topic[1], "partitions": partitions}],
+            **more,
+        },
+    )
 
 
 def list_offset(peer: Peer, topic: Topic, time: int, version: int = 10, part: Any = (), **more: Any) -> None:
-    peer.ask("list_offsets", version, replica_id=-1, **more, topics=[
-        {"name": topic[0], "partitions": [{"partition_index": 0, "timestamp": time, **dict(part)}]}])
+    peer.ask(
+        "list_offsets",
+        version,
+        replica_id=-1,
+        **more,
+        topics=[{"name": topic[0], "partitions": [{"partition_index": 0, "timestamp": time, **dict(part)}]}],
+    )
 
 
 def new_producer(peer: Peer) -> int:
@@ -46,17 +64,43 @@ def versions_of_produce_and_fetch(peer: Peer) -> None:
 def invalid_batches(peer: Peer) -> None:
     topic, good = peer.topic(max_message_bytes="1000"), batch(2)
     for records in (
-        b"", good[:11], good[:30], good[:-1], good + good, good + good[:20], good[:-1] + b"x", bytes(80),
-        good[:8] + (5).to_bytes(4) + good[12:], good[:8] + (30).to_bytes(4) + good[12:42], batch(magic=1),
-        batch(magic=3), batch(base_offset=5), batch(0), batch(2, last_delta=5), batch(2, last_delta=0),
-        batch(attributes=0x20), batch(attributes=0x08),
-        batch(attributes=0x10, producer=(5, 0, 0)), batch(producer=(5, 0, -1)),
-        batch(2, records=record()), batch(1, records=record() + record(1)), batch(1, records=record()[:-1]),
-        batch(2, records=record() + record(5)), batch(2, records=record() + record(5), is_gzip=True),
-        batch(1, records=b"\x7f" * 9), batch(records=record(value=bytes(1000))),
-        batch(records=record(value=bytes(5000)), is_gzip=True), batch(attributes=1), batch(attributes=2),
-        batch(attributes=3), batch(attributes=4), batch(attributes=7), batch(time_ms=1 << 50), batch(time_ms=-1),
-        batch(3, max_time_ms=5), batch(records=record(key=None, value=None)),
+        b"",
+        good[:11],
+        good[:30],
+        good[:-1],
+        good + good,
+        good + good[:20],
+        good[:-1] + b"x",
+        bytes(80),
+        good[:8] + (5).to_bytes(4) + good[12:],
+        good[:8] + (30).to_bytes(4) + good[12:42],
+        batch(magic=1),
+        batch(magic=3),
+        batch(base_offset=5),
+        batch(0),
+        batch(2, last_delta=5),
+        batch(2, last_delta=0),
+        batch(attributes=0x20),
+        batch(attributes=0x08),
+        batch(attributes=0x10, producer=(5, 0, 0)),
+        batch(producer=(5, 0, -1)),
+        batch(2, records=record()),
+        batch(1, records=record() + record(1)),
+        batch(1, records=record()[:-1]),
+        batch(2, records=record() + record(5)),
+        batch(2, records=record() + record(5), is_gzip=True),
+        batch(1, records=b"\x7f" * 9),
+        batch(records=record(value=bytes(1000))),
+        batch(records=record(value=bytes(5000)), is_gzip=True),
+        batch(attributes=1),
+        batch(attributes=2),
+        batch(attributes=3),
+        batch(attributes=4),
+        batch(attributes=7),
+        batch(time_ms=1 << 50),
+        batch(time_ms=-1),
+        batch(3, max_time_ms=5),
+        batch(records=record(key=None, value=None)),
     ):
         produce(peer, topic, records)
     produce(peer, topic, batch(attributes=4), 6)
@@ -98,16 +142,36 @@ def topic_settings(peer: Peer) -> None:
 def idempotence(peer: Peer) -> None:
     topic, first, second = peer.topic(), new_producer(peer), new_producer(peer)
     for epoch, sequence, count in (
-        (0, 0, 50), (0, 0, 50), (0, 0, 49), (0, 51, 1), (0, 50, 1), (0, 51, 1), (0, 52, 1), (0, 53, 1), (0, 0, 50),
-        (0, 54, 1), (0, 0, 50), (0, 50, 1), (1, 55, 1), (1, 0, 1), (0, 55, 1), (-1, 0, 1),
+        (0, 0, 50),
+        (0, 0, 50),
+        (0, 0, 49),
+        (0, 51, 1),
+        (0, 50, 1),
+        (0, 51, 1),
+        (0, 52, 1),
+        (0, 53, 1),
+        (0, 0, 50),
+        (0, 54, 1),
+        (0, 0, 50),
+        (0, 50, 1),
+        (1, 55, 1),
+        (1, 0, 1),
+        (0, 55, 1),
+        (-1, 0, 1),
     ):
         produce(peer, topic, batch(count, producer=(first, epoch, sequence)))
     produce(peer, topic, batch(2, producer=(second, 3, 0x7FFFFFFF)))
     produce(peer, topic, batch(producer=(second, 3, 1)))
-    peer.ask("describe_producers", 0, only=lambda response: [
-        (part["error_code"], sorted(part["active_producers"], key=lambda one: one["producer_id"]))
-        for one in response["topics"] for part in one["partitions"]],
-        topics=[{"name": topic[0], "partition_indexes": [0]}])
+    peer.ask(
+        "describe_producers",
+        0,
+        only=lambda response: [
+            (part["error_code"], sorted(part["active_producers"], key=lambda one: one["producer_id"]))
+            for one in response["topics"]
+            for part in one["partitions"]
+        ],
+        topics=[{"name": topic[0], "partition_indexes": [0]}],
+    )
     peer.ask("describe_producers", 0, topics=[{"name": topic[0], "partition_indexes": [4]}])
     for version in range(6):
         peer.ask("init_producer_id", version)
@@ -121,14 +185,30 @@ def fetch_limits_and_errors(peer: Peer) -> None:
         produce(peer, topic, batch(2), index=index)
     for offset in (-1, 0, 3, 6, 7):
         fetch(peer, topic, offset)
-    for part in ({"partition_max_bytes": 0}, {"partition_max_bytes": 200}, {"partition": 2},
-                 {"current_leader_epoch": 0}, {"current_leader_epoch": 1},
-                 {"last_fetched_epoch": 0}, {"last_fetched_epoch": 4}):
+    for part in (
+        {"partition_max_bytes": 0},
+        {"partition_max_bytes": 200},
+        {"partition": 2},
+        {"current_leader_epoch": 0},
+        {"current_leader_epoch": 1},
+        {"last_fetched_epoch": 0},
+        {"last_fetched_epoch": 4},
+    ):
         fetch(peer, topic, 0, part=part)
     fetch(peer, topic, 9, part={"last_fetched_epoch": 0})
     for max_bytes in (1, 200):
-        peer.ask("fetch", 12, max_bytes=max_bytes, max_wait=0, topics=[{"topic": topic[0], "partitions": [
-            {"partition": index, "partition_max_bytes": 1000} for index in (1, 0)]}])
+        peer.ask(
+            "fetch",
+            12,
+            max_bytes=max_bytes,
+            max_wait=0,
+            topics=[
+                {
+                    "topic": topic[0],
+                    "partitions": [{"partition": index, "partition_max_bytes": 1000} for index in (1, 0)],
+                }
+            ],
+        )
     fetch(peer, topic, 4, max_wait=100, min_bytes=100_000)
     fetch(peer, topic, 6, max_wait=100)
     fetch(peer, topic, 6, session_id=77, session_epoch=3)
@@ -150,11 +230,24 @@ def offset_lookups(peer: Peer) -> None:
     list_offset(peer, topic, -1, part={"current_leader_epoch": 3})
     list_offset(peer, topic, -1, part={"partition_index": 3})
     list_offset(peer, ("missing", None), -1)
-    peer.ask("list_offsets", 7, replica_id=-1, only=lambda response: response["topics"][0]["partitions"][0],
-             topics=[{"name": topic[0], "partitions": [{"timestamp": -1}, {"timestamp": -2}]}])
+    peer.ask(
+        "list_offsets",
+        7,
+        replica_id=-1,
+        only=lambda response: response["topics"][0]["partitions"][0],
+        topics=[{"name": topic[0], "partitions": [{"timestamp": -1}, {"timestamp": -2}]}],
+    )
     for version, index, current, epoch in ((2, 0, -1, 0), (3, 0, 0, 1), (4, 0, 1, 0), (4, 0, -1, -1), (4, 5, -1, 0)):
-        peer.ask("offset_for_leader_epoch", version, topics=[{"topic": topic[0], "partitions": [
-            {"partition": index, "current_leader_epoch": current, "leader_epoch": epoch}]}])
+        peer.ask(
+            "offset_for_leader_epoch",
+            version,
+            topics=[
+                {
+                    "topic": topic[0],
+                    "partitions": [{"partition": index, "current_leader_epoch": current, "leader_epoch": epoch}],
+                }
+            ],
+        )
 
 
 def record_deletion(peer: Peer) -> None:
@@ -182,21 +275,41 @@ def malformed_frames(peer: Peer) -> None:
     metadata = request_frame("metadata", 12, topics=[])[4:]
     header = b"\0\0\0\1\0\0"
     for label, frames in {
-        "negative length": b"\xff\xff\xff\xf0", "too long": b"\x7f\xff\xff\xff", "empty": framed(b""),
-        "short header": framed(b"\0\3\0"), "unknown API": framed(b"\x03\xe7\0\0" + header),
-        "a controller's API": framed(b"\0\x34\0\0" + header), "newer version": framed(b"\0\3\0\x63" + header),
-        "removed version": framed(b"\0\0\0\2" + header + bytes(10)), "truncated": framed(metadata[:-2]),
-        "newer ApiVersions": framed(b"\0\x12\0\x63" + header + b"\0"), "bytes at the end": framed(metadata + b"more"),
-        "unknown tag": framed(metadata[:-1] + b"\1\x09\2ab"), "huge array": framed(b"\0\3\0\4" + header + b"\x7f" * 5),
+        "negative length": b"\xff\xff\xff\xf0",
+        "too long": b"\x7f\xff\xff\xff",
+        "empty": framed(b""),
+        "short header": framed(b"\0\3\0"),
+        "unknown API": framed(b"\x03\xe7\0\0" + header),
+        "a controller's API": framed(b"\0\x34\0\0" + header),
+        "newer version": framed(b"\0\3\0\x63" + header),
+        "removed version": framed(b"\0\0\0\2" + header + bytes(10)),
+        "truncated": framed(metadata[:-2]),
+        "newer ApiVersions": framed(b"\0\x12\0\x63" + header + b"\0"),
+        "bytes at the end": framed(metadata + b"more"),
+        "unknown tag": framed(metadata[:-1] + b"\1\x09\2ab"),
+        "huge array": framed(b"\0\3\0\4" + header + b"\x7f" * 5),
         "null array": framed(b"\0\x0f\0\0" + header + b"\xff" * 4),
         "null string": framed(b"\0\x0a\0\0" + header + b"\xff\xff"),
     }.items():
         peer.send_bytes(label, frames)
     for name in ("ok-1.0", "not ok", "", "-a"):
-        peer.ask("api_versions", 3, only=lambda response: response["error_code"], client_software_name=name,
-                 client_software_version="1")
+        peer.ask(
+            "api_versions",
+            3,
+            only=lambda response: response["error_code"],
+            client_software_name=name,
+            client_software_version="1",
+        )
 
 
 EXCHANGES = (
-    versions_of_produce_and_fetch, invalid_batches, invalid_produce_requests, topic_settings, idempotence,
-    fetch_limits_and_errors, offset_lookups, record_deletion, malformed_frames)
+    versions_of_produce_and_fetch,
+    invalid_batches,
+    invalid_produce_requests,
+    topic_settings,
+    idempotence,
+    fetch_limits_and_errors,
+    offset_lookups,
+    record_deletion,
+    malformed_frames,
+)

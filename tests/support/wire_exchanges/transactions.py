@@ -18,22 +18,34 @@ class Producer:
         await_coordinator(peer)
         peer.until(lambda response: not response["error_code"], "find_coordinator", 3, key=name, key_type=1)
         response = peer.until(
-            lambda response: not response["error_code"], "init_producer_id", 4, transactional_id=name,
-            transaction_timeout=600_000)
+            lambda response: not response["error_code"],
+            "init_producer_id",
+            4,
+            transactional_id=name,
+            transaction_timeout=600_000,
+        )
         self._peer = peer
         self.fields = {"transactional_id": name, "producer_id": response["producer_id"], "producer_epoch": 0}
 
     def add(self, topic: Topic, version: int = 3, partitions: tuple[int, ...] = (0,), **more: Any) -> None:
         fields = {**self.fields, "topics": [{"name": topic[0], "partitions": partitions}], **more}
-        self._peer.ask("add_partitions_to_txn", version, only=lambda response: sorted(
-            (one["partition_index"], one["partition_error_code"])
-            for result in response["results_by_topic_v3_and_below"] for one in result["results_by_partition"]),
-            **{f"v3_and_below_{name}": value for name, value in fields.items()})
+        self._peer.ask(
+            "add_partitions_to_txn",
+            version,
+            only=lambda response: sorted(
+                (one["partition_index"], one["partition_error_code"])
+                for result in response["results_by_topic_v3_and_below"]
+                for one in result["results_by_partition"]
+            ),
+            **{f"v3_and_below_{name}": value for name, value in fields.items()},
+        )
 
     def write(self, topic: Topic, sequence: int, version: int = 11, is_transactional: bool = True, **more: Any) -> None:
         fields = {**self.fields, **more}
-        records = batch(attributes=_TRANSACTIONAL * is_transactional,
-                        producer=(fields["producer_id"], fields["producer_epoch"], sequence))
+        records = batch(
+            attributes=_TRANSACTIONAL * is_transactional,
+            producer=(fields["producer_id"], fields["producer_epoch"], sequence),
+        )
         produce(self._peer, topic, records, version, transactional_id=fields["transactional_id"])
 
     def ask(self, api: str, version: int, **more: Any) -> Any:
@@ -48,7 +60,10 @@ class Producer:
     def await_markers(self) -> None:
         self._peer.until(
             lambda response: not response["transaction_states"][0]["transaction_state"].startswith("Prepare"),
-            "describe_transactions", 0, transactional_ids=[self.fields["transactional_id"]])
+            "describe_transactions",
+            0,
+            transactional_ids=[self.fields["transactional_id"]],
+        )
 
     def describe(self) -> None:
         self._peer.ask("describe_transactions", 0, transactional_ids=[self.fields["transactional_id"]])
@@ -126,8 +141,12 @@ def invalid_transactional_requests(peer: Peer) -> None:
     topic, producer = peer.topic(), Producer(peer, "invalid")
     for name, timeout in (("", 1000), ("timeout", 0), ("timeout", -5), ("timeout", 900_001)):
         peer.ask("init_producer_id", 4, transactional_id=name, transaction_timeout=timeout)
-    for wrong in ({"transactional_id": "missing"}, {"transactional_id": ""}, {"producer_id": 1 << 40},
-                  {"producer_epoch": 9}):
+    for wrong in (
+        {"transactional_id": "missing"},
+        {"transactional_id": ""},
+        {"producer_id": 1 << 40},
+        {"producer_epoch": 9},
+    ):
         producer.add(topic, **wrong)
         producer.ask("add_offsets_to_txn", 3, group_id="g", **wrong)
         producer.end(True, **wrong)
@@ -137,8 +156,12 @@ def invalid_transactional_requests(peer: Peer) -> None:
     producer.add(("missing", None))
     producer.add(("__consumer_offsets", None))
     for name in ("missing", ""):
-        peer.ask("describe_transactions", 0, transactional_ids=[name], only=lambda response: [
-            one["error_code"] for one in response["transaction_states"]])
+        peer.ask(
+            "describe_transactions",
+            0,
+            transactional_ids=[name],
+            only=lambda response: [one["error_code"] for one in response["transaction_states"]],
+        )
 
 
 def offsets_in_transactions(peer: Peer) -> None:
@@ -163,5 +186,9 @@ def offsets_in_transactions(peer: Peer) -> None:
 
 
 EXCHANGES = (
-    transactions_of_version_1, transactions_of_version_2, fenced_producers, invalid_transactional_requests,
-    offsets_in_transactions)
+    transactions_of_version_1,
+    transactions_of_version_2,
+    fenced_producers,
+    invalid_transactional_requests,
+    offsets_in_transactions,
+)

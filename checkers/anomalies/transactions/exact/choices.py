@@ -21,8 +21,9 @@ _MOST_MINIMISED = 200
 
 def choices_on(cycle: list[Edge]) -> list[WriteOrder]:
     """Return the chosen orders that a cycle depends on."""
-    return list(dict.fromkeys(
-        reason for _, _, reason in cycle if isinstance(reason, WriteOrder) and reason.step == CHOSEN))
+    return list(
+        dict.fromkeys(reason for _, _, reason in cycle if isinstance(reason, WriteOrder) and reason.step == CHOSEN)
+    )
 
 
 class ChoiceSearch:

@@ -34,7 +34,7 @@ def refutation(problem: Problem, level: Level, spend: Spend) -> Proof | None:
     Raises SolverMissing, and what `spend` raises.
     """
     guess = _guess(problem)
-    for variant in reversed(VARIANTS[VARIANTS.index(level.variant) + 1:]):
+    for variant in reversed(VARIANTS[VARIANTS.index(level.variant) + 1 :]):
         with suppress(_GivenUp, SolverMissing):
             graph = Precedence(problem, Level(level.base, variant), _limited(spend, _ATTEMPT_WORK * len(guess)))
             events = prune(graph, guess)
@@ -73,14 +73,18 @@ def _guess(problem: Problem) -> list[float]:
 
     def reads_from_the_future(guess: list[float]) -> int:
         return sum(
-            guess[source] >= guess[node] for node, sources in enumerate(problem.sources)
-            for source in sources.values() if source != INITIAL)
+            guess[source] >= guess[node]
+            for node, sources in enumerate(problem.sources)
+            for source in sources.values()
+            if source != INITIAL
+        )
 
     return min(by_time, by_session, key=reads_from_the_future)
 
 
 def simpler_proofs(proof: Proof, spend: Spend) -> Iterator[Proof]:
     """Yield ever simpler proofs: without the transactions that are not needed, then at the weakest level that fails."""
+
     def attempt(members: list[int], level: Level) -> Proof | None:
         problem = proof.graph.problem.restricted(members, spend)
         with suppress(SolverMissing):
@@ -97,8 +101,8 @@ def simpler_proofs(proof: Proof, spend: Spend) -> Iterator[Proof]:
             needed.add(proof.graph.problem.transactions[spare[-1]].number)
         else:
             yield (proof := smaller)
-    for variant in VARIANTS[:VARIANTS.index(level.variant) + 1]:
-        for base in NO_ORDER[:NO_ORDER.index(level.base) + 1]:
+    for variant in VARIANTS[: VARIANTS.index(level.variant) + 1]:
+        for base in NO_ORDER[: NO_ORDER.index(level.base) + 1]:
             if weakest := attempt(proof.members(), Level(base, variant)):
                 yield weakest
                 return

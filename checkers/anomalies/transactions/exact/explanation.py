@@ -49,7 +49,9 @@ class _Explanation:
         transactions = {name: self._problem.transactions[node] for node, name in self._names.items()}
         self._lines += [
             f"{name} committed, because a read shows one of its writes."
-            for name, one in transactions.items() if one.type != OK]
+            for name, one in transactions.items()
+            if one.type != OK
+        ]
         data: dict[str, Any] = {"write_orders": [self._inference(*item) for item in self._proof.inferences.items()]}
         if len(self._proof.cycles) == 1:
             self._lines.append("So there is a cycle:" if self._proof.inferences else "There is a cycle:")
@@ -60,8 +62,11 @@ class _Explanation:
         headline = f"{len(transactions)} transactions {_HEADLINES[self._graph.level.base]}"
         named = [f"{name} is {one.words()}: {one.content(self._keys)}" for name, one in transactions.items()]
         return Anomaly(
-            self._graph.level.kind, "\n  ".join(map(printable, [headline, *named, *self._lines])),
-            tuple([one.number for one in transactions.values()]), data)
+            self._graph.level.kind,
+            "\n  ".join(map(printable, [headline, *named, *self._lines])),
+            tuple([one.number for one in transactions.values()]),
+            data,
+        )
 
     def _inference(self, order: WriteOrder, inference: Inference) -> dict[str, Any]:
         self._lines.append(f"{self._order_words(order)}:")
@@ -69,7 +74,8 @@ class _Explanation:
         first, second = self._names[order.first], self._names[order.second]
         if inference.reader is not None:
             self._lines.append(
-                f"  Yet {self._read_words(inference.reader, order.key)}, the version of {second}, not of {first}.")
+                f"  Yet {self._read_words(inference.reader, order.key)}, the version of {second}, not of {first}."
+            )
         elif self._graph.first_write(order.first) == inference.path[0].tail != self._graph.commit(order.first):
             self._lines.append(f"  Both wrote {order.key}, so one committed before the other started.")
         return {**self._order_data(order), "steps": steps}
@@ -89,8 +95,11 @@ class _Explanation:
         return f"{self._names[order.first]} {wrote} {order.key} before {self._names[order.second]} did"
 
     def _order_data(self, order: WriteOrder) -> dict[str, Any]:
-        return {"key": plain_value(order.key), "first": self._problem.transactions[order.first].number,
-                "second": self._problem.transactions[order.second].number}
+        return {
+            "key": plain_value(order.key),
+            "first": self._problem.transactions[order.first].number,
+            "second": self._problem.transactions[order.second].number,
+        }
 
     def _path(self, path: list[Edge]) -> list[dict[str, Any]]:
         """Add a sentence for each edge, and return the edges in the format of other cycles."""
@@ -100,13 +109,22 @@ class _Explanation:
             kind, why, (key, value, following) = self._reason(edge, before, after)
             self._keys.add(key)
             first, second = self._names[before], self._names[after]
-            order = f"{first} came before {second}" if self._graph.width == 1 else (
-                f"{first} {self._verb(edge.tail)} before {second} {self._verb(edge.head)}")
+            order = (
+                f"{first} came before {second}"
+                if self._graph.width == 1
+                else (f"{first} {self._verb(edge.tail)} before {second} {self._verb(edge.head)}")
+            )
             self._lines.append(f"  {order}, because {why}.")
-            steps.append({
-                "kind": kind, "from": self._problem.transactions[before].number,
-                "to": self._problem.transactions[after].number, "key": plain_value(key), "value": plain_value(value),
-                "following": plain_value(following)})
+            steps.append(
+                {
+                    "kind": kind,
+                    "from": self._problem.transactions[before].number,
+                    "to": self._problem.transactions[after].number,
+                    "key": plain_value(key),
+                    "value": plain_value(value),
+                    "following": plain_value(following),
+                }
+            )
         return steps
 
     def _verb(self, event: int) -> str:
@@ -134,16 +152,23 @@ class _Explanation:
             given = " (reads show that order)" if self._lists else " (the options give that order)"
         if before == order.first:
             value = self._problem.written[before][key]
-            why = f"{second} appended {following!r} to {key} after {self._names[before]} had appended {value!r}" if (
-                self._lists) else f"{second} overwrote {key} = {shown(value)} with {shown(following)}"
+            why = (
+                f"{second} appended {following!r} to {key} after {self._names[before]} had appended {value!r}"
+                if (self._lists)
+                else f"{second} overwrote {key} = {shown(value)} with {shown(following)}"
+            )
             return "ww", why + given, (key, value, following)
-        change = f"without {following!r}, which {second} appended" if self._lists else (
-            f"which {second} overwrote with {shown(following)}{given}")
+        change = (
+            f"without {following!r}, which {second} appended"
+            if self._lists
+            else (f"which {second} overwrote with {shown(following)}{given}")
+        )
         return "rw", f"{self._read_words(before, key)}, {change}", (key, self._read(before, key), following)
 
     def _read(self, reader: int, key: Any) -> Any:
-        return next(value for f, read, value in self._problem.transactions[reader].operations
-                    if f == READ and read == key)
+        return next(
+            value for f, read, value in self._problem.transactions[reader].operations if f == READ and read == key
+        )
 
     def _read_words(self, reader: int, key: Any) -> str:
         return f"{self._names[reader]} read {key} = {shown(self._read(reader, key))}"

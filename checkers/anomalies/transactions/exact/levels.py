@@ -60,7 +60,8 @@ def decide_levels(problem: Problem, findings: AnalysisState, *, lists: bool) -> 
         except SolverMissing:
             findings.evidence.gap(
                 f"{name} is undecided: the history leaves orders of writes open, and searching them needs a SAT "
-                "solver; install it with pip install 'fencepost[solver]'")
+                "solver; install it with pip install 'fencepost[solver]'"
+            )
             continue
         if (proof := proofs[model]) is None:
             del findings.incomplete[name]
@@ -71,7 +72,8 @@ def decide_levels(problem: Problem, findings: AnalysisState, *, lists: bool) -> 
         else:
             findings.evidence.gap(
                 f"{undecided}. It would be valid if it were {model}, which it is not. Name a level whose check is "
-                f"complete, such as read-committed, read-atomic or {model}; {_WEAKER_MEANING}")
+                f"complete, such as read-committed, read-atomic or {model}; {_WEAKER_MEANING}"
+            )
 
 
 def _deciding(name: str) -> str:

@@ -167,7 +167,8 @@ class Precedence:
         """Link the transactions through a chain of moments. Intervals are closed, so invocations sort first."""
         transactions = list(enumerate(self.problem.transactions))
         moments = [(one.call, False, node) for node, one in transactions] + [
-            (one.ret, True, node) for node, one in transactions if one.ret is not None]
+            (one.ret, True, node) for node, one in transactions if one.ret is not None
+        ]
         moment, is_used = None, True
         for _, completes, node in paced(sorted(moments), self.spend):
             if completes and is_used:
@@ -186,7 +187,7 @@ class Precedence:
         guess: for each transaction, when it probably committed. An event comes earlier only if an edge requires it.
         """
         lateness = [-time for time in guess for _ in range(self.width)]
-        for tails in self.before[self.first_junction:]:
+        for tails in self.before[self.first_junction :]:
             lateness.append(min([lateness[tail] for tail in tails], default=inf))
         waiting = [len(heads) for heads in self.after]
         ready = [(lateness[event], event) for event, count in enumerate(waiting) if not count]

@@ -54,7 +54,8 @@ class Problem:
         number = {INITIAL: INITIAL} | {old: new for new, old in enumerate(kept)}
         sources = [
             {key: number[source] for key, source in self.sources[old].items() if source in number}
-            for old in paced(kept, spend)]
+            for old in paced(kept, spend)
+        ]
         known: dict[Any, dict[int, list[int]]] = {}
         for old in paced(kept, spend):
             for key in self.written[old]:

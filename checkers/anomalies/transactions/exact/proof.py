@@ -72,12 +72,12 @@ def simple_cycle(graph: Precedence, sorted_events: list[int]) -> list[Edge]:
     while event not in walked:  # an event is unsorted only if it leads to another that is
         walked[event] = len(walked)
         event = next(head for head in graph.after[event] if head not in done)
-    on_cycle = list(walked)[walked[event]:]
+    on_cycle = list(walked)[walked[event] :]
 
     def cost(head: int, reason: Reason) -> float:
         return inf if head in done else _cost(inf, head, reason)
 
-    candidates = on_cycle[::-(-len(on_cycle) // _CANDIDATES)]
+    candidates = on_cycle[:: -(-len(on_cycle) // _CANDIDATES)]
     return min((graph.cheapest_path(one, (one,), cost) for one in candidates), key=lambda found: found[0])[1]
 
 
@@ -96,8 +96,10 @@ def _inference(graph: Precedence, order: WriteOrder) -> Inference:
     cost, commit = partial(_cost, order.step), graph.commit(order.first)
     direct, path = graph.cheapest_path(graph.first_write(order.first), (graph.commit(order.second),), cost)
     readers = {
-        start for end in graph.read_ends[order.key].get(order.second, ())
-        for start in (graph.before[end] if end >= graph.first_junction else (end,))} - {commit}
+        start
+        for end in graph.read_ends[order.key].get(order.second, ())
+        for start in (graph.before[end] if end >= graph.first_junction else (end,))
+    } - {commit}
     through_reader, to_reader = graph.cheapest_path(commit, readers, cost) if readers else (inf, [])
     if through_reader < direct:
         return Inference(_between_transactions(graph, to_reader), to_reader[-1].head // graph.width)

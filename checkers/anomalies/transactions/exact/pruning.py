@@ -45,7 +45,7 @@ def _windows(events: list[int]) -> Iterator[list[int]]:
     else:
         size = max(WINDOW, WHOLE * WHOLE // len(events))
         for begin in range(0, len(events) - size // 4, size - size // 4):
-            yield events[begin:begin + size]
+            yield events[begin : begin + size]
 
 
 class _Window:

@@ -26,8 +26,13 @@ from fencepost.model.protocol import errors
 _PREFERRED, _UNCLEAN = 0, 1
 #: After these errors the client is closed, because the library would keep using its cached coordinator or controller.
 _OUTDATED = (
-    errors.NOT_COORDINATOR, errors.COORDINATOR_NOT_AVAILABLE, errors.NOT_CONTROLLER, errors.DISCONNECTED,
-    errors.TIMED_OUT, errors.REQUEST_TIMED_OUT)
+    errors.NOT_COORDINATOR,
+    errors.COORDINATOR_NOT_AVAILABLE,
+    errors.NOT_CONTROLLER,
+    errors.DISCONNECTED,
+    errors.TIMED_OUT,
+    errors.REQUEST_TIMED_OUT,
+)
 
 
 class AdminOperations:
@@ -41,11 +46,18 @@ class AdminOperations:
         self._connector = connector
         self._client: KafkaAdminClient | None = None
         self.operations: dict[str, Callable[[dict[str, Any]], dict[str, Any]]] = {
-            "create-topic": self._create_topic, "delete-topic": self._delete_topic,
-            "alter-config": self._alter_config, "describe-config": self._describe_config,
-            "create-acl": self._create_acl, "delete-acl": self._delete_acl,
-            "describe-topics": self._describe_topics, "elect-leader": self._elect_leader, "reassign": self._reassign,
-            "fetch-offsets": self._fetch_offsets, "final-offsets": self._fetch_offsets}
+            "create-topic": self._create_topic,
+            "delete-topic": self._delete_topic,
+            "alter-config": self._alter_config,
+            "describe-config": self._describe_config,
+            "create-acl": self._create_acl,
+            "delete-acl": self._delete_acl,
+            "describe-topics": self._describe_topics,
+            "elect-leader": self._elect_leader,
+            "reassign": self._reassign,
+            "fetch-offsets": self._fetch_offsets,
+            "final-offsets": self._fetch_offsets,
+        }
 
     def run(self, operation: dict[str, Any]) -> dict[str, Any]:
         """Send the request once. Raises `RequestFailed`."""
@@ -72,9 +84,16 @@ class AdminOperations:
     # --- topics -----------------------------------------------------------------------------------------------------
 
     def _create_topic(self, operation: dict[str, Any]) -> dict[str, Any]:
-        answer = self.client.create_topics({operation["key"]: {
-            "num_partitions": operation["partitions"], "replication_factor": operation["replication_factor"],
-            "configs": operation["configs"]}}, raise_errors=False)
+        answer = self.client.create_topics(
+            {
+                operation["key"]: {
+                    "num_partitions": operation["partitions"],
+                    "replication_factor": operation["replication_factor"],
+                    "configs": operation["configs"],
+                }
+            },
+            raise_errors=False,
+        )
         (topic,) = answer["topics"]
         raise_first_error([for_code(topic["error_code"])])
         return _identified(topic)
@@ -86,23 +105,38 @@ class AdminOperations:
         return _identified(topic)
 
     def _describe_topics(self, _operation: dict[str, Any]) -> dict[str, Any]:
-        return {"topics": {topic["name"]: str(topic.get("topic_id")) for topic in self.client.describe_topics()
-                           if not topic.get("is_internal") and topic["name"].startswith(self._prefix)}}
+        return {
+            "topics": {
+                topic["name"]: str(topic.get("topic_id"))
+                for topic in self.client.describe_topics()
+                if not topic.get("is_internal") and topic["name"].startswith(self._prefix)
+            }
+        }
 
     def _elect_leader(self, operation: dict[str, Any]) -> dict[str, Any]:
         place = parse_partition(operation["key"])
         kind = _UNCLEAN if operation["election_type"] == "unclean" else _PREFERRED
         answer = self.client.elect_leaders(kind, {place.topic: [place.partition]}, raise_errors=False)
-        raise_first_error([for_code(answer.error_code), *(
-            for_code(partition.error_code) for topic in answer.replica_election_results
-            for partition in topic.partition_result)])
+        raise_first_error(
+            [
+                for_code(answer.error_code),
+                *(
+                    for_code(partition.error_code)
+                    for topic in answer.replica_election_results
+                    for partition in topic.partition_result
+                ),
+            ]
+        )
         return {}
 
     def _reassign(self, operation: dict[str, Any]) -> dict[str, Any]:
         if operation["replicas"] == []:
             raise RequestFailed(errors.INVALID_REPLICA_ASSIGNMENT, never_sent=True)  # the library sends no such request
-        raise_first_error(self.client.alter_partition_reassignments(
-            {parse_partition(operation["key"]): operation["replicas"]}).values())
+        raise_first_error(
+            self.client.alter_partition_reassignments(
+                {parse_partition(operation["key"]): operation["replicas"]}
+            ).values()
+        )
         return {}
 
     # --- settings and ACLs ------------------------------------------------------------------------------------------
@@ -151,5 +185,10 @@ def _identified(topic: dict[str, Any]) -> dict[str, Any]:
 def _entry(operation: dict[str, Any]) -> tuple[Any, ...]:
     """Return an ACL's parts in the library's order: principal, host, operation, permission, resource."""
     kind, _, resource = operation["key"].partition(":")
-    return (operation["principal"], "*", ACLOperation[operation["operation"]],
-            ACLPermissionType[operation["permission"]], ResourcePattern(ResourceType[kind.upper()], resource))
+    return (
+        operation["principal"],
+        "*",
+        ACLOperation[operation["operation"]],
+        ACLPermissionType[operation["permission"]],
+        ResourcePattern(ResourceType[kind.upper()], resource),
+    )

@@ -53,8 +53,15 @@ class Application:
     """
 
     def __init__(
-        self, index: int, clients: int, connector: Connector, clock: WallClock, recorder: WallRecorder,
-        stopping: threading.Event, prefix: str = "", node: int | None = None,
+        self,
+        index: int,
+        clients: int,
+        connector: Connector,
+        clock: WallClock,
+        recorder: WallRecorder,
+        stopping: threading.Event,
+        prefix: str = "",
+        node: int | None = None,
     ) -> None:
         self._process = Process(index, clients, clock, recorder)
         self._connector = connector
@@ -86,8 +93,12 @@ class Application:
     def _transform_until_output(self, operation: dict[str, Any]) -> None:
         """Repeat a worker's transaction until any worker has committed an output after that time, or `latest_us`."""
         while self._clock.now_us <= operation["latest_us"] and not any(
-                event.f == "txn" and event.type == OK and event.value["inputs"]
-                and event.time_us > operation["until_output_after_us"] for event in reversed(self._recorder.events)):
+            event.f == "txn"
+            and event.type == OK
+            and event.value["inputs"]
+            and event.time_us > operation["until_output_after_us"]
+            for event in reversed(self._recorder.events)
+        ):
             if is_refusal(self.do(operation)) or self._stopping.wait(_BACKOFF_S):
                 return
 
@@ -135,8 +146,11 @@ class Application:
         if f in ("produce", "final-read"):
             value = _isolation(operation.get("isolation_level"))
             if f == "produce":
-                value = {"records": [self._process.new_record()], "acks": operation["acks"],
-                         "idempotent": operation["idempotent"]}
+                value = {
+                    "records": [self._process.new_record()],
+                    "acks": operation["acks"],
+                    "idempotent": operation["idempotent"],
+                }
             return f"{operation['topic']}-{operation['partition']}", value
         if f == "poll":
             instance = {"instance": operation["instance"]} if operation["instance"] else {}
@@ -149,7 +163,8 @@ class Application:
         if f in ("fetch-offsets", "final-offsets"):
             return operation["group"], {
                 "partitions": [f"{topic}-{index}" for topic, index in operation["partitions"]],
-                "require_stable": self._is_read_by_librdkafka(operation)}
+                "require_stable": self._is_read_by_librdkafka(operation),
+            }
         return operation.get("key"), {name: operation[name] for name in operation if name not in _WORKLOAD_FIELDS}
 
     def _answer(self, operation: dict[str, Any], value: dict[str, Any]) -> Answer:
@@ -172,7 +187,8 @@ class Application:
 
     def _is_read_by_librdkafka(self, operation: dict[str, Any]) -> bool:
         return self.transactions is not None and bool(
-            operation["f"] == "describe-group" or operation.get("isolation_level") or operation.get("require_stable"))
+            operation["f"] == "describe-group" or operation.get("isolation_level") or operation.get("require_stable")
+        )
 
     def _administer(self, operation: dict[str, Any]) -> dict[str, Any]:
         """Send an admin request. With `retry`, and for offset fetches, repeat it until the answer is final.

@@ -21,11 +21,16 @@ from fencepost.model.configuration.properties_file import Property
 
 #: Few partitions and a quick abort of timed-out transactions, on clusters that Fencepost starts.
 _TRANSACTION_SETTINGS = {
-    "transaction.state.log.num.partitions": "3", "transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000"}
+    "transaction.state.log.num.partitions": "3",
+    "transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
+}
 #: Short timeouts for KIP-848. librdkafka waits only one interval for a heartbeat's response.
 _GROUP_SETTINGS = {
-    "group.consumer.heartbeat.interval.ms": "1000", "group.consumer.min.heartbeat.interval.ms": "1000",
-    "group.consumer.session.timeout.ms": "6000", "group.consumer.min.session.timeout.ms": "6000"}
+    "group.consumer.heartbeat.interval.ms": "1000",
+    "group.consumer.min.heartbeat.interval.ms": "1000",
+    "group.consumer.session.timeout.ms": "6000",
+    "group.consumer.min.session.timeout.ms": "6000",
+}
 _SESSION, _MAX_POLL, _TIMEOUT = "session.timeout.ms", "max.poll.interval.ms", "transaction.timeout.ms"
 #: A worker must be able to exceed max.poll.interval.ms within a run, and its transaction must outlast that.
 _POLL_BEYOND_SESSION_MS, _TRANSACTION_BEYOND_DELIVERY_MS = 2_000, 5_000
@@ -53,8 +58,10 @@ class ClientChoice:
     @property
     def header(self) -> dict[str, Any]:
         """The entries for the history's header."""
-        return {**({"workload": "transactions"} if self.has_transactions else {}),
-                **({"consumer_properties": dict(self.consumer)} if self.consumer else {})}
+        return {
+            **({"workload": "transactions"} if self.has_transactions else {}),
+            **({"consumer_properties": dict(self.consumer)} if self.consumer else {}),
+        }
 
     def with_server_defaults(self, own: Mapping[str, str]) -> dict[str, str]:
         """Return the user's server settings with the defaults for these clients.
@@ -62,16 +69,22 @@ class ClientChoice:
         The timeouts of KIP-848 depend on each other, so they are added only if the user sets none.
         """
         is_short = uses_consumer_protocol(self.consumer) and not any(name.startswith("group.consumer.") for name in own)
-        return {**(_TRANSACTION_SETTINGS if self.has_transactions else {}), **(_GROUP_SETTINGS if is_short else {}),
-                **own}
+        return {
+            **(_TRANSACTION_SETTINGS if self.has_transactions else {}),
+            **(_GROUP_SETTINGS if is_short else {}),
+            **own,
+        }
 
     def consumer_properties(self, defaults: Mapping[str, str]) -> dict[str, str]:
         """Return the consumers' modelled properties: the user's on top of `defaults`."""
         merged = {**defaults, **self.consumer}
         session_ms = int(merged[_SESSION])
         if _MAX_POLL not in self.consumer:
-            merged[_MAX_POLL] = str(session_ms + _POLL_BEYOND_SESSION_MS if self.has_transactions else max(
-                session_ms, int(merged[_MAX_POLL])))
+            merged[_MAX_POLL] = str(
+                session_ms + _POLL_BEYOND_SESSION_MS
+                if self.has_transactions
+                else max(session_ms, int(merged[_MAX_POLL]))
+            )
         elif int(merged[_MAX_POLL]) < session_ms and not uses_consumer_protocol(self.consumer):
             raise InputError(f"--consumer-property {_MAX_POLL}: librdkafka needs at least {_SESSION} ({session_ms})")
         return {name: value for name, value in merged.items() if name in client_fields() and name != PROTOCOL}
@@ -89,8 +102,10 @@ class ClientChoice:
         """Raise InputError if librdkafka would be less safe than the user asked for."""
         context = security.get("ssl_context")
         if self.needs_librdkafka and context is not None and context.minimum_version > ssl.TLSVersion.TLSv1_2:
-            raise InputError("--command-config: ssl.enabled.protocols: librdkafka, which these clients use, cannot "
-                             "turn TLSv1.2 off; list it too")
+            raise InputError(
+                "--command-config: ssl.enabled.protocols: librdkafka, which these clients use, cannot "
+                "turn TLSv1.2 off; list it too"
+            )
 
 
 def choose_clients(
@@ -115,8 +130,9 @@ def _check_transactions(clients: int, producer: Mapping[str, str], consumer: Map
     if clients < LEAST_CLIENTS:
         raise InputError(f"--clients {clients}: transactions need at least {LEAST_CLIENTS}")
     if consumer.get(AUTO_COMMIT) == "true":
-        raise InputError(f"--consumer-property {AUTO_COMMIT}=true: cannot be used with transactions, which commit the "
-                         "offsets")
+        raise InputError(
+            f"--consumer-property {AUTO_COMMIT}=true: cannot be used with transactions, which commit the offsets"
+        )
     for name, allowed in (("acks", ("all", "-1")), ("enable.idempotence", ("true",))):
         if producer.get(name, allowed[0]).lower() not in allowed:
             raise InputError(f"--producer-properties: {name}={producer[name]}: transactions need {allowed[0]}")

@@ -45,9 +45,12 @@ class ConsumerOperations:
         if generation != self._generation:
             self._generation, self._positions = generation, {}
         self._positions |= {name(place): records[-1].offset + 1 for place, records in polled.items()}
-        return {"records": {
-            name(place): [[record.offset, text_of(record)] for record in records]
-            for place, records in polled.items()}}, {}
+        return {
+            "records": {
+                name(place): [[record.offset, text_of(record)] for record in records]
+                for place, records in polled.items()
+            }
+        }, {}
 
     def subscribe(self, operation: dict[str, Any]) -> Answer:
         """Join the group and wait for an assignment."""

@@ -31,7 +31,8 @@ def read_all(connector: Connector, operation: dict[str, Any]) -> dict[str, Any]:
                 if time.monotonic() > until_s:
                     raise RequestFailed(errors.TIMED_OUT)
                 records += [
-                    [record.offset, text_of(record)] for found in reader.poll(_POLL_MS).values() for record in found]
+                    [record.offset, text_of(record)] for found in reader.poll(_POLL_MS).values() for record in found
+                ]
             return {"records": records, "log_start_offset": start}
         finally:
             reader.close(autocommit=False)

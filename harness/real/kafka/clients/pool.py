@@ -67,34 +67,47 @@ class WorkloadPlan:
         times = self.times
         if self.choice.has_transactions:
             return self.choice.header
-        return {**self.choice.header,
-                "load": {"rate": self.per_second, "begin_us": times.faults_us, "end_us": times.heal_us}}
+        return {
+            **self.choice.header,
+            "load": {"rate": self.per_second, "begin_us": times.faults_us, "end_us": times.heal_us},
+        }
 
     def operations(self) -> list[Operations]:
         """Return the operations of each client, generated from the seed."""
         times, config, clients = self.times, self.config, self.shape.clients
         if self.choice.has_transactions:
             generated = TransactionsWorkload(
-                self.spec.seed, clients, times, self.per_second, config.client.max_poll_interval_us,
-                self.choice.consumer[ISOLATION], config.producer.transactional_id or "worker",
+                self.spec.seed,
+                clients,
+                times,
+                self.per_second,
+                config.client.max_poll_interval_us,
+                self.choice.consumer[ISOLATION],
+                config.producer.transactional_id or "worker",
             ).operations(min(config.kafka.default_replication_factor, self.shape.brokers), self.topic_config)
             generated = renamed(generated, self.prefix)
             return [[one for one in generated if one["client"] == index] for index in range(clients)]
         generated = generate_workload(
-            Stream(self.spec.seed, "workload"), self.shape, config.kafka, config.client, times, self.topic_config)
+            Stream(self.spec.seed, "workload"), self.shape, config.kafka, config.client, times, self.topic_config
+        )
         if self.as_configured:
             generated = sent_as_configured(generated, config.producer)
         generated = for_real_clients(without_conflicting_admin(generated, self.spec.faults, times), clients, times)
         if self.choice.needs_librdkafka:
             generated = with_load(generated, group_descriptions(times))
-        return [self._with_extras(index, [one for one in generated if one["client"] == index])
-                for index in range(clients)]
+        return [
+            self._with_extras(index, [one for one in generated if one["client"] == index]) for index in range(clients)
+        ]
 
     def _with_extras(self, index: int, generated: Operations) -> Operations:
         if self.per_second:
             pause_us = 1_000_000 * self.shape.clients // self.per_second
-            generated = with_load(generated, load(
-                self.spec.seed, index, pause_us, self.config.producer, self.times.faults_us, self.spec.duration_us))
+            generated = with_load(
+                generated,
+                load(
+                    self.spec.seed, index, pause_us, self.config.producer, self.times.faults_us, self.spec.duration_us
+                ),
+            )
         return renamed(generated, self.prefix) if self.prefix else generated
 
 
@@ -106,8 +119,13 @@ class KafkaClients:
     """
 
     def __init__(
-        self, work: WorkloadPlan, connector: Connector, clock: WallClock, recorder: WallRecorder,
-        start_threads: Mapping[int, StartThread], afterwards: Callable[[], None] | None = None,
+        self,
+        work: WorkloadPlan,
+        connector: Connector,
+        clock: WallClock,
+        recorder: WallRecorder,
+        start_threads: Mapping[int, StartThread],
+        afterwards: Callable[[], None] | None = None,
     ) -> None:
         clients, nodes = len(start_threads), list(start_threads)
         self._operations = work.operations()
@@ -115,9 +133,18 @@ class KafkaClients:
         self._start_threads = start_threads
         self._stopping = threading.Event()
         self._applications = [
-            Application(index, clients, connector, clock, recorder, self._stopping, work.prefix,
-                        nodes[index] if work.choice.needs_librdkafka else None)
-            for index in range(clients)]
+            Application(
+                index,
+                clients,
+                connector,
+                clock,
+                recorder,
+                self._stopping,
+                work.prefix,
+                nodes[index] if work.choice.needs_librdkafka else None,
+            )
+            for index in range(clients)
+        ]
         #: The clients that have reached the barrier, or have failed before it.
         self._arrived: set[int] = set()
         self._threads: list[threading.Thread] = []
@@ -155,7 +182,7 @@ class KafkaClients:
                 while operations[barrier:] and len(self._arrived) < len(self._applications):
                     if self._stopping.wait(_BARRIER_POLL_S):
                         return
-                application.run_all(operations[barrier + 1:])
+                application.run_all(operations[barrier + 1 :])
         except Exception as failure:
             self._failures[number] = failure
             self._arrived.add(number)

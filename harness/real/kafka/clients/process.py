@@ -27,7 +27,12 @@ class Process:
         return f"p{self._id}-{self._records - 1}"
 
     def write(
-        self, type_: str, f: str, key: str | None, value: dict[str, Any], error: str | None = None,
+        self,
+        type_: str,
+        f: str,
+        key: str | None,
+        value: dict[str, Any],
+        error: str | None = None,
         epochs: dict[str, int] | None = None,
     ) -> None:
         """Record an event: an invocation before its request is sent, a completion after the response."""

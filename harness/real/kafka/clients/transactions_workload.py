@@ -51,7 +51,13 @@ class TransactionsWorkload:
     """
 
     def __init__(
-        self, seed: int, clients: int, times: Phases, per_second: int, max_poll_us: int, isolation_level: str,
+        self,
+        seed: int,
+        clients: int,
+        times: Phases,
+        per_second: int,
+        max_poll_us: int,
+        isolation_level: str,
         id_prefix: str,
     ) -> None:
         self._rng = Stream(seed, "transactions")
@@ -72,8 +78,17 @@ class TransactionsWorkload:
 
     def _inputs(self) -> Iterator[dict[str, Any]]:
         for at_us in range(self._times.faults_us, self._times.heal_us, self._pause_us):
-            yield {"at_us": at_us, "latest_us": at_us + _LATE_US, "client": 0, "f": "produce", "topic": _INPUT,
-                   "partition": self._rng.below(PARTITIONS), "count": 1, "acks": -1, "idempotent": True}
+            yield {
+                "at_us": at_us,
+                "latest_us": at_us + _LATE_US,
+                "client": 0,
+                "f": "produce",
+                "topic": _INPUT,
+                "partition": self._rng.below(PARTITIONS),
+                "count": 1,
+                "acks": -1,
+                "idempotent": True,
+            }
 
     def _transactions(self, client: int) -> Iterator[dict[str, Any]]:
         times, pause_us = self._times, self._pause_us * _OPERATIONS_PER_TRANSACTION
@@ -86,22 +101,35 @@ class TransactionsWorkload:
             if ending != "commit" and self._rng.chance(3, 4):
                 steps.append(["flush"])  # otherwise the records of an aborted transaction rarely reach the log
             due = {"at_us": at_us, "latest_us": at_us + pause_us}
-            yield {**due, **self._transaction(client), "steps": steps,
-                   "end": ending if ending in ("abort", "crash") else "commit"}
+            yield {
+                **due,
+                **self._transaction(client),
+                "steps": steps,
+                "end": ending if ending in ("abort", "crash") else "commit",
+            }
             if ending == "replaced":
-                yield {"at_us": at_us + _REPLACED_AFTER_US, "latest_us": at_us + _SHORT_PAUSE_US, "client": 0,
-                       "f": "init-transactions", "key": self._id(client)}
+                yield {
+                    "at_us": at_us + _REPLACED_AFTER_US,
+                    "latest_us": at_us + _SHORT_PAUSE_US,
+                    "client": 0,
+                    "f": "init-transactions",
+                    "key": self._id(client),
+                }
 
     def _steps(self, client: int) -> list[list[Any]]:
         if client % 2:
             return [["transform", _OUTPUT]]
-        return [["poll"] if self._rng.chance(1, 3) else ["send", self._rng.choice(_WRITTEN)]
-                for _ in range(self._rng.between(2, 5))]
+        return [
+            ["poll"] if self._rng.chance(1, 3) else ["send", self._rng.choice(_WRITTEN)]
+            for _ in range(self._rng.between(2, 5))
+        ]
 
     def _transaction(self, client: int) -> dict[str, Any]:
         consumer = (
-            {"group": _PIPELINE_GROUP, "topics": [_INPUT], "isolation_level": READ_COMMITTED} if client % 2 else
-            {"group": _OTHER_GROUP, "topics": list(TOPICS[1:]), "isolation_level": self._isolation_level})
+            {"group": _PIPELINE_GROUP, "topics": [_INPUT], "isolation_level": READ_COMMITTED}
+            if client % 2
+            else {"group": _OTHER_GROUP, "topics": list(TOPICS[1:]), "isolation_level": self._isolation_level}
+        )
         return {"client": client, "f": "txn", "key": self._id(client), "transform": bool(client % 2), **consumer}
 
     def _id(self, client: int) -> str:
@@ -110,20 +138,39 @@ class TransactionsWorkload:
     def _final_operations(self) -> Iterator[dict[str, Any]]:
         at_us = self._times.final_us
         for client in range(1, self._clients, 2):
-            yield {"at_us": at_us, "latest_us": at_us + _RESUME_US, "until_output_after_us": self._times.heal_us,
-                   **self._transaction(client), "steps": [*self._steps(client), ["offsets"]], "end": "commit"}
+            yield {
+                "at_us": at_us,
+                "latest_us": at_us + _RESUME_US,
+                "until_output_after_us": self._times.heal_us,
+                **self._transaction(client),
+                "steps": [*self._steps(client), ["offsets"]],
+                "end": "commit",
+            }
         for client in range(1, self._clients):
-            yield {"at_us": at_us, "client": client, "f": "txn", "key": self._id(client), "insist": True,
-                   "steps": [["send", partition] for partition in _WRITTEN], "end": "commit"}
+            yield {
+                "at_us": at_us,
+                "client": client,
+                "f": "txn",
+                "key": self._id(client),
+                "insist": True,
+                "steps": [["send", partition] for partition in _WRITTEN],
+                "end": "commit",
+            }
         yield from ({"at_us": at_us + 1, "client": client, "f": BARRIER} for client in range(self._clients))
-        reads = [*committed_reads(partitions_of(TOPICS)), *(
-            {"f": "final-offsets", "group": group, "partitions": partitions_of(topics), "require_stable": True}
-            for group, topics in ((_PIPELINE_GROUP, [_INPUT]), (_OTHER_GROUP, TOPICS[1:])))]
+        reads = [
+            *committed_reads(partitions_of(TOPICS)),
+            *(
+                {"f": "final-offsets", "group": group, "partitions": partitions_of(topics), "require_stable": True}
+                for group, topics in ((_PIPELINE_GROUP, [_INPUT]), (_OTHER_GROUP, TOPICS[1:]))
+            ),
+        ]
         for place, read in enumerate(reads):
             yield {"at_us": at_us + 2, "client": place % self._clients, "insist": True, **read}
 
 
 def committed_reads(partitions: list[Any]) -> Operations:
     """Return a final read at read_committed of each (topic, index), without a time or a client."""
-    return [{"f": "final-read", "topic": topic, "partition": index, "isolation_level": READ_COMMITTED}
-            for topic, index in partitions]
+    return [
+        {"f": "final-read", "topic": topic, "partition": index, "isolation_level": READ_COMMITTED}
+        for topic, index in partitions
+    ]

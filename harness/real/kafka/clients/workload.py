@@ -29,7 +29,14 @@ ALL_TOPICS = (*TOPICS, *EXTRA_TOPICS, LATE_TOPIC, "impossible")
 _POLL_CYCLE = 8
 _DESCRIBE_US = 2_000_000
 _ADMINISTRATION = (
-    "create-topic", "delete-topic", "alter-config", "create-acl", "delete-acl", "elect-leader", "reassign")
+    "create-topic",
+    "delete-topic",
+    "alter-config",
+    "create-acl",
+    "delete-acl",
+    "elect-leader",
+    "reassign",
+)
 #: An operation is skipped if it is this late: one of the extra load, and one of the generated workload.
 _LATE_US, _BEHIND_US = 500_000, 5_000_000
 
@@ -51,22 +58,31 @@ def for_real_clients(workload: Operations, clients: int, times: Phases) -> Opera
             one["latest_us"] = operation["at_us"] + _BEHIND_US
         done.append(one)
     reads: Operations = [{"f": "describe-topics"}, *({"f": "describe-config", "key": topic} for topic in TOPICS)]
-    return done + [{"at_us": times.final_us + 1, "client": index % clients, "insist": True, **read}
-                   for index, read in enumerate(reads)]
+    return done + [
+        {"at_us": times.final_us + 1, "client": index % clients, "insist": True, **read}
+        for index, read in enumerate(reads)
+    ]
 
 
 def without_conflicting_admin(workload: Operations, faults: Iterable[Mapping[str, Any]], times: Phases) -> Operations:
     """Remove the admin operations of the fault period if the user's schedule has admin faults."""
     if not any(fault.get("asked") and KINDS[fault["kind"]].plane == "administration" for fault in faults):
         return workload
-    return [operation for operation in workload if not times.faults_us <= operation["at_us"] < times.heal_us or not (
-        operation["f"] in _ADMINISTRATION or operation.get("topic") in EXTRA_TOPICS)]
+    return [
+        operation
+        for operation in workload
+        if not times.faults_us <= operation["at_us"] < times.heal_us
+        or not (operation["f"] in _ADMINISTRATION or operation.get("topic") in EXTRA_TOPICS)
+    ]
 
 
 def _closes(operation: Mapping[str, Any], times: Phases) -> bool:
     f = operation["f"]
-    return f == "final-offsets" or (f == "final-read" and operation["topic"] in TOPICS) or (
-        f == "subscribe" and operation["at_us"] >= times.heal_us)
+    return (
+        f == "final-offsets"
+        or (f == "final-read" and operation["topic"] in TOPICS)
+        or (f == "subscribe" and operation["at_us"] >= times.heal_us)
+    )
 
 
 def load(seed: int, client: int, pause_us: int, producer: ClientConfig, begin_us: int, end_us: int) -> Iterator[Any]:
@@ -77,15 +93,27 @@ def load(seed: int, client: int, pause_us: int, producer: ClientConfig, begin_us
         if number % _POLL_CYCLE < 2:
             yield {**operation, "f": ("poll", "commit-offsets")[number % _POLL_CYCLE], **membership(client)}
         else:
-            yield {**operation, "f": "produce", "topic": rng.choice(TOPICS), "partition": rng.below(PARTITIONS),
-                   "count": 1, "acks": producer.required_acks, "idempotent": producer.enable_idempotence}
+            yield {
+                **operation,
+                "f": "produce",
+                "topic": rng.choice(TOPICS),
+                "partition": rng.below(PARTITIONS),
+                "count": 1,
+                "acks": producer.required_acks,
+                "idempotent": producer.enable_idempotence,
+            }
 
 
 def group_descriptions(times: Phases) -> Iterator[Any]:
     """Yield operations in which client 0 describes the groups in turn, so that the history shows their members."""
     for number, at_us in enumerate(range(times.faults_us, times.heal_us, _DESCRIBE_US)):
-        yield {"at_us": at_us, "latest_us": at_us + _DESCRIBE_US, "client": 0, "f": "describe-group",
-               "key": GROUPS[number % len(GROUPS)]}
+        yield {
+            "at_us": at_us,
+            "latest_us": at_us + _DESCRIBE_US,
+            "client": 0,
+            "f": "describe-group",
+            "key": GROUPS[number % len(GROUPS)],
+        }
 
 
 def with_load(workload: Operations, more: Iterator[Any]) -> Operations:
@@ -101,15 +129,20 @@ def renamed(workload: Operations, prefix: str) -> Operations:
 
     Operations that concern all topics or the whole cluster are removed.
     """
-    return [_renamed(operation, prefix) for operation in workload if not str(operation.get("key", "")).endswith(
-        (":*", ":kafka-cluster")) and operation["f"] != "unregister-broker"]
+    return [
+        _renamed(operation, prefix)
+        for operation in workload
+        if not str(operation.get("key", "")).endswith((":*", ":kafka-cluster"))
+        and operation["f"] != "unregister-broker"
+    ]
 
 
 def _renamed(operation: dict[str, Any], prefix: str) -> dict[str, Any]:
     changed = dict(operation)
     if "steps" in operation:
-        changed["steps"] = [[step[0], prefix + step[1]] if step[0] in ("send", "transform") else step
-                            for step in operation["steps"]]
+        changed["steps"] = [
+            [step[0], prefix + step[1]] if step[0] in ("send", "transform") else step for step in operation["steps"]
+        ]
     if operation["f"] in ("txn", "init-transactions"):
         changed["key"] = prefix + operation["key"]
     elif "key" in operation:

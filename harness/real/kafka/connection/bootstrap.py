@@ -47,9 +47,15 @@ def connect(connector: Connector) -> KafkaAdminClient:
     for address in connector.bootstrap:
         error = connector.first_error(address)
         if error is None:
-            failures = [_Failure(InputError(
-                f"{address}: the broker accepts the connection, but sends no metadata; it may want a login, or be "
-                f"starting; {_PROTOCOL}"), False)]
+            failures = [
+                _Failure(
+                    InputError(
+                        f"{address}: the broker accepts the connection, but sends no metadata; it may want a login, or be "
+                        f"starting; {_PROTOCOL}"
+                    ),
+                    False,
+                )
+            ]
             break
         failures.append(_explained(address, error))
         if isinstance(failures[-1].error, LoginRefused):
@@ -63,13 +69,21 @@ def connect(connector: Connector) -> KafkaAdminClient:
 def _explained(address: str, error: BaseException) -> _Failure:
     text = str(error.args[0]) if error.args else ""
     if isinstance(error, library.SaslAuthenticationFailedError):
-        return _Failure(LoginRefused(
-            f"{address}: the login was refused (SASL_AUTHENTICATION_FAILED); check sasl.mechanism, and the username "
-            "and password in sasl.jaas.config"), True)
+        return _Failure(
+            LoginRefused(
+                f"{address}: the login was refused (SASL_AUTHENTICATION_FAILED); check sasl.mechanism, and the username "
+                "and password in sasl.jaas.config"
+            ),
+            True,
+        )
     if isinstance(error, library.UnsupportedSaslMechanismError):
-        return _Failure(LoginRefused(
-            f"{address}: the login was refused (UNSUPPORTED_SASL_MECHANISM); set sasl.mechanism to one that this "
-            "listener has"), True)
+        return _Failure(
+            LoginRefused(
+                f"{address}: the login was refused (UNSUPPORTED_SASL_MECHANISM); set sasl.mechanism to one that this "
+                "listener has"
+            ),
+            True,
+        )
     if isinstance(error, library.IllegalSaslStateError):
         why = f"this listener takes no SASL login (ILLEGAL_SASL_STATE); {_PROTOCOL}"
     elif text.startswith(_HANDSHAKE) or "[SSL" in text:
@@ -78,10 +92,16 @@ def _explained(address: str, error: BaseException) -> _Failure:
     elif isinstance(error, library.KafkaTimeoutError | library.RequestTimedOutError | TimeoutError):
         return _Failure(InputError(f"{address}: no answer in time; is the address right, and {_PROTOCOL}"), False)
     elif isinstance(error, library.KafkaConnectionError | OSError) and "correlation id" not in text:
-        return _Failure(InputError(
-            f"{address}: no Kafka broker answers ({text or 'connection closed'}); is the address right, and "
-            f"{_PROTOCOL}"), False)
+        return _Failure(
+            InputError(
+                f"{address}: no Kafka broker answers ({text or 'connection closed'}); is the address right, and "
+                f"{_PROTOCOL}"
+            ),
+            False,
+        )
     else:
-        why = (f"the client library, kafka-python, cannot decode the answer ({type(error).__name__}); is this a "
-               f"Kafka broker, and {_PROTOCOL}")
+        why = (
+            f"the client library, kafka-python, cannot decode the answer ({type(error).__name__}); is this a "
+            f"Kafka broker, and {_PROTOCOL}"
+        )
     return _Failure(InputError(f"{address}: {why}"), True)

@@ -14,5 +14,7 @@ def require_codec(compression_type: str | None, where: str) -> None:
     """
     name = (compression_type or "").strip().lower()
     if name in _PACKAGES and not getattr(codec, f"has_{name}")():
-        raise InputError(f"{where}: compression.type={name} needs the package {_PACKAGES[name]}, which is not "
-                         "installed; pip install 'fencepost[real]'")
+        raise InputError(
+            f"{where}: compression.type={name} needs the package {_PACKAGES[name]}, which is not "
+            "installed; pip install 'fencepost[real]'"
+        )

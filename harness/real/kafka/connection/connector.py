@@ -27,8 +27,13 @@ class Connector:
     """
 
     def __init__(
-        self, bootstrap: Sequence[str], security: Mapping[str, Any], clients: ClientConfig, producers: ClientConfig,
-        own: Mapping[str, str], consumer: Mapping[str, str] | None = None,
+        self,
+        bootstrap: Sequence[str],
+        security: Mapping[str, Any],
+        clients: ClientConfig,
+        producers: ClientConfig,
+        own: Mapping[str, str],
+        consumer: Mapping[str, str] | None = None,
     ) -> None:
         self.security = dict(security)
         self.own_producer, self.own_consumer = own, consumer or {}
@@ -36,10 +41,14 @@ class Connector:
         self.clients = clients
         self.producers = producers
         self._common = {
-            "bootstrap_servers": list(bootstrap), "client_id": "fencepost", **security,
+            "bootstrap_servers": list(bootstrap),
+            "client_id": "fencepost",
+            **security,
             "bootstrap_timeout_ms": clients.default_api_timeout_us // 1_000,
-            "kafka_client": _client, "reconnect_backoff_max_ms": 1_000,
-            "retry_backoff_ms": clients.retry_backoff_us // 1_000}
+            "kafka_client": _client,
+            "reconnect_backoff_max_ms": 1_000,
+            "retry_backoff_ms": clients.retry_backoff_us // 1_000,
+        }
         self._request_timeout_ms = clients.request_timeout_us // 1_000
         self._own = _own_settings(own)
 
@@ -61,13 +70,20 @@ class Connector:
     def producer(self, acks: int, idempotent: bool) -> KafkaProducer:
         """Return a producer that sends each record by itself, in order."""
         producers = self.producers
-        producer = KafkaProducer(**{
-            **self._common, "acks": acks, "enable_idempotence": idempotent,
-            "retries": min(producers.retries, _ALWAYS) if idempotent else 0, "linger_ms": 0,
-            "max_in_flight_requests_per_connection": 1,
-            "request_timeout_ms": producers.request_timeout_us // 1_000,
-            "delivery_timeout_ms": producers.delivery_timeout_us // 1_000,
-            "max_block_ms": producers.request_timeout_us // 1_000, **self._own})
+        producer = KafkaProducer(
+            **{
+                **self._common,
+                "acks": acks,
+                "enable_idempotence": idempotent,
+                "retries": min(producers.retries, _ALWAYS) if idempotent else 0,
+                "linger_ms": 0,
+                "max_in_flight_requests_per_connection": 1,
+                "request_timeout_ms": producers.request_timeout_us // 1_000,
+                "delivery_timeout_ms": producers.delivery_timeout_us // 1_000,
+                "max_block_ms": producers.request_timeout_us // 1_000,
+                **self._own,
+            }
+        )
         # Otherwise, when Python exits, the library waits for responses that never come, and logs an error.
         producer._unregister_cleanup()
         return producer
@@ -76,12 +92,19 @@ class Connector:
         """Return a group consumer without auto-commit."""
         clients = self.clients
         return KafkaConsumer(
-            **self._common, group_id=group, group_instance_id=instance, enable_auto_commit=False,
-            auto_offset_reset="earliest", metadata_max_age_ms=5_000,
-            request_timeout_ms=self._request_timeout_ms, session_timeout_ms=clients.session_timeout_us // 1_000,
+            **self._common,
+            group_id=group,
+            group_instance_id=instance,
+            enable_auto_commit=False,
+            auto_offset_reset="earliest",
+            metadata_max_age_ms=5_000,
+            request_timeout_ms=self._request_timeout_ms,
+            session_timeout_ms=clients.session_timeout_us // 1_000,
             heartbeat_interval_ms=clients.heartbeat_interval_us // 1_000,
             max_poll_interval_ms=clients.max_poll_interval_us // 1_000,
-            max_poll_records=clients.max_poll_records, fetch_max_wait_ms=clients.fetch_max_wait_us // 1_000)
+            max_poll_records=clients.max_poll_records,
+            fetch_max_wait_ms=clients.fetch_max_wait_us // 1_000,
+        )
 
     def plain(self) -> KafkaNetClient:
         """Return a client that sends a given request to a given broker. Raises like `administrator`."""
@@ -108,8 +131,13 @@ class Connector:
     def reader(self) -> KafkaConsumer:
         """Return a consumer without a group, for manual assignment."""
         return KafkaConsumer(
-            **self._common, group_id=None, enable_auto_commit=False, auto_offset_reset="earliest",
-            request_timeout_ms=self._request_timeout_ms, fetch_max_wait_ms=100)
+            **self._common,
+            group_id=None,
+            enable_auto_commit=False,
+            auto_offset_reset="earliest",
+            request_timeout_ms=self._request_timeout_ms,
+            fetch_max_wait_ms=100,
+        )
 
 
 def send(client: KafkaAdminClient, request: Any, node_id: int | None = None) -> Any:
@@ -118,8 +146,7 @@ def send(client: KafkaAdminClient, request: Any, node_id: int | None = None) -> 
 
 
 def api_keys(client: KafkaAdminClient) -> set[int]:
-    """Return the API keys that the brokers support. The library's `api_versions` fails on a key that it does not know.
-    """
+    """Return the API keys that the brokers support. The library's `api_versions` fails on a key that it does not know."""
     return set(client._manager.broker_version_data.api_versions)
 
 
@@ -139,7 +166,14 @@ def _own_settings(properties: Mapping[str, str]) -> dict[str, Any]:
     Acks, idempotence and timeouts come from `ClientConfig` instead.
     """
     known: dict[str, Any] = {
-        "linger.ms": int, "batch.size": int, "compression.type": str, "max.request.size": int,
-        "max.in.flight.requests.per.connection": int}
-    return {name.replace(".", "_"): None if value == "none" else known[name](value)
-            for name, value in properties.items() if name in known}
+        "linger.ms": int,
+        "batch.size": int,
+        "compression.type": str,
+        "max.request.size": int,
+        "max.in.flight.requests.per.connection": int,
+    }
+    return {
+        name.replace(".", "_"): None if value == "none" else known[name](value)
+        for name, value in properties.items()
+        if name in known
+    }

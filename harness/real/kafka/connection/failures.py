@@ -18,8 +18,10 @@ from fencepost.model.protocol import errors
 
 #: The libraries' error names that differ from Kafka's.
 KAFKA_NAMES = {
-    "NOT_LEADER_FOR_PARTITION": errors.NOT_LEADER_OR_FOLLOWER, "UNKNOWN": errors.UNKNOWN_SERVER_ERROR,
-    "INVALID_TOPIC": errors.INVALID_TOPIC_EXCEPTION, "NETWORK_EXCEPTION": errors.DISCONNECTED,
+    "NOT_LEADER_FOR_PARTITION": errors.NOT_LEADER_OR_FOLLOWER,
+    "UNKNOWN": errors.UNKNOWN_SERVER_ERROR,
+    "INVALID_TOPIC": errors.INVALID_TOPIC_EXCEPTION,
+    "NETWORK_EXCEPTION": errors.DISCONNECTED,
 }
 #: The exceptions of the library when a cluster does not answer as expected.
 FAILURES = (KafkaError, OSError, RuntimeError, ValueError)

@@ -11,7 +11,8 @@ from fencepost.histories.errors import InputError
 from fencepost.model.configuration.properties_file import Property
 
 _TOKEN = re.compile(
-    r"""\s+|/\*.*?\*/|//[^\n]*|(?P<token>"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[=;]|[^\s"'=;]+)|(?P<open>.)""", re.DOTALL)
+    r"""\s+|/\*.*?\*/|//[^\n]*|(?P<token>"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[=;]|[^\s"'=;]+)|(?P<open>.)""", re.DOTALL
+)
 _ESCAPE = re.compile(r"\\([0-3][0-7]{2}|[0-7]{1,2}|.)", re.DOTALL)
 _CONTROLS = {"a": "\a", "b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v"}
 _FLAGS = ("required", "requisite", "sufficient", "optional")
@@ -27,8 +28,9 @@ def login_options(jaas: Property) -> dict[str, str]:
         raise InputError(f"{jaas.origin}: sasl.jaas.config must have one login module, with one ; at its end")
     options = tokens[2:-1] if tokens[-1:] == [";"] else tokens[2:]
     if len(tokens) < 2 or tokens[1].lower() not in _FLAGS or len(options) % 3 or set(options[1::3]) - {"="}:
-        raise InputError(f"{jaas.origin}: sasl.jaas.config must have the form "
-                         'LoginModule required username="alice" password="...";')
+        raise InputError(
+            f'{jaas.origin}: sasl.jaas.config must have the form LoginModule required username="alice" password="...";'
+        )
     return {_unquoted(name): _unquoted(value) for name, value in zip(options[::3], options[2::3], strict=True)}
 
 
@@ -37,4 +39,5 @@ def _unquoted(token: str) -> str:
         return token
     return _ESCAPE.sub(
         lambda found: chr(int(found[1], 8)) if found[1][0] in "01234567" else _CONTROLS.get(found[1], found[1]),
-        token[1:-1])
+        token[1:-1],
+    )

@@ -60,7 +60,8 @@ def _versions(given: Given) -> list[ssl.TLSVersion]:
         return [_VERSIONS[name] for name in names]
     if protocol.value.upper() != "TLSV1.2" or "TLSv1.2" not in names:
         raise InputError(
-            f"{protocol.origin}: ssl.protocol must be TLSv1.3, or TLSv1.2 if ssl.enabled.protocols lists that")
+            f"{protocol.origin}: ssl.protocol must be TLSv1.3, or TLSv1.2 if ssl.enabled.protocols lists that"
+        )
     return [ssl.TLSVersion.TLSv1_2]
 
 
@@ -68,7 +69,9 @@ def _blocks(text: str, kind: str) -> str:
     """Return the PEM blocks of one kind (CERTIFICATE, PRIVATE KEY), in the strict form that OpenSSL needs."""
     return "".join(
         f"-----BEGIN {label}-----\n{textwrap.fill(''.join(body.split()), 64)}\n-----END {label}-----\n"
-        for label, body in _PEM.findall(text) if label.endswith(kind))
+        for label, body in _PEM.findall(text)
+        if label.endswith(kind)
+    )
 
 
 # --- the truststore ---------------------------------------------------------------------------------------------------
@@ -107,8 +110,11 @@ def _load_keystore(context: TlsContext, given: Given) -> None:
     if source is None:
         return
     with tempfile.TemporaryDirectory() as folder:  # only its owner can enter it
-        text, password = (f"{source.value}\n{_value(chain)}", _value(given.get("ssl.key.password"))) if (
-            source.name.endswith("key")) else _keystore(source, given, Path(folder))
+        text, password = (
+            (f"{source.value}\n{_value(chain)}", _value(given.get("ssl.key.password")))
+            if (source.name.endswith("key"))
+            else _keystore(source, given, Path(folder))
+        )
         file = Path(folder) / "client.pem"
         context.key, context.chain = _blocks(text, "PRIVATE KEY"), _blocks(text, "CERTIFICATE")
         context.key_password = password
@@ -117,8 +123,10 @@ def _load_keystore(context: TlsContext, given: Given) -> None:
             # Without a password OpenSSL would ask for it at the terminal.
             context.load_cert_chain(file, password=password)
         except (ssl.SSLError, ValueError):
-            raise InputError(f"{source.origin}: the key and its certificate cannot be loaded; are both there, and is "
-                             "ssl.key.password right?") from None
+            raise InputError(
+                f"{source.origin}: the key and its certificate cannot be loaded; are both there, and is "
+                "ssl.key.password right?"
+            ) from None
 
 
 def _keystore(store: Property, given: Given, folder: Path) -> tuple[str, str]:
@@ -127,17 +135,50 @@ def _keystore(store: Property, given: Given, folder: Path) -> tuple[str, str]:
     password, key_password = _value(given.get("ssl.keystore.password")), _value(given.get("ssl.key.password"))
     if content.startswith(_JAVA_MAGIC):
         path, converted = str(folder / "client.p12"), token_hex(16)
-        listing = _tool(store, ["keytool", "-J-Duser.language=en", "-list", "-rfc", "-keystore", store.value,
-                                "-storepass:env", "FENCEPOST_STORE"], STORE=password)
+        listing = _tool(
+            store,
+            [
+                "keytool",
+                "-J-Duser.language=en",
+                "-list",
+                "-rfc",
+                "-keystore",
+                store.value,
+                "-storepass:env",
+                "FENCEPOST_STORE",
+            ],
+            STORE=password,
+        )
         alias = re.search(r"^Alias name: (.*)\n.*\nEntry type: PrivateKeyEntry", listing, re.MULTILINE)
         if alias is None:
             raise InputError(f"{store.origin}: {store.value} holds no private key")
-        _tool(store, [
-            "keytool", "-importkeystore", "-noprompt", "-srckeystore", store.value, "-srcalias", alias[1],
-            "-srcstorepass:env", "FENCEPOST_STORE", "-srckeypass:env", "FENCEPOST_KEY",
-            "-destkeystore", path, "-deststoretype", "PKCS12",
-            "-deststorepass:env", "FENCEPOST_NEW", "-destkeypass:env", "FENCEPOST_NEW",
-        ], STORE=password, KEY=key_password or password, NEW=converted)
+        _tool(
+            store,
+            [
+                "keytool",
+                "-importkeystore",
+                "-noprompt",
+                "-srckeystore",
+                store.value,
+                "-srcalias",
+                alias[1],
+                "-srcstorepass:env",
+                "FENCEPOST_STORE",
+                "-srckeypass:env",
+                "FENCEPOST_KEY",
+                "-destkeystore",
+                path,
+                "-deststoretype",
+                "PKCS12",
+                "-deststorepass:env",
+                "FENCEPOST_NEW",
+                "-destkeypass:env",
+                "FENCEPOST_NEW",
+            ],
+            STORE=password,
+            KEY=key_password or password,
+            NEW=converted,
+        )
         password = converted
     elif not _is_der(content):
         return content.decode("latin-1"), key_password
@@ -184,19 +225,25 @@ def _pkcs12(store: Property, path: str, password: str, *options: str, **password
 
 
 def _tool(store: Property, command: list[str], **passwords: str) -> str:
-    """Run `keytool` or `openssl` and return its output. Passwords go in the environment, because arguments are public.
-    """
+    """Run `keytool` or `openssl` and return its output. Passwords go in the environment, because arguments are public."""
     kind, tool = store.name.split(".")[1], command[0]
     in_java_home = os.environ.get("JAVA_HOME") and shutil.which(tool, path=f"{os.environ['JAVA_HOME']}/bin")
     program = in_java_home or shutil.which(tool)
     if not program:
-        raise InputError(f"{store.origin}: reading this {kind} needs {tool}, which is not installed; install it, or "
-                         f"convert the {kind} to PEM")
+        raise InputError(
+            f"{store.origin}: reading this {kind} needs {tool}, which is not installed; install it, or "
+            f"convert the {kind} to PEM"
+        )
     try:
         done = subprocess.run(
-            [program, *command[1:]], capture_output=True, encoding="utf-8", errors="replace", timeout=_TOOL_S,
+            [program, *command[1:]],
+            capture_output=True,
+            encoding="utf-8",
+            errors="replace",
+            timeout=_TOOL_S,
             stdin=subprocess.DEVNULL,
-            env={**os.environ, **{f"FENCEPOST_{name}": value for name, value in passwords.items()}})
+            env={**os.environ, **{f"FENCEPOST_{name}": value for name, value in passwords.items()}},
+        )
     except (OSError, ValueError, subprocess.TimeoutExpired) as error:
         raise InputError(f"{store.origin}: {tool} cannot be run ({type(error).__name__})") from None
     if done.returncode:

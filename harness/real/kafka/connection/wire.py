@@ -50,8 +50,12 @@ class Connection:
         kind = type(request)
         body = BytesIO()
         header = kind.__header_schema__
-        fields = {"request_api_key": kind.__api_key__, "request_api_version": kind.__version__,
-                  "correlation_id": self._correlation, "client_id": "fencepost"}
+        fields = {
+            "request_api_key": kind.__api_key__,
+            "request_api_version": kind.__version__,
+            "correlation_id": self._correlation,
+            "client_id": "fencepost",
+        }
         entity_writer(header)(body, header(**fields))
         entity_writer(kind)(body, request)
         self._socket.sendall(struct.pack(">i", body.tell()) + body.getvalue())

@@ -95,8 +95,11 @@ def _remove_groups(client: KafkaAdminClient, prefix: str) -> Left:
     if not groups:
         return {}
     # The library returns the names of its exception classes.
-    why = {group: name_of(getattr(library, answer)) for group, answer in client.delete_groups(groups).items()
-           if answer != "OK"}
+    why = {
+        group: name_of(getattr(library, answer))
+        for group, answer in client.delete_groups(groups).items()
+        if answer != "OK"
+    }
     return {f"group {group}": why.get(group, _PENDING) for group in ours()}
 
 
@@ -105,12 +108,22 @@ def _remove_acls(client: KafkaAdminClient, prefix: str) -> Left:
     names = [(ResourceType.TOPIC, prefix + topic) for topic in ALL_TOPICS]
     names += [(ResourceType.GROUP, group) for group in all_groups(prefix)]
     try:
-        answers = client.delete_acls([
-            ACLFilter(None, None, ACLOperation.ANY, ACLPermissionType.ANY,
-                      ResourcePatternFilter(kind, name, ACLResourcePatternType.LITERAL)) for kind, name in names])
+        answers = client.delete_acls(
+            [
+                ACLFilter(
+                    None,
+                    None,
+                    ACLOperation.ANY,
+                    ACLPermissionType.ANY,
+                    ResourcePatternFilter(kind, name, ACLResourcePatternType.LITERAL),
+                )
+                for kind, name in names
+            ]
+        )
     except library.UnsupportedVersionError:
         return {}
     return {
         f"ACLs of {kind.name.lower()} {name}": name_of(error) if error.errno else _PENDING
         for (kind, name), (_, matched, error) in zip(names, answers, strict=True)
-        if (matched or error.errno) and name_of(error) not in _WITHOUT_ACLS}
+        if (matched or error.errno) and name_of(error) not in _WITHOUT_ACLS
+    }

@@ -44,8 +44,13 @@ _REPLICAS = 3
 _PREFIX = "fencepost-"
 #: Shorter than Kafka's defaults, so that a run does not spend its time waiting for dead brokers.
 _CLIENTS = {
-    "request.timeout.ms": "5000", "default.api.timeout.ms": "15000", "session.timeout.ms": "10000",
-    "heartbeat.interval.ms": "1000", "max.poll.interval.ms": "60000", "delivery.timeout.ms": "15000"}
+    "request.timeout.ms": "5000",
+    "default.api.timeout.ms": "15000",
+    "session.timeout.ms": "10000",
+    "heartbeat.interval.ms": "1000",
+    "max.poll.interval.ms": "60000",
+    "delivery.timeout.ms": "15000",
+}
 #: The topic settings that decide whether an acknowledged record can be lost.
 _DURABILITY_SETTINGS = ("min.insync.replicas", "unclean.leader.election.enable")
 #: The mode of brokers that have neither a KRaft quorum nor ZooKeeper, such as other implementations of the protocol.
@@ -93,8 +98,14 @@ class ExistingCluster(ObservedCluster):
     NOT_APPLICABLE = "on an existing cluster, only faults with a command (--kill, --stop, --pause) can be injected"
 
     def __init__(
-        self, sandbox: Sandbox, clock: WallClock, found: ClusterInfo, clients: int, connector: Connector,
-        commands: Commands, prefix: str,
+        self,
+        sandbox: Sandbox,
+        clock: WallClock,
+        found: ClusterInfo,
+        clients: int,
+        connector: Connector,
+        commands: Commands,
+        prefix: str,
     ) -> None:
         recorder = WallRecorder(clock)
         super().__init__(sandbox, clock, recorder)
@@ -152,7 +163,8 @@ class ExistingCluster(ObservedCluster):
                 self.recorder.amend_fault(fault, failure)
             return
         self._pending[node_id, undo] = _Pending(
-            name, fault, self.observer.answered[node_id], self.observer.missed[node_id])
+            name, fault, self.observer.answered[node_id], self.observer.missed[node_id]
+        )
         if name == "pause":
             self.observe("node-paused", node_id)
         else:
@@ -163,8 +175,11 @@ class ExistingCluster(ObservedCluster):
         pending = self._pending.get((node_id, undo))
         if pending is None:
             return
-        if pending.fault is not None and self.observer.missed[node_id] == pending.missed and (
-                self.observer.answered[node_id] - pending.answered >= _UNAFFECTED_ANSWERS):
+        if (
+            pending.fault is not None
+            and self.observer.missed[node_id] == pending.missed
+            and (self.observer.answered[node_id] - pending.answered >= _UNAFFECTED_ANSWERS)
+        ):
             self.recorder.amend_fault(pending.fault, f"node {node_id} kept answering after --{pending.command}")
         failure = self._run(undo, node_id)
         if failure is not None:
@@ -189,8 +204,10 @@ class ExistingCluster(ObservedCluster):
             self._undo(node_id, undo)
 
     def clean_up(self) -> list[str]:
-        brokers = [f"broker {node_id} may still be {_STATE_BEFORE[undo]}, because --{undo} failed"
-                   for node_id, undo in sorted(self._pending)]
+        brokers = [
+            f"broker {node_id} may still be {_STATE_BEFORE[undo]}, because --{undo} failed"
+            for node_id, undo in sorted(self._pending)
+        ]
         return brokers + clean_up(self.connector, self.prefix, may_have_acls(self.recorder.events))
 
 
@@ -208,8 +225,15 @@ class ExistingTarget:
     secrets: Sequence[str] = ()
 
     def __init__(
-        self, bootstrap: Sequence[str], security: Mapping[str, Any], commands: Commands, clients: int,
-        producer: Mapping[str, str], per_second: int, setup: dict[str, Any], choice: ClientChoice | None = None,
+        self,
+        bootstrap: Sequence[str],
+        security: Mapping[str, Any],
+        commands: Commands,
+        clients: int,
+        producer: Mapping[str, str],
+        per_second: int,
+        setup: dict[str, Any],
+        choice: ClientChoice | None = None,
     ) -> None:
         self._choice = choice or ClientChoice()
         self._choice.check_security(security)
@@ -220,7 +244,8 @@ class ExistingTarget:
         self._per_second = per_second
         self._config = self._configured(Shape(clients=clients))
         self._connector = Connector(
-            bootstrap, security, self._config.client, self._config.producer, producer, self._choice.consumer)
+            bootstrap, security, self._config.client, self._config.producer, producer, self._choice.consumer
+        )
         self._prefix = f"{_PREFIX}{token_hex(4)}-"
         self._found = _inspect(self._connector, self._prefix + TOPICS[0])
         require_codec(self._found.settings.get("compression.type"), "the cluster's default for topics")
@@ -235,33 +260,50 @@ class ExistingTarget:
 
     def _configured(self, shape: Shape) -> Any:
         own = {name: value for name, value in self._producer.items() if name in client_fields()}
-        return config_of(RunSpec(
-            seed=0, profile=AS_CONFIGURED, shape=shape, consumer_properties=self._choice.consumer_properties(_CLIENTS),
-            properties={"default.replication.factor": str(min(_REPLICAS, shape.brokers))},
-            producer_properties={**self._choice.producer_defaults(_CLIENTS), **own}))
+        return config_of(
+            RunSpec(
+                seed=0,
+                profile=AS_CONFIGURED,
+                shape=shape,
+                consumer_properties=self._choice.consumer_properties(_CLIENTS),
+                properties={"default.replication.factor": str(min(_REPLICAS, shape.brokers))},
+                producer_properties={**self._choice.producer_defaults(_CLIENTS), **own},
+            )
+        )
 
     def cluster(self, sandbox: Sandbox, clock: WallClock) -> ExistingCluster:
         return ExistingCluster(
-            sandbox, clock, self._found, self._shape.clients, self._connector, self._commands, self._prefix)
+            sandbox, clock, self._found, self._shape.clients, self._connector, self._commands, self._prefix
+        )
 
     def clients(self, cluster: ExistingCluster, spec: RealRunSpec) -> KafkaClients:
         work = WorkloadPlan(
-            spec, self._shape, self._config, {}, self._per_second, self._prefix, bool(self._producer), self._choice)
+            spec, self._shape, self._config, {}, self._per_second, self._prefix, bool(self._producer), self._choice
+        )
         self._load = work.load_header
         return KafkaClients(
-            work, self._connector, cluster.clock, cluster.recorder, dict.fromkeys(cluster.client_ids, _start_thread))
+            work, self._connector, cluster.clock, cluster.recorder, dict.fromkeys(cluster.client_ids, _start_thread)
+        )
 
     def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
         return random_kafka_schedule(seed, duration_us, kinds, self._config, self.mode == "zk")
 
     def header(self, cluster: ExistingCluster) -> dict[str, Any]:
         acks = {"producer_properties": {"acks": self._config.producer.acks}} if self._producer else {}
-        described = (event.value["entries"] for event in reversed(cluster.recorder.events)
-                     if event.f == "describe-config" and event.type == OK and event.key == self._prefix + TOPICS[0])
+        described = (
+            event.value["entries"]
+            for event in reversed(cluster.recorder.events)
+            if event.f == "describe-config" and event.type == OK and event.key == self._prefix + TOPICS[0]
+        )
         settings = next(described, self._found.settings)
-        return {"release": "", "observations": [*OBSERVATIONS, *self._choice.observations], "excuses": True,
-                "topic_config": {name: settings[name] for name in _DURABILITY_SETTINGS if name in settings},
-                **self._load, **acks}
+        return {
+            "release": "",
+            "observations": [*OBSERVATIONS, *self._choice.observations],
+            "excuses": True,
+            "topic_config": {name: settings[name] for name in _DURABILITY_SETTINGS if name in settings},
+            **self._load,
+            **acks,
+        }
 
     def figures(self, header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[str]]:
         return figures(header, events)
@@ -285,30 +327,39 @@ def _inspect(connector: Connector, topic: str) -> ClusterInfo:
             brokers = tuple(sorted(broker["broker_id"] for broker in client.describe_cluster()["brokers"]))
             keys = api_keys(client)
             mode = "kraft" if _DESCRIBE_QUORUM in keys else "zk" if _LEADER_AND_ISR in keys else OTHER_MODE
-            return ClusterInfo(mode, brokers, _would_create(client, topic, min(_REPLICAS, len(brokers))),
-                               mode != "zk" and _CONSUMER_GROUP_HEARTBEAT in keys)
+            return ClusterInfo(
+                mode,
+                brokers,
+                _would_create(client, topic, min(_REPLICAS, len(brokers))),
+                mode != "zk" and _CONSUMER_GROUP_HEARTBEAT in keys,
+            )
 
     try:
         return within(_INSPECTION_LIMIT_S, ask)
     except FAILURES as failure:
         raise InputError(
             f"{', '.join(connector.bootstrap)}: the broker answers, but the cluster cannot be described "
-            f"({name_of(failure)}); can this machine reach the addresses in its advertised.listeners?") from None
+            f"({name_of(failure)}); can this machine reach the addresses in its advertised.listeners?"
+        ) from None
 
 
 def _would_create(client: KafkaAdminClient, topic: str, replicas: int) -> dict[str, Any]:
     """Return the settings that the topic would get, without creating it. Raises InputError if it would be refused."""
     (answer,) = client.create_topics(
-        {topic: {"num_partitions": PARTITIONS, "replication_factor": replicas}}, validate_only=True,
-        raise_errors=False)["topics"]
+        {topic: {"num_partitions": PARTITIONS, "replication_factor": replicas}}, validate_only=True, raise_errors=False
+    )["topics"]
     error = name_of(for_code(answer["error_code"]))
     # Without the right Describe, the run's topics would seem to be gone, and the cleanup could not find them.
     (described,) = client.describe_topics([topic])
     for right, refusal in (("Create", error), ("Describe", name_of(for_code(described["error_code"])))):
         if is_denied(refusal):
-            raise InputError(f"the user lacks the right {right} on topics with the prefix {_PREFIX} ({refusal}); "
-                             "grant All on topics and groups with this prefix")
+            raise InputError(
+                f"the user lacks the right {right} on topics with the prefix {_PREFIX} ({refusal}); "
+                "grant All on topics and groups with this prefix"
+            )
     if is_refusal(error):
-        raise InputError(f"the cluster refuses a topic with {PARTITIONS} partitions and {count(replicas, 'replica')} "
-                         f"({error}): {answer.get('error_message') or 'no reason given'}")
+        raise InputError(
+            f"the cluster refuses a topic with {PARTITIONS} partitions and {count(replicas, 'replica')} "
+            f"({error}): {answer.get('error_message') or 'no reason given'}"
+        )
     return {name: entry["value"] for name, entry in (answer.get("configs") or {}).items()}

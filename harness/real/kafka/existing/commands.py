@@ -16,7 +16,9 @@ LIMIT_S = 60
 #: Matches the secret after a word such as "token", "-u" or "https://user:" in a command.
 _SECRET = re.compile(
     r"""(?:(?:token|secret|pass\w*|key|bearer|basic|auth\w*)["']?[\s=:]+(?:bearer |basic )?|\s-[pu]\s*|://[^\s/:]+:)"""
-    r"""["']?([^\s"'@&;]{4,})""", re.IGNORECASE)
+    r"""["']?([^\s"'@&;]{4,})""",
+    re.IGNORECASE,
+)
 _SHOWN_CHARACTERS = 500
 
 
@@ -38,8 +40,10 @@ class Commands:
         self._given = {name: ShellCommand(f"--{name}", text) for name, text in given.items()}
         for name, command in self._given.items():
             if "node" not in command.placeholders:
-                raise InputError(f"--{name}: must contain {{node}} for the broker's id, as in "
-                                 f"--{name} 'docker {name} kafka-{{node}}'")
+                raise InputError(
+                    f"--{name}: must contain {{node}} for the broker's id, as in "
+                    f"--{name} 'docker {name} kafka-{{node}}'"
+                )
 
     def cannot(self, kind: str) -> str | None:
         """Return which commands are missing for this kind of fault, or None."""
@@ -56,5 +60,7 @@ class Commands:
         if done.code:
             last_line = (done.stdout.strip().splitlines() or [""])[-1]
             secrets = _SECRET.findall(command.text.replace("{node}", str(node_id)))
-            raise CommandFailed(f"{what} {done.no_result or f'exited with code {done.code}'}",
-                                redacted(last_line, secrets)[-_SHOWN_CHARACTERS:])
+            raise CommandFailed(
+                f"{what} {done.no_result or f'exited with code {done.code}'}",
+                redacted(last_line, secrets)[-_SHOWN_CHARACTERS:],
+            )

@@ -30,20 +30,30 @@ BROKER_PORT, CONTROLLER_PORT = 9092, 9093
 #: Defaults for a small cluster with quick failover. The user's server.properties overrides them.
 _SETTINGS = {
     "offsets.topic.num.partitions": "3",
-    "controller.quorum.election.timeout.ms": "500", "controller.quorum.fetch.timeout.ms": "1000",
-    "controller.quorum.election.backoff.max.ms": "300", "controller.quorum.request.timeout.ms": "1000",
-    "broker.heartbeat.interval.ms": "500", "broker.session.timeout.ms": "3000",
-    "replica.lag.time.max.ms": "5000", "replica.socket.timeout.ms": "3000", "controller.socket.timeout.ms": "3000",
-    "group.min.session.timeout.ms": "1000", "group.initial.rebalance.delay.ms": "0",
-    "zookeeper.session.timeout.ms": "3000", "zookeeper.connection.timeout.ms": "18000",
-    "num.network.threads": "1", "num.io.threads": "2", "log.cleaner.dedupe.buffer.size": "2097152",
+    "controller.quorum.election.timeout.ms": "500",
+    "controller.quorum.fetch.timeout.ms": "1000",
+    "controller.quorum.election.backoff.max.ms": "300",
+    "controller.quorum.request.timeout.ms": "1000",
+    "broker.heartbeat.interval.ms": "500",
+    "broker.session.timeout.ms": "3000",
+    "replica.lag.time.max.ms": "5000",
+    "replica.socket.timeout.ms": "3000",
+    "controller.socket.timeout.ms": "3000",
+    "group.min.session.timeout.ms": "1000",
+    "group.initial.rebalance.delay.ms": "0",
+    "zookeeper.session.timeout.ms": "3000",
+    "zookeeper.connection.timeout.ms": "18000",
+    "num.network.threads": "1",
+    "num.io.threads": "2",
+    "log.cleaner.dedupe.buffer.size": "2097152",
     "auto.create.topics.enable": "false",
 }
 #: Properties that describe the user's own hosts. They are ignored, and Fencepost sets those that it needs.
 _HOST_SPECIFIC = re.compile(
     r"(process\.roles|node\.id|broker\.id|controller\.quorum\.(voters|bootstrap\.servers)|log\.dirs?"
     r"|metadata\.log\.dir|zookeeper\.connect|controller\.listener\.names|.*listeners?(\..*)?"
-    r"|security\.inter\.broker\.protocol|inter\.broker\.listener\.name|(sasl|ssl)\..*)")
+    r"|security\.inter\.broker\.protocol|inter\.broker\.listener\.name|(sasl|ssl)\..*)"
+)
 #: Log warnings, changes of leaders and ISRs, and truncations to standard output.
 LOGGING = """log4j.rootLogger=WARN, stdout
 log4j.appender.stdout=org.apache.log4j.ConsoleAppender
@@ -62,10 +72,14 @@ def settings_for(shape: Shape, own: Mapping[str, str]) -> dict[str, str]:
     replicas = str(min(3, shape.brokers))
     min_isr = str(min(2, shape.brokers))
     return {
-        **_SETTINGS, "default.replication.factor": replicas, "offsets.topic.replication.factor": replicas,
-        "transaction.state.log.replication.factor": replicas, "min.insync.replicas": min_isr,
+        **_SETTINGS,
+        "default.replication.factor": replicas,
+        "offsets.topic.replication.factor": replicas,
+        "transaction.state.log.replication.factor": replicas,
+        "min.insync.replicas": min_isr,
         "transaction.state.log.min.isr": min_isr,
-        **{name: value for name, value in own.items() if not _HOST_SPECIFIC.fullmatch(name)}}
+        **{name: value for name, value in own.items() if not _HOST_SPECIFIC.fullmatch(name)},
+    }
 
 
 class KafkaCluster(ObservedCluster):
@@ -82,8 +96,15 @@ class KafkaCluster(ObservedCluster):
     on_zookeeper = False
 
     def __init__(
-        self, sandbox: Sandbox, clock: WallClock, shape: Shape, class_path: str, settings: Mapping[str, str],
-        config: EffectiveConfig, producer: Mapping[str, str], consumer: Mapping[str, str],
+        self,
+        sandbox: Sandbox,
+        clock: WallClock,
+        shape: Shape,
+        class_path: str,
+        settings: Mapping[str, str],
+        config: EffectiveConfig,
+        producer: Mapping[str, str],
+        consumer: Mapping[str, str],
     ) -> None:
         super().__init__(sandbox, clock, WallRecorder(clock))
         self.brokers, self.controllers = shape.broker_ids(), shape.controller_ids()
@@ -92,10 +113,16 @@ class KafkaCluster(ObservedCluster):
         self._settings = settings
         self._metadata: MetadataLog | None = None
         self.connector = Connector(
-            [f"{self.host(broker).address}:{BROKER_PORT}" for broker in self.brokers], {}, config.client,
-            config.producer, producer, consumer)
+            [f"{self.host(broker).address}:{BROKER_PORT}" for broker in self.brokers],
+            {},
+            config.client,
+            config.producer,
+            producer,
+            consumer,
+        )
         self.observer = Observer(
-            self.connector, self.recorder, (*TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC), self.on_zookeeper)
+            self.connector, self.recorder, (*TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC), self.on_zookeeper
+        )
         self.operators = Operators(self.connector, clock, self.recorder)
 
     @property
@@ -118,8 +145,11 @@ class KafkaCluster(ObservedCluster):
 
     def command(self, node_id: int) -> Sequence[str]:
         return java_command(
-            self._class_path, "kafka.Kafka", "server.properties",
-            options=[f"-Dlog4j.configuration=file:{self.sandbox.work / 'log4j.properties'}"])
+            self._class_path,
+            "kafka.Kafka",
+            "server.properties",
+            options=[f"-Dlog4j.configuration=file:{self.sandbox.work / 'log4j.properties'}"],
+        )
 
     def poll_state(self) -> None:
         """Also record the metadata that was committed since the last call."""
@@ -149,30 +179,46 @@ class KafkaCluster(ObservedCluster):
     def configure(self, node: int) -> None:
         """Write the node's server.properties."""
         folder = self.host(node).folder
-        write_properties(folder / "server.properties", {
-            **self._settings, **self.identity(node), "log.dirs": str(folder / "data")})
+        write_properties(
+            folder / "server.properties", {**self._settings, **self.identity(node), "log.dirs": str(folder / "data")}
+        )
 
     def identity(self, node: int) -> dict[str, str]:
         """Return the properties with the node's id, roles and listeners, and the addresses of the voters."""
         address = self.host(node).address
         voters = ",".join(f"{voter}@{self.host(voter).address}:{CONTROLLER_PORT}" for voter in self.controllers)
         listeners = {
-            "broker": f"PLAINTEXT://{address}:{BROKER_PORT}", "controller": f"CONTROLLER://{address}:{CONTROLLER_PORT}"}
+            "broker": f"PLAINTEXT://{address}:{BROKER_PORT}",
+            "controller": f"CONTROLLER://{address}:{CONTROLLER_PORT}",
+        }
         roles = [role for role, nodes in (("broker", self.brokers), ("controller", self.controllers)) if node in nodes]
         return {
-            "process.roles": ",".join(roles), "node.id": str(node), "controller.quorum.voters": voters,
-            "listeners": ",".join(listeners[role] for role in roles), "controller.listener.names": "CONTROLLER",
-            "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT"}
+            "process.roles": ",".join(roles),
+            "node.id": str(node),
+            "controller.quorum.voters": voters,
+            "listeners": ",".join(listeners[role] for role in roles),
+            "controller.listener.names": "CONTROLLER",
+            "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
+        }
 
     def _formatted(self) -> Path:
         """Format one log directory and return it. All nodes get a copy, because starting Java for each is slow."""
         folder, settings = self.sandbox.work / "storage", self.sandbox.work / "format.properties"
-        write_properties(settings, {
-            **self._settings, "process.roles": "controller", "node.id": "1",
-            "controller.quorum.voters": "1@127.0.0.1:1", "listeners": "CONTROLLER://127.0.0.1:1",
-            "controller.listener.names": "CONTROLLER", "log.dirs": str(folder)})
+        write_properties(
+            settings,
+            {
+                **self._settings,
+                "process.roles": "controller",
+                "node.id": "1",
+                "controller.quorum.voters": "1@127.0.0.1:1",
+                "listeners": "CONTROLLER://127.0.0.1:1",
+                "controller.listener.names": "CONTROLLER",
+                "log.dirs": str(folder),
+            },
+        )
         command = java_command(
-            self._class_path, "kafka.tools.StorageTool", "format", "-t", _CLUSTER_ID, "-c", str(settings))
+            self._class_path, "kafka.tools.StorageTool", "format", "-t", _CLUSTER_ID, "-c", str(settings)
+        )
         try:
             done = subprocess.run(command, capture_output=True, text=True, timeout=START_S)
         except subprocess.TimeoutExpired:
@@ -185,5 +231,7 @@ class KafkaCluster(ObservedCluster):
 
 def write_properties(file: Path, properties: Mapping[str, str]) -> None:
     """Write a Java properties file."""
-    file.write_text("".join(
-        f"{name}={value.replace(chr(92), chr(92) * 2)}\n" for name, value in properties.items()), encoding="utf-8")
+    file.write_text(
+        "".join(f"{name}={value.replace(chr(92), chr(92) * 2)}\n" for name, value in properties.items()),
+        encoding="utf-8",
+    )

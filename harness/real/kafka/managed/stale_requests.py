@@ -32,20 +32,31 @@ def send_stale_requests(cluster: KafkaCluster) -> None:
             continue
         name = type(request).__name__.removesuffix("Request")
         cluster.recorder.observe(
-            0, "stale-request", controller, None, {"request": name}, code.name.upper() if code else None,
-            {"broker_epoch": _STALE_EPOCH})
+            0,
+            "stale-request",
+            controller,
+            None,
+            {"request": name},
+            code.name.upper() if code else None,
+            {"broker_epoch": _STALE_EPOCH},
+        )
 
 
 def _heartbeat(broker: int) -> Any:
     api = schema("broker_heartbeat", 1)
     return api.BrokerHeartbeatRequest(
-        broker_id=broker, broker_epoch=_STALE_EPOCH, current_metadata_offset=0, want_fence=False, want_shut_down=False)
+        broker_id=broker, broker_epoch=_STALE_EPOCH, current_metadata_offset=0, want_fence=False, want_shut_down=False
+    )
 
 
 def _alter_partition(broker: int) -> Any:
     api = schema("alter_partition", 3)
     partition = api.PartitionData(
-        partition_index=0, leader_epoch=_STALE_EPOCH, new_isr_with_epochs=(), leader_recovery_state=0,
-        partition_epoch=_STALE_EPOCH)
+        partition_index=0,
+        leader_epoch=_STALE_EPOCH,
+        new_isr_with_epochs=(),
+        leader_recovery_state=0,
+        partition_epoch=_STALE_EPOCH,
+    )
     topic = api.TopicData(topic_id=uuid.UUID(int=1), partitions=(partition,))
     return api.AlterPartitionRequest(broker_id=broker, broker_epoch=_STALE_EPOCH, topics=(topic,))

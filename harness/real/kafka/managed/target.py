@@ -29,8 +29,13 @@ from fencepost.nemesis.core.faults import Fault
 
 #: Shorter than Kafka's defaults, so that clients notice a failover within seconds. The user's files override them.
 CLIENTS = {
-    "request.timeout.ms": "3000", "default.api.timeout.ms": "10000", "session.timeout.ms": "4000",
-    "heartbeat.interval.ms": "500", "max.poll.interval.ms": "20000", "delivery.timeout.ms": "10000"}
+    "request.timeout.ms": "3000",
+    "default.api.timeout.ms": "10000",
+    "session.timeout.ms": "4000",
+    "heartbeat.interval.ms": "500",
+    "max.poll.interval.ms": "20000",
+    "delivery.timeout.ms": "10000",
+}
 
 
 class KafkaTarget:
@@ -43,8 +48,16 @@ class KafkaTarget:
     recovery_us = 120_000_000
 
     def __init__(
-        self, mode: str, shape: Shape, class_path: str, own: Mapping[str, str], topic_config: dict[str, str],
-        producer: Mapping[str, str], per_second: int, setup: dict[str, Any], choice: ClientChoice | None = None,
+        self,
+        mode: str,
+        shape: Shape,
+        class_path: str,
+        own: Mapping[str, str],
+        topic_config: dict[str, str],
+        producer: Mapping[str, str],
+        per_second: int,
+        setup: dict[str, Any],
+        choice: ClientChoice | None = None,
     ) -> None:
         self._choice = choice = choice or ClientChoice()
         self.mode = self.kinds_mode = mode
@@ -58,25 +71,51 @@ class KafkaTarget:
         self._settings = settings_for(shape, choice.with_server_defaults(own))
         self.secrets = [*secrets_in(own), *secrets_in(producer)]
         self._load: dict[str, Any] = {}
-        self._config = config_of(RunSpec(
-            seed=0, mode=mode, profile=AS_CONFIGURED, shape=shape, topic_config=topic_config,
-            properties=known(self._settings, modelled_fields()),
-            consumer_properties=choice.consumer_properties(CLIENTS),
-            producer_properties={**choice.producer_defaults(CLIENTS), **known(producer, client_fields())}))
+        self._config = config_of(
+            RunSpec(
+                seed=0,
+                mode=mode,
+                profile=AS_CONFIGURED,
+                shape=shape,
+                topic_config=topic_config,
+                properties=known(self._settings, modelled_fields()),
+                consumer_properties=choice.consumer_properties(CLIENTS),
+                producer_properties={**choice.producer_defaults(CLIENTS), **known(producer, client_fields())},
+            )
+        )
 
     def cluster(self, sandbox: Sandbox, clock: WallClock) -> KafkaCluster:
         make = KafkaOnZooKeeper if self.mode == "zk" else KafkaCluster
-        return make(sandbox, clock, self._shape, self._class_path, self._settings, self._config, self._producer,
-                    self._choice.consumer)
+        return make(
+            sandbox,
+            clock,
+            self._shape,
+            self._class_path,
+            self._settings,
+            self._config,
+            self._producer,
+            self._choice.consumer,
+        )
 
     def clients(self, cluster: KafkaCluster, spec: RealRunSpec) -> Clients:
-        work = WorkloadPlan(spec, self._shape, self._config, self._topic_config, self._per_second,
-                            as_configured=bool(self._producer), choice=self._choice)
+        work = WorkloadPlan(
+            spec,
+            self._shape,
+            self._config,
+            self._topic_config,
+            self._per_second,
+            as_configured=bool(self._producer),
+            choice=self._choice,
+        )
         self._load = work.load_header
         return KafkaClients(
-            work, cluster.connector, cluster.clock, cluster.recorder,
+            work,
+            cluster.connector,
+            cluster.clock,
+            cluster.recorder,
             {client: cluster.host(client).start_thread for client in cluster.client_ids},
-            lambda: send_stale_requests(cluster))
+            lambda: send_stale_requests(cluster),
+        )
 
     def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
         return random_kafka_schedule(seed, duration_us, kinds, self._config, self.mode == "zk")
@@ -84,12 +123,21 @@ class KafkaTarget:
     def header(self, cluster: KafkaCluster) -> dict[str, Any]:
         producer = {**public(known(self._producer, client_fields())), "acks": self._config.producer.acks}
         return {
-            "release": release_of(self._class_path), "excuses": True,
-            "observations": [*OBSERVATIONS, "stale-request", "node-started", "metadata-applied",
-                             *self._choice.observations],
-            "voters": list(cluster.controllers), "properties": public(self._settings),
-            "topic_config": self._topic_config, **self._load,
-            **({"producer_properties": producer} if self._producer else {})}
+            "release": release_of(self._class_path),
+            "excuses": True,
+            "observations": [
+                *OBSERVATIONS,
+                "stale-request",
+                "node-started",
+                "metadata-applied",
+                *self._choice.observations,
+            ],
+            "voters": list(cluster.controllers),
+            "properties": public(self._settings),
+            "topic_config": self._topic_config,
+            **self._load,
+            **({"producer_properties": producer} if self._producer else {}),
+        }
 
     def figures(self, header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[str]]:
         return figures(header, events)

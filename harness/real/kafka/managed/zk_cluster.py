@@ -29,13 +29,24 @@ class KafkaOnZooKeeper(KafkaCluster):
     UNSUPPORTED: ClassVar[dict[str, str]] = {
         **{kind: why for kind, why in KafkaCluster.UNSUPPORTED.items() if kind != "delete-controller"},
         "expire-session": "ending a broker's session needs the session's password",
-        **{name: RealCluster.NOT_APPLICABLE for name, kind in KINDS.items()
-           if kind.plane == "administration" and kind.modes == ("kraft",)}}
+        **{
+            name: RealCluster.NOT_APPLICABLE
+            for name, kind in KINDS.items()
+            if kind.plane == "administration" and kind.modes == ("kraft",)
+        },
+    }
     on_zookeeper = True
 
     def __init__(
-        self, sandbox: Sandbox, clock: WallClock, shape: Shape, class_path: str, settings: Mapping[str, str],
-        config: EffectiveConfig, producer: Mapping[str, str], consumer: Mapping[str, str],
+        self,
+        sandbox: Sandbox,
+        clock: WallClock,
+        shape: Shape,
+        class_path: str,
+        settings: Mapping[str, str],
+        config: EffectiveConfig,
+        producer: Mapping[str, str],
+        consumer: Mapping[str, str],
     ) -> None:
         super().__init__(sandbox, clock, shape, class_path, settings, config, producer, consumer)
         self.controllers = ()
@@ -61,8 +72,11 @@ class KafkaOnZooKeeper(KafkaCluster):
 
     def identity(self, node: int) -> dict[str, str]:
         """Return the properties with the broker's id and listener, and the addresses of the ensemble."""
-        return {"broker.id": str(node), "zookeeper.connect": self._ensemble.connect_string,
-                "listeners": f"PLAINTEXT://{self.host(node).address}:{BROKER_PORT}"}
+        return {
+            "broker.id": str(node),
+            "zookeeper.connect": self._ensemble.connect_string,
+            "listeners": f"PLAINTEXT://{self.host(node).address}:{BROKER_PORT}",
+        }
 
     def poll_state(self) -> None:
         super().poll_state()
@@ -72,8 +86,11 @@ class KafkaOnZooKeeper(KafkaCluster):
     def read_final_state(self) -> None:
         """Record the committed metadata, from the ensemble's transaction logs."""
         records = metadata_records(committed_changes([self.host(node).folder for node in self.zookeepers]))
-        self.observe("metadata-applied", self.zookeepers[0], {
-            "end_offset": len(records), "digest": "", "role": "controller", "records": records})
+        self.observe(
+            "metadata-applied",
+            self.zookeepers[0],
+            {"end_offset": len(records), "digest": "", "role": "controller", "records": records},
+        )
 
     def _poll_controller(self) -> None:
         """Record which broker has claimed /controller, and its epoch. One transaction writes both znodes."""
@@ -82,7 +99,8 @@ class KafkaOnZooKeeper(KafkaCluster):
             self._reader.start_async()
         try:
             (claim, its), (epoch, epochs) = (
-                self._reader.get_async(path).get(timeout=_ANSWER_S) for path in ("/controller", "/controller_epoch"))
+                self._reader.get_async(path).get(timeout=_ANSWER_S) for path in ("/controller", "/controller_epoch")
+            )
         except (KazooException, self._reader.handler.timeout_exception):
             return
         if its.czxid == epochs.mzxid and int(epoch) != self._controller_epoch:

@@ -41,8 +41,11 @@ class Operators:
         """Begin no further operation. Return a sentence if the thread has failed."""
         self._stopping.set()
         self._queue.put(None)
-        return [] if self._failure is None else [
-            f"the client that injects faults failed: {type(self._failure).__name__}: {self._failure}"]
+        return (
+            []
+            if self._failure is None
+            else [f"the client that injects faults failed: {type(self._failure).__name__}: {self._failure}"]
+        )
 
     def _work(self) -> None:
         try:

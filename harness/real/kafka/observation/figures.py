@@ -17,13 +17,16 @@ def figures(header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[s
     written = Counter(event.type for event in events if event.f == "produce")
     unknown = f"; {written[INFO]:,} indeterminate" if INFO in written else ""
     denied = sorted({event.f for event in events if is_denied(event.error)})
-    notes = {"rate": _low_rate(header, events),
-             "denied": [f"the user lacks the rights for {', '.join(denied)}"] if denied else []}
+    notes = {
+        "rate": _low_rate(header, events),
+        "denied": [f"the user lacks the rights for {', '.join(denied)}"] if denied else [],
+    }
     return {
         "release": [f"Kafka {header['release']}"] if header["release"] else [],
         "written": [f"{written[OK]:,} of {count(written[INVOKE], 'record')} acknowledged{unknown}"] if written else [],
         **_transactions(events),
-        **{label: lines for label, lines in notes.items() if lines}}
+        **{label: lines for label, lines in notes.items() if lines},
+    }
 
 
 def _transactions(events: Sequence[Event]) -> dict[str, list[str]]:
@@ -31,15 +34,21 @@ def _transactions(events: Sequence[Event]) -> dict[str, list[str]]:
     ended = [event for event in events if event.f == "txn" and event.type != INVOKE and event.value["sends"]]
     if not ended:
         return {}
-    read = {record for event in events if event.f == "final-read" and event.type == OK
-            for _, record in event.value["records"]}
+    read = {
+        record
+        for event in events
+        if event.f == "final-read" and event.type == OK
+        for _, record in event.value["records"]
+    }
     lines = []
     for type_, outcome in ((OK, "committed"), (FAIL, "aborted"), (INFO, "indeterminate")):
         sends = [event.value["sends"] for event in ended if event.type == type_]
         records = [record for sent in sends for _, record, offset in sent if offset is not None or record in read]
         if sends:
-            lines.append(f"{len(sends):,} {outcome}: read_committed returns {len(read.intersection(records)):,} of "
-                         f"their {count(len(records), 'written record')}")
+            lines.append(
+                f"{len(sends):,} {outcome}: read_committed returns {len(read.intersection(records)):,} of "
+                f"their {count(len(records), 'written record')}"
+            )
     return {"txns": lines}
 
 
@@ -50,9 +59,12 @@ def _low_rate(header: dict[str, Any], events: Sequence[Event]) -> list[str]:
     if not load or end_us <= load["begin_us"]:
         return []
     begun = sum(
-        event.type == INVOKE and event.f in _LOAD and load["begin_us"] <= event.time_us < end_us for event in events)
+        event.type == INVOKE and event.f in _LOAD and load["begin_us"] <= event.time_us < end_us for event in events
+    )
     per_second = begun * 1_000_000 / (end_us - load["begin_us"])
     if 2 * per_second >= load["rate"]:
         return []
-    return [f"only {per_second:.1f} writes and reads a second, of --rate {load['rate']}: each client waits for its "
-            "answer, so faults or a busy machine slow it down; --clients adds more"]
+    return [
+        f"only {per_second:.1f} writes and reads a second, of --rate {load['rate']}: each client waits for its "
+        "answer, so faults or a busy machine slow it down; --clients adds more"
+    ]

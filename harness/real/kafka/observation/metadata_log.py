@@ -17,9 +17,15 @@ _CONTROL = 0x20
 _RESOURCES = {2: "topic", 4: "broker"}
 #: The records that clients cause, with Kafka's field names -> those of histories.
 _FIELDS = {
-    "TopicRecord": {"Name": "name", "TopicId": "topic_id"}, "RemoveTopicRecord": {"TopicId": "topic_id"},
-    "ConfigRecord": {"ResourceType": "resource_type", "ResourceName": "resource_name", "Name": "name",
-                     "Value": "value"}}
+    "TopicRecord": {"Name": "name", "TopicId": "topic_id"},
+    "RemoveTopicRecord": {"TopicId": "topic_id"},
+    "ConfigRecord": {
+        "ResourceType": "resource_type",
+        "ResourceName": "resource_name",
+        "Name": "name",
+        "Value": "value",
+    },
+}
 
 
 class MetadataLog:
@@ -59,11 +65,23 @@ class MetadataLog:
     def _fetch(self, connection: Connection) -> Any:
         api = schema("fetch", 13)
         partition = api.FetchPartition(
-            partition=0, current_leader_epoch=self._epoch, fetch_offset=self.next_offset,
-            last_fetched_epoch=self._last_epoch, log_start_offset=0, partition_max_bytes=1 << 20)
-        answer = connection.ask(api.FetchRequest(
-            cluster_id=self._cluster_id, replica_id=-1, max_wait=timedelta(0), min_bytes=0,
-            topics=(api.FetchTopic(topic_id=_TOPIC_ID, partitions=(partition,)),), forgotten_topics_data=()))
+            partition=0,
+            current_leader_epoch=self._epoch,
+            fetch_offset=self.next_offset,
+            last_fetched_epoch=self._last_epoch,
+            log_start_offset=0,
+            partition_max_bytes=1 << 20,
+        )
+        answer = connection.ask(
+            api.FetchRequest(
+                cluster_id=self._cluster_id,
+                replica_id=-1,
+                max_wait=timedelta(0),
+                min_bytes=0,
+                topics=(api.FetchTopic(topic_id=_TOPIC_ID, partitions=(partition,)),),
+                forgotten_topics_data=(),
+            )
+        )
         return answer.responses[0].partitions[0] if answer.responses else None
 
     def _committed(self, answer: Any) -> list[list[Any]]:

@@ -1,5 +1,4 @@
-"""Decodes the records of a real `__cluster_metadata` with the schemas in Kafka's own jar, so it works for any release.
-"""
+"""Decodes the records of a real `__cluster_metadata` with the schemas in Kafka's own jar, so it works for any release."""
 
 import json
 import re
@@ -81,19 +80,19 @@ class _Reader:
         if kind in _FIXED:
             size = struct.calcsize(_FIXED[kind])
             self._at += size
-            return struct.unpack(_FIXED[kind], self._data[self._at - size:self._at])[0]
+            return struct.unpack(_FIXED[kind], self._data[self._at - size : self._at])[0]
         if kind == "bool":
             self._at += 1
             return self._data[self._at - 1] != 0
         if kind == "uuid":
             self._at += 16
-            return uuid.UUID(bytes=self._data[self._at - 16:self._at])
+            return uuid.UUID(bytes=self._data[self._at - 16 : self._at])
         if kind in ("string", "bytes"):
             size = self.varint() - 1
             if size < 0:
                 return None
             self._at += size
-            data = self._data[self._at - size:self._at]
+            data = self._data[self._at - size : self._at]
             return data.decode() if kind == "string" else data
         inner = field.get("fields") or next(entry["fields"] for entry in structs if entry["name"] == kind)
         return self.fields(inner, version, structs)

@@ -16,9 +16,11 @@ def metadata_records(changes: Iterable[ZnodeChange]) -> list[list[Any]]:
     """Return [offset, type, fields] for each creation and deletion of a topic, and each change of its settings."""
     known = MetadataRecords()
     records = [
-        record for path, data, version, zxid in changes
+        record
+        for path, data, version, zxid in changes
         if path.rpartition("/")[0] in (znodes.TOPICS, znodes.TOPIC_CONFIGS)
-        for _, record in known.apply(zxid, SetDataTxn(path, _znode(path, data) if data else None, version))]
+        for _, record in known.apply(zxid, SetDataTxn(path, _znode(path, data) if data else None, version))
+    ]
     return [[offset, type(record).__name__, record._asdict()] for offset, record in enumerate(records)]
 
 

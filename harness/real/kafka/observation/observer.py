@@ -74,8 +74,9 @@ class Observer:
             if self._without_quorum:
                 return
             partition = DescribeQuorumRequest.TopicData.PartitionData(partition_index=0)
-            quorum = DescribeQuorumRequest(topics=[
-                DescribeQuorumRequest.TopicData(topic_name=_QUORUM, partitions=[partition])])
+            quorum = DescribeQuorumRequest(
+                topics=[DescribeQuorumRequest.TopicData(topic_name=_QUORUM, partitions=[partition])]
+            )
             self._take_quorum(client.send_and_receive(broker, quorum, _TIMEOUT_MS))
         except FAILURES:
             self.missed[broker] += 1
@@ -100,8 +101,7 @@ class Observer:
         if self._last_reports.get((broker, key)) != report:
             self._last_reports[broker, key] = report
             value = {"topic_id": report[0], "isr": isr, "replicas": replicas, "told_by": broker}
-            self._recorder.observe(
-                0, "leader-seen", partition.leader_id, key, value, None, {"leader_epoch": epoch})
+            self._recorder.observe(0, "leader-seen", partition.leader_id, key, value, None, {"leader_epoch": epoch})
 
     # --- the quorum -------------------------------------------------------------------------------------------------
 

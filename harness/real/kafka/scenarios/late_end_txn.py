@@ -19,6 +19,7 @@ _BEFORE_LATE_MARKER = 3
 
 def late_end_txn(stage: Stage) -> None:
     """Run the steps."""
+
     def deliver_the_copy() -> None:
         stage.end(stall)
         stage.happens(lambda: stage.end_offset(FIRST, READ_UNCOMMITTED) > _BEFORE_LATE_MARKER, _ARRIVAL_S)

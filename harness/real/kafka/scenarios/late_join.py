@@ -19,6 +19,7 @@ _HEARTBEATS_S = 12.0
 
 def late_join(stage: Stage) -> None:
     """Run the steps."""
+
     def polled(client: int) -> set[str]:
         stage.do(client, _POLL)
         return _member(stage, client).assignment
@@ -31,8 +32,10 @@ def late_join(stage: Stage) -> None:
         return next(len(event.value["members"]) for event in events if event.f == "describe-group")
 
     for index in range(PARTITIONS):
-        stage.must(_ADMINISTRATOR, {
-            "f": "produce", "topic": TOPIC, "partition": index, "acks": -1, "idempotent": True, "insist": True})
+        stage.must(
+            _ADMINISTRATOR,
+            {"f": "produce", "topic": TOPIC, "partition": index, "acks": -1, "idempotent": True, "insist": True},
+        )
     with stage.cluster.host(stage.cluster.client_ids[_A]).entered():
         # This opens the connection to the coordinator, so that the heartbeat is the first request to stall.
         _member(stage, _A).open(_POLL).committed(with_offsets({FIRST: 0}), PATIENCE_S)

@@ -50,8 +50,17 @@ class Stage:
         self._spec = spec
         self._stopping = threading.Event()
         self.clients = [
-            Application(index, len(cluster.client_ids), cluster.connector, cluster.clock, cluster.recorder,
-                        self._stopping, node=node) for index, node in enumerate(cluster.client_ids)]
+            Application(
+                index,
+                len(cluster.client_ids),
+                cluster.connector,
+                cluster.clock,
+                cluster.recorder,
+                self._stopping,
+                node=node,
+            )
+            for index, node in enumerate(cluster.client_ids)
+        ]
         self._thread = threading.Thread(target=self._run, name="script", daemon=True)
         self._failure: Exception | None = None
 
@@ -143,6 +152,7 @@ class Stage:
 
     def inject(self, kind: str, node: int, **fields: Any) -> int:
         """Inject a fault of a schedule, until `end` or the heal. Return its index."""
+
         def now() -> bool:
             at_us = self.cluster.now_us
             fault = Fault(kind, self._spec.duration_us - at_us, at_us, target=f"node {node}", asked=True, **fields)

@@ -19,12 +19,19 @@ from fencepost.nemesis.core.faults import Fault
 LIMIT_US = 600_000_000
 #: Kafka's default timeouts, in place of the short ones of other runs. One partition fixes each coordinator.
 _SETTINGS = {
-    "broker.heartbeat.interval.ms": "2000", "broker.session.timeout.ms": "9000", "replica.lag.time.max.ms": "30000",
-    "replica.socket.timeout.ms": "30000", "controller.socket.timeout.ms": "30000",
-    "controller.quorum.fetch.timeout.ms": "2000", "controller.quorum.request.timeout.ms": "2000",
-    "group.consumer.heartbeat.interval.ms": "5000", "group.consumer.session.timeout.ms": "45000",
+    "broker.heartbeat.interval.ms": "2000",
+    "broker.session.timeout.ms": "9000",
+    "replica.lag.time.max.ms": "30000",
+    "replica.socket.timeout.ms": "30000",
+    "controller.socket.timeout.ms": "30000",
+    "controller.quorum.fetch.timeout.ms": "2000",
+    "controller.quorum.request.timeout.ms": "2000",
+    "group.consumer.heartbeat.interval.ms": "5000",
+    "group.consumer.session.timeout.ms": "45000",
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": "10000",
-    "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1"}
+    "offsets.topic.num.partitions": "1",
+    "transaction.state.log.num.partitions": "1",
+}
 _PRODUCER = {"transaction.timeout.ms": "60000", "delivery.timeout.ms": "60000"}
 
 
@@ -39,8 +46,12 @@ class Scenario(NamedTuple):
 SCENARIOS: Mapping[str, Scenario] = {
     "late-end-txn": Scenario(late_end_txn, Shape(1, 3, 1, combined=True), ClientChoice(has_transactions=True)),
     "unreplicated-decision": Scenario(unreplicated_decision, Shape(1, 4, 2), ClientChoice(has_transactions=True)),
-    "late-join": Scenario(late_join, Shape(1, 1, 3, combined=True), ClientChoice(
-        consumer={"group.protocol": "consumer", "max.poll.interval.ms": "300000"}))}
+    "late-join": Scenario(
+        late_join,
+        Shape(1, 1, 3, combined=True),
+        ClientChoice(consumer={"group.protocol": "consumer", "max.poll.interval.ms": "300000"}),
+    ),
+}
 
 
 class ScenarioTarget(KafkaTarget):

@@ -21,7 +21,12 @@ def observe_unfenced(
     holder = None if instance_id is None else group.static_members.get(instance_id)
     if holder not in (None, member_id) and error not in (errors.FENCED_INSTANCE_ID, errors.COORDINATOR_NOT_AVAILABLE):
         value = {
-            "request": request, "from": reply.peer, "member": member_id, "instance": instance_id,
-            "current_member_of_instance": holder}
-        node.observe("request-accepted" if error is None else "request-fenced", key=group.group_id, value=value,
-                     error=error)
+            "request": request,
+            "from": reply.peer,
+            "member": member_id,
+            "instance": instance_id,
+            "current_member_of_instance": holder,
+        }
+        node.observe(
+            "request-accepted" if error is None else "request-fenced", key=group.group_id, value=value, error=error
+        )

@@ -57,9 +57,7 @@ class GroupMembership(GroupRebalance):
                 return errors.FENCED_INSTANCE_ID
         return None if member_id in group.members else errors.UNKNOWN_MEMBER_ID
 
-    def _refusal(
-        self, group: Group, request: str, member_id: str, instance_id: str | None, reply: Reply
-    ) -> str | None:
+    def _refusal(self, group: Group, request: str, member_id: str, instance_id: str | None, reply: Reply) -> str | None:
         """Return `member_error`. If a bug lets an unknown member pass, the handler fails, as in Kafka."""
         error = self.member_error(group, member_id, instance_id)
         if instance_id is not None:
@@ -87,7 +85,8 @@ class GroupMembership(GroupRebalance):
         elif request.requires_member_id and request.instance_id is None:
             member_id = self.new_member_id(request.client_id)
             group.pending_members[member_id] = self._node.schedule(
-                request.session_timeout_us, self._remove_pending, shard, group, member_id)
+                request.session_timeout_us, self._remove_pending, shard, group, member_id
+            )
             reply.send(JoinGroupResponse(errors.MEMBER_ID_REQUIRED, member_id=member_id))
         else:
             member_id = self.new_member_id(request.instance_id or request.client_id)
@@ -105,8 +104,15 @@ class GroupMembership(GroupRebalance):
     ) -> None:
         holder = None if request.instance_id is None else group.static_members.get(request.instance_id)
         member = Member(
-            member_id, request.instance_id, request.session_timeout_us, request.rebalance_timeout_us, request.topics,
-            (), request.protocols, request.client_id)
+            member_id,
+            request.instance_id,
+            request.session_timeout_us,
+            request.rebalance_timeout_us,
+            request.topics,
+            (),
+            request.protocols,
+            request.client_id,
+        )
         group.protocol_type = request.protocol_type
         if holder is not None:
             self._replace(shard, group, group.members[holder], member, request, reply)
@@ -158,7 +164,8 @@ class GroupMembership(GroupRebalance):
         leader_before = group.leader_id
         write = None
         if group.state == STABLE and group.protocol_name == elect_protocol(
-                (new if member is old else member).protocols for member in group.members.values()):
+            (new if member is old else member).protocols for member in group.members.values()
+        ):
             write = self._log.append(shard, [(GroupKey(group.group_id), self._with_replacement(group, old, new))])
             if write.refused:
                 reply.send(JoinGroupResponse(write.error))
@@ -178,13 +185,25 @@ class GroupMembership(GroupRebalance):
     def _with_replacement(group: Group, old: Member, new: Member) -> GroupValue:
         members = tuple(
             (new if member is old else member).persisted(member.assignment, member.opaque_assignment)
-            for member in group.members.values())
+            for member in group.members.values()
+        )
         return GroupValue(
-            group.generation, new.member_id if group.leader_id == old.member_id else group.leader_id, members, None,
-            group.protocol_type, group.protocol_name, group.has_user_data)
+            group.generation,
+            new.member_id if group.leader_id == old.member_id else group.leader_id,
+            members,
+            None,
+            group.protocol_type,
+            group.protocol_name,
+            group.has_user_data,
+        )
 
     def _on_replacement_stored(
-        self, error: str | None, shard: GroupPartition, group: Group, member: Member, leader_before: str,
+        self,
+        error: str | None,
+        shard: GroupPartition,
+        group: Group,
+        member: Member,
+        leader_before: str,
         can_skip_assignment: bool,
     ) -> None:
         """Answer the JoinGroup so that the member computes no assignment. An old client gets the old leader id."""
@@ -219,8 +238,11 @@ class GroupMembership(GroupRebalance):
             member.awaiting_sync.discard()
         member.awaiting_sync = reply
         if member.member_id == group.leader_id:
-            self.store_assignment(shard, group, group.persisted(
-                dict(request.assignments), dict(request.opaque_assignments), request.has_user_data))
+            self.store_assignment(
+                shard,
+                group,
+                group.persisted(dict(request.assignments), dict(request.opaque_assignments), request.has_user_data),
+            )
 
     def _sync_error(self, group: Group | None, request: SyncGroupRequest, reply: Reply) -> str | None:
         if group is None:
@@ -233,7 +255,8 @@ class GroupMembership(GroupRebalance):
         if self.is_other_generation(group, request.generation):
             return errors.ILLEGAL_GENERATION
         if request.protocol_type not in (None, group.protocol_type) or (
-                request.protocol_name not in (None, group.protocol_name)):
+            request.protocol_name not in (None, group.protocol_name)
+        ):
             return errors.INCONSISTENT_GROUP_PROTOCOL
         return errors.REBALANCE_IN_PROGRESS if group.state == PREPARING_REBALANCE else None
 
@@ -278,5 +301,9 @@ class GroupMembership(GroupRebalance):
         if generation != group.generation:
             value = {"request": request, "from": reply.peer, "local_generation": group.generation}
             self._node.observe(
-                "request-accepted", key=group.group_id, value=value, generation=generation,
-                coordinator_epoch=shard.epoch)
+                "request-accepted",
+                key=group.group_id,
+                value=value,
+                generation=generation,
+                coordinator_epoch=shard.epoch,
+            )

@@ -72,8 +72,12 @@ class GroupRebalance:
         self, shard: GroupPartition, group: Group, member: Member, timer: str, waited_us: int, timeout_us: int
     ) -> None:
         value = {
-            "member": member.member_id, "timer": timer, "waited_us": waited_us, "timeout_us": timeout_us,
-            "partition": f"{OFFSETS_TOPIC}-{shard.index}"}
+            "member": member.member_id,
+            "timer": timer,
+            "waited_us": waited_us,
+            "timeout_us": timeout_us,
+            "partition": f"{OFFSETS_TOPIC}-{shard.index}",
+        }
         self._node.observe("group-member-expired", key=group.group_id, value=value)
 
     def is_awaiting_response(self, member: Member) -> bool:
@@ -95,8 +99,12 @@ class GroupRebalance:
         """Record that the member was removed, and so may no longer commit."""
         value = {"member": member.member_id, "instance": member.instance_id, "why": why}
         self._node.observe(
-            "group-member-removed", key=group.group_id, value=value, generation=group.generation,
-            coordinator_epoch=shard.epoch)
+            "group-member-removed",
+            key=group.group_id,
+            value=value,
+            generation=group.generation,
+            coordinator_epoch=shard.epoch,
+        )
 
     # --- answering ------------------------------------------------------------------------------------------------
 
@@ -170,7 +178,8 @@ class GroupRebalance:
         group.join_timer = None
         group.initial_delay = False
         replaced = [
-            member for member in group.members.values() if member.awaiting_join is None and member.instance_id is None]
+            member for member in group.members.values() if member.awaiting_join is None and member.instance_id is None
+        ]
         waited_us = self._node.now_us - group.rebalance_began_us if group.state == PREPARING_REBALANCE else 0
         for member in replaced:
             group.remove(member)
@@ -198,11 +207,16 @@ class GroupRebalance:
         group.protocol_name = elect_protocol(member.protocols for member in group.members.values())
         value = {
             "members": {member.member_id: member.instance_id for member in group.members.values()},
-            "leader": group.leader_id, "replaced": replaced,
+            "leader": group.leader_id,
+            "replaced": replaced,
         }
         self._node.observe(
-            "group-generation", key=group.group_id, value=value, generation=group.generation,
-            coordinator_epoch=shard.epoch)
+            "group-generation",
+            key=group.group_id,
+            value=value,
+            generation=group.generation,
+            coordinator_epoch=shard.epoch,
+        )
         for member in group.members.values():
             self.answer_join(member, self.join_response(shard, group, member))
             self.begin_session(shard, group, member)
@@ -212,15 +226,22 @@ class GroupRebalance:
         """Return the response for the current generation. The leader also gets every member's metadata."""
         shown = list(group.members.values()) if member.member_id == group.leader_id else []
         return JoinGroupResponse(
-            None, group.generation, member.member_id, group.leader_id or "",
-            tuple((each.member_id, each.topics) for each in shown), shard.epoch, group.protocol_type,
+            None,
+            group.generation,
+            member.member_id,
+            group.leader_id or "",
+            tuple((each.member_id, each.topics) for each in shown),
+            shard.epoch,
+            group.protocol_type,
             group.protocol_name,
-            tuple((each.member_id, each.instance_id, each.metadata(group.protocol_name)) for each in shown))
+            tuple((each.member_id, each.instance_id, each.metadata(group.protocol_name)) for each in shown),
+        )
 
     @staticmethod
     def sync_response(group: Group, member: Member) -> SyncGroupResponse:
         return SyncGroupResponse(
-            None, member.assignment, member.opaque_assignment, group.protocol_type, group.protocol_name)
+            None, member.assignment, member.opaque_assignment, group.protocol_type, group.protocol_name
+        )
 
     # --- the assignment -------------------------------------------------------------------------------------------
 
@@ -229,9 +250,7 @@ class GroupRebalance:
         write = self._log.append(shard, [(GroupKey(group.group_id), value)])
         write.then(self._on_assignment_stored, shard, group, value)
 
-    def _on_assignment_stored(
-        self, error: str | None, shard: GroupPartition, group: Group, value: GroupValue
-    ) -> None:
+    def _on_assignment_stored(self, error: str | None, shard: GroupPartition, group: Group, value: GroupValue) -> None:
         if group.state != COMPLETING_REBALANCE or group.generation != value.generation:
             return
         if error is not None:
@@ -245,10 +264,15 @@ class GroupRebalance:
                 member.assignment, member.opaque_assignment = persisted.assignment, persisted.opaque_assignment
         names = {
             member.member_id: [f"{topic}-{index}" for topic, index in member.assignment]
-            for member in group.members.values()}
+            for member in group.members.values()
+        }
         self._node.observe(
-            "group-assignment", key=group.group_id, value={"assignment": names}, generation=group.generation,
-            coordinator_epoch=shard.epoch)
+            "group-assignment",
+            key=group.group_id,
+            value={"assignment": names},
+            generation=group.generation,
+            coordinator_epoch=shard.epoch,
+        )
         for member in group.members.values():
             if member.awaiting_sync is not None:
                 self.begin_session(shard, group, member)

@@ -45,13 +45,32 @@ class Member:
     """
 
     __slots__ = (
-        "assignment", "awaiting_join", "awaiting_sync", "client_id", "deadline_us", "heard_us", "instance_id",
-        "member_id", "opaque_assignment", "protocols", "rebalance_timeout_us", "session_timeout_us", "timer", "topics",
+        "assignment",
+        "awaiting_join",
+        "awaiting_sync",
+        "client_id",
+        "deadline_us",
+        "heard_us",
+        "instance_id",
+        "member_id",
+        "opaque_assignment",
+        "protocols",
+        "rebalance_timeout_us",
+        "session_timeout_us",
+        "timer",
+        "topics",
     )
 
     def __init__(
-        self, member_id: str, instance_id: str | None, session_timeout_us: int, rebalance_timeout_us: int,
-        topics: tuple[str, ...], assignment: tuple[TopicPartition, ...], protocols: Protocols, client_id: str,
+        self,
+        member_id: str,
+        instance_id: str | None,
+        session_timeout_us: int,
+        rebalance_timeout_us: int,
+        topics: tuple[str, ...],
+        assignment: tuple[TopicPartition, ...],
+        protocols: Protocols,
+        client_id: str,
         opaque_assignment: object = None,
     ) -> None:
         self.member_id = member_id
@@ -75,8 +94,16 @@ class Member:
     def persisted(self, assignment: tuple[TopicPartition, ...], opaque_assignment: object) -> MemberValue:
         """The member with that assignment, as it is written to the log."""
         return MemberValue(
-            self.member_id, self.instance_id, self.session_timeout_us, self.rebalance_timeout_us, self.topics,
-            assignment, self.protocols, self.client_id, opaque_assignment)
+            self.member_id,
+            self.instance_id,
+            self.session_timeout_us,
+            self.rebalance_timeout_us,
+            self.topics,
+            assignment,
+            self.protocols,
+            self.client_id,
+            opaque_assignment,
+        )
 
 
 class Group:
@@ -91,9 +118,22 @@ class Group:
     """
 
     __slots__ = (
-        "emptied_us", "generation", "group_id", "has_user_data", "initial_delay", "initial_delay_left_us", "join_timer",
-        "leader_id", "members", "new_member_added", "pending_members", "protocol_name", "protocol_type",
-        "rebalance_began_us", "state", "static_members",
+        "emptied_us",
+        "generation",
+        "group_id",
+        "has_user_data",
+        "initial_delay",
+        "initial_delay_left_us",
+        "join_timer",
+        "leader_id",
+        "members",
+        "new_member_added",
+        "pending_members",
+        "protocol_name",
+        "protocol_type",
+        "rebalance_began_us",
+        "state",
+        "static_members",
     )
 
     def __init__(self, group_id: str) -> None:
@@ -174,10 +214,17 @@ class Group:
     ) -> GroupValue:
         """The group with that assignment, as it is written to the log."""
         members = tuple(
-            member.persisted(assignment.get(name, ()), opaque.get(name)) for name, member in self.members.items())
+            member.persisted(assignment.get(name, ()), opaque.get(name)) for name, member in self.members.items()
+        )
         return GroupValue(
-            self.generation, self.leader_id, members, self.emptied_us, self.protocol_type, self.protocol_name,
-            has_user_data)
+            self.generation,
+            self.leader_id,
+            members,
+            self.emptied_us,
+            self.protocol_type,
+            self.protocol_name,
+            has_user_data,
+        )
 
     def restore(self, value: GroupValue) -> None:
         """Load the persisted state. The group is then Stable, or Empty if it has no members."""

@@ -44,9 +44,17 @@ def upgraded_rows(group: Group, image: MetadataImage) -> Iterator[tuple[str, str
     epoch = group.generation
     for member_id, member in group.members.items():
         partitions = by_id(member.assignment, image)
-        yield MEMBER, member_id, MemberMetadata(
-            member.instance_id, member.rebalance_timeout_us, member.topics, client_id=member.client_id,
-            classic=ClassicMetadata(member.session_timeout_us, member.protocols))
+        yield (
+            MEMBER,
+            member_id,
+            MemberMetadata(
+                member.instance_id,
+                member.rebalance_timeout_us,
+                member.topics,
+                client_id=member.client_id,
+                classic=ClassicMetadata(member.session_timeout_us, member.protocols),
+            ),
+        )
         yield TARGET, member_id, Target(partitions)
         yield CURRENT, member_id, CurrentAssignment(epoch, epoch, STABLE, tuple((one, epoch) for one in partitions))
     yield GROUP, "", GroupEpoch(epoch)
@@ -57,9 +65,23 @@ def downgraded_value(group: ConsumerGroup, image: MetadataImage) -> GroupValue:
     """Return the record of the classic group that the classic members of a consumer group form."""
     members = tuple(
         MemberValue(
-            member_id, member.instance_id, member.classic.session_timeout_us, member.rebalance_timeout_us,
-            member.topics, by_name(group.target_of(member_id), image), member.classic.protocols, member.client_id)
-        for member_id, member in sorted(group.members.items()) if member.classic is not None)
+            member_id,
+            member.instance_id,
+            member.classic.session_timeout_us,
+            member.rebalance_timeout_us,
+            member.topics,
+            by_name(group.target_of(member_id), image),
+            member.classic.protocols,
+            member.client_id,
+        )
+        for member_id, member in sorted(group.members.items())
+        if member.classic is not None
+    )
     return GroupValue(
-        group.metadata.epoch, members[0].member_id, members, None, CONSUMER_PROTOCOL_TYPE,
-        elect_protocol(member.protocols for member in members))
+        group.metadata.epoch,
+        members[0].member_id,
+        members,
+        None,
+        CONSUMER_PROTOCOL_TYPE,
+        elect_protocol(member.protocols for member in members),
+    )

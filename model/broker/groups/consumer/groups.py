@@ -82,8 +82,12 @@ class ConsumerGroups(ConsumerHeartbeats):
         if holder != member_id:
             self.replace_static_member(change, holder, member_id)
         member = MemberMetadata(
-            request.instance_id, request.rebalance_timeout_us, request.topics, client_id=request.client_id,
-            classic=ClassicMetadata(request.session_timeout_us, request.protocols))
+            request.instance_id,
+            request.rebalance_timeout_us,
+            request.topics,
+            client_id=request.client_id,
+            classic=ClassicMetadata(request.session_timeout_us, request.protocols),
+        )
         is_downgraded = not was_classic and self.can_downgrade(group, member_id)
         if is_downgraded:
             epoch, write = self._downgrade_with(change, member_id, member)
@@ -98,7 +102,8 @@ class ConsumerGroups(ConsumerHeartbeats):
             self.set_rebalance_timer(shard, group, member_id, True)
             self.observe_group(shard, group, "join", member_id)
         response = JoinGroupResponse(
-            None, epoch, member_id, "", (), shard.epoch, CONSUMER_PROTOCOL_TYPE, request.protocols[0][0])
+            None, epoch, member_id, "", (), shard.epoch, CONSUMER_PROTOCOL_TYPE, request.protocols[0][0]
+        )
         write.then(self._answer_join, shard, group.group_id, response, write, reply)
 
     def _downgrade_with(self, change: GroupChange, member_id: str, member: MemberMetadata) -> tuple[int, Write]:
@@ -106,9 +111,9 @@ class ConsumerGroups(ConsumerHeartbeats):
         group = change.group
         before = group.members[member_id]
         self.put(change, MEMBER, member_id, member)
-        has_changed = (
-            (sorted(before.topics), before.regex) != (sorted(member.topics), "")
-            or self.existing_topics(group) != group.metadata.topics)
+        has_changed = (sorted(before.topics), before.regex) != (sorted(member.topics), "") or self.existing_topics(
+            group
+        ) != group.metadata.topics
         if not has_changed:
             self.put(change, CURRENT, member_id, reconciled(group, member_id, (), False))
         epoch = group.current[member_id].epoch
@@ -122,7 +127,12 @@ class ConsumerGroups(ConsumerHeartbeats):
         return has_changed or group.state != "Stable"
 
     def _answer_join(
-        self, error: str | None, shard: GroupPartition, group_id: str, response: JoinGroupResponse, write: Write,
+        self,
+        error: str | None,
+        shard: GroupPartition,
+        group_id: str,
+        response: JoinGroupResponse,
+        write: Write,
         reply: Reply,
     ) -> None:
         if error is None:
@@ -152,7 +162,8 @@ class ConsumerGroups(ConsumerHeartbeats):
         self.hear_from(shard, group, request.member_id, None)
         self.set_rebalance_timer(shard, group, request.member_id, False)
         response = SyncGroupResponse(
-            None, by_name(current.partitions, self._image), None, request.protocol_type, request.protocol_name)
+            None, by_name(current.partitions, self._image), None, request.protocol_type, request.protocol_name
+        )
         self._log.await_commit(shard).then(self._answer_sync, response, reply)
 
     @staticmethod
@@ -175,9 +186,14 @@ class ConsumerGroups(ConsumerHeartbeats):
     def must_rejoin(self, group: ConsumerGroup, member_id: str) -> bool:
         """Return whether a classic member is behind the group, must revoke, or can get all that it waits for."""
         current = group.current[member_id]
-        return current.epoch < group.metadata.epoch or current.state == UNREVOKED or (
-            current.state == UNRELEASED
-            and all(group.held.get(partition, member_id) == member_id for partition in group.target_of(member_id)))
+        return (
+            current.epoch < group.metadata.epoch
+            or current.state == UNREVOKED
+            or (
+                current.state == UNRELEASED
+                and all(group.held.get(partition, member_id) == member_id for partition in group.target_of(member_id))
+            )
+        )
 
     def leave(self, shard: GroupPartition, group: ConsumerGroup, request: LeaveGroupRequest, reply: Reply) -> None:
         """Handle LeaveGroup. An admin request may name only an instance id, and may remove any member."""

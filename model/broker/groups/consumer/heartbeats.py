@@ -43,11 +43,17 @@ class ConsumerHeartbeats(ConsumerMembership):
         """Return the error for a request that is wrong in any state of the group."""
         epoch = request.member_epoch
         has_subscription = request.topics is not None or request.regex is not None
-        if (not request.group or request.instance_id == "" or epoch < STATIC_LEAVE_EPOCH
-                or (epoch != JOIN_EPOCH and not request.member_id)
-                or (epoch == STATIC_LEAVE_EPOCH and request.instance_id is None)
-                or (epoch == JOIN_EPOCH and (
-                    request.rebalance_timeout_us is None or request.owned != () or not has_subscription))):
+        if (
+            not request.group
+            or request.instance_id == ""
+            or epoch < STATIC_LEAVE_EPOCH
+            or (epoch != JOIN_EPOCH and not request.member_id)
+            or (epoch == STATIC_LEAVE_EPOCH and request.instance_id is None)
+            or (
+                epoch == JOIN_EPOCH
+                and (request.rebalance_timeout_us is None or request.owned != () or not has_subscription)
+            )
+        ):
             return errors.INVALID_REQUEST
         if request.assignor not in (None, *self._config.group_consumer_assignor_names):
             return errors.UNSUPPORTED_ASSIGNOR
@@ -112,8 +118,11 @@ class ConsumerHeartbeats(ConsumerMembership):
     @staticmethod
     def has_lost_response(current: CurrentAssignment, request: ConsumerGroupHeartbeatRequest) -> bool:
         """Return whether the member is one epoch behind, and owns nothing that it should have given up."""
-        return (request.member_epoch == current.previous_epoch < current.epoch and request.owned is not None
-                and all(partition in current.partitions for partition in request.owned))
+        return (
+            request.member_epoch == current.previous_epoch < current.epoch
+            and request.owned is not None
+            and all(partition in current.partitions for partition in request.owned)
+        )
 
     # --- creating and upgrading -----------------------------------------------------------------------------------
 
@@ -139,13 +148,18 @@ class ConsumerHeartbeats(ConsumerMembership):
         names = {topic.topic_id: topic.name for topic in topics}
         return (
             classic.state == STABLE
-            and sorted(partition for partition, _ in targets) == sorted(
-                (topic.topic_id, index) for topic in topics for index in range(topic.partitions))
-            and all(names[topic_id] in group.topics_of(member) for (topic_id, _), member in targets))
+            and sorted(partition for partition, _ in targets)
+            == sorted((topic.topic_id, index) for topic in topics for index in range(topic.partitions))
+            and all(names[topic_id] in group.topics_of(member) for (topic_id, _), member in targets)
+        )
 
     def _can_upgrade(self, group: Group) -> bool:
-        return (self.may_convert("upgrade") and group.protocol_type == CONSUMER_PROTOCOL_TYPE
-                and not group.has_user_data and len(group.members) <= self._config.group_consumer_max_size)
+        return (
+            self.may_convert("upgrade")
+            and group.protocol_type == CONSUMER_PROTOCOL_TYPE
+            and not group.has_user_data
+            and len(group.members) <= self._config.group_consumer_max_size
+        )
 
     def _install(self, shard: GroupPartition, group: ConsumerGroup) -> str:
         """Serve a group whose first records were appended. Return what has happened to it."""
@@ -170,7 +184,8 @@ class ConsumerHeartbeats(ConsumerMembership):
             self.replace_static_member(change, holder, member_id)
         before = group.current.get(member_id, CurrentAssignment())
         is_full = None not in (request.rebalance_timeout_us, request.owned) and (
-            request.topics is not None or request.regex is not None)
+            request.topics is not None or request.regex is not None
+        )
         member = _updated(group.members.get(member_id, MemberMetadata()), request)
         self.update_member(change, member_id, member, request.owned, request.sequence if is_full else None)
         current = group.current[member_id]
@@ -190,8 +205,12 @@ class ConsumerHeartbeats(ConsumerMembership):
             self._node.at_point("coordinator.rebalanced")
         has_assignment = is_full or current.partitions != before.partitions
         response = ConsumerGroupHeartbeatResponse(
-            None, member_id, current.epoch, self._config.group_consumer_heartbeat_interval_us,
-            current.partitions if has_assignment else None)
+            None,
+            member_id,
+            current.epoch,
+            self._config.group_consumer_heartbeat_interval_us,
+            current.partitions if has_assignment else None,
+        )
         is_news = has_assignment or current.epoch != request.member_epoch
         write.then(self._answer, shard, group.group_id, response, write, is_news, reply)
 
@@ -201,8 +220,9 @@ class ConsumerHeartbeats(ConsumerMembership):
         if request.member_epoch != STATIC_LEAVE_EPOCH:
             return self.remove_member(shard, group, member_id, "left")
         left = group.current[member_id]._replace(epoch=STATIC_LEAVE_EPOCH, revoking=())
-        self.put(change, CURRENT, member_id, left if request.sequence is None else left._replace(
-            sequence=request.sequence))
+        self.put(
+            change, CURRENT, member_id, left if request.sequence is None else left._replace(sequence=request.sequence)
+        )
         if not change.records:
             return self._log.await_commit(shard)
         write = self.append(change)
@@ -213,23 +233,38 @@ class ConsumerHeartbeats(ConsumerMembership):
         return write
 
     def _answer(
-        self, error: str | None, shard: GroupPartition, group_id: str, response: ConsumerGroupHeartbeatResponse,
-        write: Write, is_news: bool, reply: Reply,
+        self,
+        error: str | None,
+        shard: GroupPartition,
+        group_id: str,
+        response: ConsumerGroupHeartbeatResponse,
+        write: Write,
+        is_news: bool,
+        reply: Reply,
     ) -> None:
         if error is None and is_news:
             self.observe_answer(shard, group_id, response.member_id or "", response.member_epoch, write)
         reply.send(response if error is None else ConsumerGroupHeartbeatResponse(error))
 
     def _observe_refusal(
-        self, shard: GroupPartition, group: ConsumerGroup | None, request: ConsumerGroupHeartbeatRequest,
-        error: str | None, reply: Reply,
+        self,
+        shard: GroupPartition,
+        group: ConsumerGroup | None,
+        request: ConsumerGroupHeartbeatRequest,
+        error: str | None,
+        reply: Reply,
     ) -> None:
         owned = None if request.owned is None else list(map(partition_name, request.owned))
         value = {"member": request.member_id, "instance": request.instance_id, "owned": owned, "from": reply.peer}
         self._node.observe(
-            "member-refused", key=request.group, value=value, error=error, member_epoch=request.member_epoch,
+            "member-refused",
+            key=request.group,
+            value=value,
+            error=error,
+            member_epoch=request.member_epoch,
             current_member_epoch=-1 if group is None else group.generation_of(request.member_id),
-            coordinator_epoch=shard.epoch)
+            coordinator_epoch=shard.epoch,
+        )
 
 
 def _updated(member: MemberMetadata, request: ConsumerGroupHeartbeatRequest) -> MemberMetadata:
@@ -237,5 +272,7 @@ def _updated(member: MemberMetadata, request: ConsumerGroupHeartbeatRequest) -> 
         request.instance_id or member.instance_id,
         member.rebalance_timeout_us if request.rebalance_timeout_us is None else request.rebalance_timeout_us,
         member.topics if request.topics is None else request.topics,
-        member.regex if request.regex is None else request.regex, request.assignor or member.assignor,
-        request.client_id)
+        member.regex if request.regex is None else request.regex,
+        request.assignor or member.assignor,
+        request.client_id,
+    )

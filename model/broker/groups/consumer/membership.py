@@ -86,9 +86,18 @@ class ConsumerMembership(ConsumerGroupStore):
         self._put_removal(change, old_id)
         self.put(change, MEMBER, new_id, member)
         self.put(change, TARGET, new_id, Target(target))
-        self.put(change, CURRENT, new_id, CurrentAssignment(
-            JOIN_EPOCH, JOIN_EPOCH, current.state, tuple((one, JOIN_EPOCH) for one in current.partitions),
-            current.revoking))
+        self.put(
+            change,
+            CURRENT,
+            new_id,
+            CurrentAssignment(
+                JOIN_EPOCH,
+                JOIN_EPOCH,
+                current.state,
+                tuple((one, JOIN_EPOCH) for one in current.partitions),
+                current.revoking,
+            ),
+        )
 
     def update_member(
         self, change: GroupChange, member_id: str, member: MemberMetadata, owned: Owned, sequence: int | None
@@ -113,7 +122,8 @@ class ConsumerMembership(ConsumerGroupStore):
         ids, counts = self._image.topics, self._image.partition_counts
         names = {name: None for member in group.members.values() for name in subscribed_topics(member, ids)}
         return tuple(
-            SubscribedTopic(name, ids[name], counts.get(ids[name], 0)) for name in sorted(names) if name in ids)
+            SubscribedTopic(name, ids[name], counts.get(ids[name], 0)) for name in sorted(names) if name in ids
+        )
 
     def _is_target_due(self, group: ConsumerGroup) -> bool:
         computed_us = group.target_epoch.computed_us
@@ -133,8 +143,11 @@ class ConsumerMembership(ConsumerGroupStore):
         ids = {topic.name: topic.topic_id for topic in group.metadata.topics}
         subscriptions = {one: [ids[name] for name in group.topics_of(one) if name in ids] for one in order}
         counts = {topic.topic_id: topic.partitions for topic in group.metadata.topics}
-        targets = range_assignment(subscriptions, counts) if self.assignor_of(group) == "range" else (
-            sticky_assignment(subscriptions, counts, {one: group.target_of(one) for one in order}))
+        targets = (
+            range_assignment(subscriptions, counts)
+            if self.assignor_of(group) == "range"
+            else (sticky_assignment(subscriptions, counts, {one: group.target_of(one) for one in order}))
+        )
         for member_id, partitions in targets.items():
             self.put(change, TARGET, member_id, Target(tuple(partitions)))
         self.put(change, TARGET_EPOCH, "", TargetEpoch(group.metadata.epoch, self._node.wall_us))
@@ -173,13 +186,20 @@ class ConsumerMembership(ConsumerGroupStore):
             group.sessions.pop(member_id).end()
         value = {"member": member_id, "instance": instance_id, "why": why}
         self._node.observe(
-            "group-member-removed", key=group.group_id, value=value, generation=group.metadata.epoch,
-            coordinator_epoch=shard.epoch)
+            "group-member-removed",
+            key=group.group_id,
+            value=value,
+            generation=group.metadata.epoch,
+            coordinator_epoch=shard.epoch,
+        )
 
     def can_downgrade(self, group: ConsumerGroup, member_id: str) -> bool:
         """Return whether the group has members, and all but this one use the classic protocol."""
-        return bool(group.members) and self.may_convert("downgrade") and all(
-            member.classic for other, member in group.members.items() if other != member_id)
+        return (
+            bool(group.members)
+            and self.may_convert("downgrade")
+            and all(member.classic for other, member in group.members.items() if other != member_id)
+        )
 
     def downgrade(self, change: GroupChange, rebalances: bool) -> Write:
         """Replace the group, as the change has left it, with a classic group. One batch has the records of both."""
@@ -240,17 +260,27 @@ class ConsumerMembership(ConsumerGroupStore):
         """Start the member's rebalance timeout again, or stop it."""
         session, timeout_us = group.sessions[member_id], group.members[member_id].rebalance_timeout_us
         cancel(session.rebalance_timer)
-        session.rebalance_timer = self._node.schedule(
-            timeout_us, self._on_rebalance_timeout, shard, group, member_id, self._node.now_us, timeout_us
-        ) if is_on else None
+        session.rebalance_timer = (
+            self._node.schedule(
+                timeout_us, self._on_rebalance_timeout, shard, group, member_id, self._node.now_us, timeout_us
+            )
+            if is_on
+            else None
+        )
 
     def _on_rebalance_timeout(
         self, shard: GroupPartition, group: ConsumerGroup, member_id: str, since_us: int, timeout_us: int
     ) -> None:
         if not self._expire(shard, group, member_id, "rebalance", since_us, timeout_us):
             group.sessions[member_id].rebalance_timer = self._node.schedule(
-                self._config.group_consumer_heartbeat_interval_us, self._on_rebalance_timeout, shard, group, member_id,
-                since_us, timeout_us)
+                self._config.group_consumer_heartbeat_interval_us,
+                self._on_rebalance_timeout,
+                shard,
+                group,
+                member_id,
+                since_us,
+                timeout_us,
+            )
 
     def _expire(
         self, shard: GroupPartition, group: ConsumerGroup, member_id: str, timer: str, since_us: int, timeout_us: int
@@ -259,8 +289,12 @@ class ConsumerMembership(ConsumerGroupStore):
         if self.remove_member(shard, group, member_id, f"{timer}-timeout").refused:
             return False
         value = {
-            "member": member_id, "timer": timer, "waited_us": self._node.now_us - since_us, "timeout_us": timeout_us,
-            "partition": f"{OFFSETS_TOPIC}-{shard.index}"}
+            "member": member_id,
+            "timer": timer,
+            "waited_us": self._node.now_us - since_us,
+            "timeout_us": timeout_us,
+            "partition": f"{OFFSETS_TOPIC}-{shard.index}",
+        }
         self._node.observe("group-member-expired", key=group.group_id, value=value)
         return True
 

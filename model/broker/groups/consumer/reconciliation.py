@@ -18,8 +18,10 @@ def reconciled(group: ConsumerGroup, member_id: str, owned: Owned, has_new_subsc
     """Return the member's next assignment. It loses the topics that it unsubscribes from at once (KAFKA-19431)."""
     current = group.current[member_id]
     is_waiting = (
-        current.epoch == group.target_epoch.epoch if current.state == STABLE
-        else current.state == UNREVOKED and _may_own(owned, dict(current.revoking)))
+        current.epoch == group.target_epoch.epoch
+        if current.state == STABLE
+        else current.state == UNREVOKED and _may_own(owned, dict(current.revoking))
+    )
     if is_waiting and not has_new_subscription:
         return current
     names = group.topics_of(member_id)
@@ -31,7 +33,8 @@ def reconciled(group: ConsumerGroup, member_id: str, owned: Owned, has_new_subsc
     revoked = {partition: epoch for partition, epoch in current.assigned if partition not in kept}
     if revoked and _may_own(owned, revoked):
         return CurrentAssignment(
-            current.epoch, current.epoch, UNREVOKED, tuple(kept.items()), tuple(revoked.items()), current.sequence)
+            current.epoch, current.epoch, UNREVOKED, tuple(kept.items()), tuple(revoked.items()), current.sequence
+        )
     epoch = group.target_epoch.epoch
     free = [partition for partition in target if group.held.get(partition, member_id) == member_id]
     assigned = dict.fromkeys(free, epoch) | kept

@@ -72,7 +72,12 @@ class ConsumerGroup:
         self.current: dict[str, CurrentAssignment] = {}
         #: In the order of their tombstones.
         self.tables: dict[str, dict[str, Any]] = {
-            CURRENT: self.current, TARGET: self.targets, TARGET_EPOCH: {}, MEMBER: self.members, GROUP: {}}
+            CURRENT: self.current,
+            TARGET: self.targets,
+            TARGET_EPOCH: {},
+            MEMBER: self.members,
+            GROUP: {},
+        }
         self.held: dict[TopicIdPartition, str] = {}
         self.static_members: dict[str, str] = {}
         self.sessions: dict[str, Session] = {}
@@ -95,13 +100,19 @@ class ConsumerGroup:
         epoch = self.target_epoch.epoch
         if self.metadata.epoch > epoch:
             return "Assigning"
-        return "Stable" if all(
-            one.state == STABLE and one.epoch == epoch for one in self.current.values()) else "Reconciling"
+        return (
+            "Stable"
+            if all(one.state == STABLE and one.epoch == epoch for one in self.current.values())
+            else "Reconciling"
+        )
 
     def records(self) -> dict[ConsumerKey, object]:
         """Return the last record of each key."""
-        return {ConsumerKey(self.group_id, table, member_id): value
-                for table, rows in self.tables.items() for member_id, value in sorted(rows.items())}
+        return {
+            ConsumerKey(self.group_id, table, member_id): value
+            for table, rows in self.tables.items()
+            for member_id, value in sorted(rows.items())
+        }
 
     def target_of(self, member_id: str) -> tuple[TopicIdPartition, ...]:
         return self.targets[member_id].partitions if member_id in self.targets else ()

@@ -129,22 +129,35 @@ class ConsumerGroupStore:
     # --- recording the history ------------------------------------------------------------------------------------
 
     def observe_group(
-        self, shard: GroupPartition, group: ConsumerGroup, why: str, member_id: str | None,
+        self,
+        shard: GroupPartition,
+        group: ConsumerGroup,
+        why: str,
+        member_id: str | None,
         facts: dict[str, Any] | None = None,
     ) -> None:
         """Record the whole group, or these `group_facts`. member_id: the member whose request or timer changed it."""
         value = {
-            "why": why, "member": member_id, "partition": f"{OFFSETS_TOPIC}-{shard.index}",
-            **(facts or group_facts(group))}
+            "why": why,
+            "member": member_id,
+            "partition": f"{OFFSETS_TOPIC}-{shard.index}",
+            **(facts or group_facts(group)),
+        }
         self._node.observe(
-            "consumer-group-changed", key=group.group_id, value=value, group_epoch=group.metadata.epoch,
-            assignment_epoch=group.target_epoch.epoch, coordinator_epoch=shard.epoch)
+            "consumer-group-changed",
+            key=group.group_id,
+            value=value,
+            group_epoch=group.metadata.epoch,
+            assignment_epoch=group.target_epoch.epoch,
+            coordinator_epoch=shard.epoch,
+        )
 
     def observe_answer(self, shard: GroupPartition, group_id: str, member_id: str, epoch: int, write: Write) -> None:
         """Record that a member gets an epoch or an assignment that rests on the log up to the end of `write`."""
         value = {"member": member_id, "partition": f"{OFFSETS_TOPIC}-{shard.index}", "end_offset": write.end_offset}
         self._node.observe(
-            "member-epoch-sent", key=group_id, value=value, member_epoch=epoch, coordinator_epoch=shard.epoch)
+            "member-epoch-sent", key=group_id, value=value, member_epoch=epoch, coordinator_epoch=shard.epoch
+        )
 
 
 def group_facts(group: ConsumerGroup) -> dict[str, Any]:
@@ -153,15 +166,20 @@ def group_facts(group: ConsumerGroup) -> dict[str, Any]:
         "state": group.state,
         "topics": {topic.name: [topic.topic_id, topic.partitions] for topic in group.metadata.topics},
         "members": {member: _member_facts(group, member) for member in sorted(group.members)},
-        "held": {partition_name(partition): member for partition, member in sorted(group.held.items())}}
+        "held": {partition_name(partition): member for partition, member in sorted(group.held.items())},
+    }
 
 
 def _member_facts(group: ConsumerGroup, member_id: str) -> dict[str, Any]:
     member, current = group.members[member_id], group.current.get(member_id, _NOTHING)
     return {
-        "epoch": current.epoch, "previous_epoch": current.previous_epoch, "state": current.state,
-        "protocol": CLASSIC if member.classic else CONSUMER, "instance": member.instance_id,
+        "epoch": current.epoch,
+        "previous_epoch": current.previous_epoch,
+        "state": current.state,
+        "protocol": CLASSIC if member.classic else CONSUMER,
+        "instance": member.instance_id,
         "topics": group.topics_of(member_id),
         "target": list(map(partition_name, group.target_of(member_id))),
         "assigned": list(map(partition_name, current.partitions)),
-        "revoking": list(map(partition_name, dict(current.revoking)))}
+        "revoking": list(map(partition_name, dict(current.revoking))),
+    }

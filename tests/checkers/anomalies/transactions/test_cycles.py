@@ -43,7 +43,12 @@ from fencepost.histories.pairing import Call
 DATA = (WW, WR, RW)
 ORDERS = (PROCESS, REALTIME)
 MILDNESS = (
-    (WW, WR, RW), (WW, PROCESS), (WW, WR, PROCESS, RW), (WW, PROCESS, REALTIME), (WW, WR, PROCESS, REALTIME, RW))
+    (WW, WR, RW),
+    (WW, PROCESS),
+    (WW, WR, PROCESS, RW),
+    (WW, PROCESS, REALTIME),
+    (WW, WR, PROCESS, REALTIME, RW),
+)
 
 
 @st.composite
@@ -130,8 +135,11 @@ def test_edges_that_can_return(graph: DependencyGraph, data: st.DataObject) -> N
     adjacency = {before: list(out) for before, out in graph.edges.items()}
     nodes = st.integers(0, len(graph.transactions) - 1)
     edges = data.draw(st.lists(st.tuples(nodes, nodes), max_size=5))
-    able = [edge for edge in sorted(edges) if edge[0] == edge[1]
-            or shortest_path(adjacency, edge[1], edge[0], Effort(0)) is not None]
+    able = [
+        edge
+        for edge in sorted(edges)
+        if edge[0] == edge[1] or shortest_path(adjacency, edge[1], edge[0], Effort(0)) is not None
+    ]
     assert list(returning(adjacency, edges)) == able
 
 
@@ -140,7 +148,8 @@ def test_edges_that_can_return(graph: DependencyGraph, data: st.DataObject) -> N
 def test_the_paths_of_real_time_are_real_time(intervals: list[tuple[int, int, str]]) -> None:
     transactions = {
         node: Transaction(node, node, type_, call, call + length if type_ == "ok" else None, [])
-        for node, (call, length, type_) in enumerate(intervals)}
+        for node, (call, length, type_) in enumerate(intervals)
+    }
     order: Any = nx.DiGraph(real_time_order(transactions))
     order.add_nodes_from(transactions)
     for before, after in itertools.permutations(transactions, 2):
@@ -177,7 +186,7 @@ def lagging_store(rng: Random, transactions: int) -> list[Call]:
     for value in range(transactions):
         key = rng.choice("xy")
         shown = len(appended[key]) - rng.randint(0, 6)
-        operation = ["r", key, appended[key][:max(shown, 0)]] if rng.random() < 0.5 else ["append", key, value]
+        operation = ["r", key, appended[key][: max(shown, 0)]] if rng.random() < 0.5 else ["append", key, value]
         if operation[0] == "append":
             appended[key].append(value)
         history.run(rng.randrange(4), "txn", [operation], [operation])
@@ -208,19 +217,33 @@ def test_a_stale_read_is_explained_with_two_transactions_however_much_lies_betwe
 
 
 class TestModels:
-    @pytest.mark.parametrize(("anomaly", "expected"), [
-        ("G0", ["read-uncommitted"]), ("duplicate-elements", ["read-uncommitted"]),
-        ("cyclic-versions", ["read-uncommitted"]), ("G1a", ["read-committed"]), ("G1b", ["read-committed"]),
-        ("G1c", ["read-committed"]), ("incompatible-order", ["read-committed"]), ("dirty-update", ["read-committed"]),
-        ("future-read", ["read-committed"]), ("internal", ["consistent-view", "read-atomic", "repeatable-read"]),
-        ("lost-update", ["cursor-stability", "update-atomic"]),
-        ("G-single", ["consistent-view", "parallel-snapshot-isolation", "repeatable-read"]),
-        ("G-nonadjacent", ["repeatable-read", "snapshot-isolation"]), ("G2-item", ["repeatable-read"]),
-        ("G0-process", ["strong-session-read-uncommitted"]), ("G1c-process", ["strong-session-read-committed"]),
-        ("G-single-process", ["strong-session-snapshot-isolation"]),
-        ("G2-item-process", ["strong-session-serializable"]), ("G0-realtime", ["strong-read-uncommitted"]),
-        ("G1c-realtime", ["strong-read-committed"]), ("G-single-realtime", ["strong-snapshot-isolation"]),
-        ("G2-item-realtime", ["strict-serializable"])])
+    @pytest.mark.parametrize(
+        ("anomaly", "expected"),
+        [
+            ("G0", ["read-uncommitted"]),
+            ("duplicate-elements", ["read-uncommitted"]),
+            ("cyclic-versions", ["read-uncommitted"]),
+            ("G1a", ["read-committed"]),
+            ("G1b", ["read-committed"]),
+            ("G1c", ["read-committed"]),
+            ("incompatible-order", ["read-committed"]),
+            ("dirty-update", ["read-committed"]),
+            ("future-read", ["read-committed"]),
+            ("internal", ["consistent-view", "read-atomic", "repeatable-read"]),
+            ("lost-update", ["cursor-stability", "update-atomic"]),
+            ("G-single", ["consistent-view", "parallel-snapshot-isolation", "repeatable-read"]),
+            ("G-nonadjacent", ["repeatable-read", "snapshot-isolation"]),
+            ("G2-item", ["repeatable-read"]),
+            ("G0-process", ["strong-session-read-uncommitted"]),
+            ("G1c-process", ["strong-session-read-committed"]),
+            ("G-single-process", ["strong-session-snapshot-isolation"]),
+            ("G2-item-process", ["strong-session-serializable"]),
+            ("G0-realtime", ["strong-read-uncommitted"]),
+            ("G1c-realtime", ["strong-read-committed"]),
+            ("G-single-realtime", ["strong-snapshot-isolation"]),
+            ("G2-item-realtime", ["strict-serializable"]),
+        ],
+    )
     def test_the_weakest_models_that_an_anomaly_rules_out(self, anomaly: str, expected: list[str]) -> None:
         assert sorted(weakest(impossible([anomaly]))) == expected
 

@@ -41,7 +41,9 @@ def test_what_was_checked_and_left_out_is_counted() -> None:
     report = lists(one_by_one("0: append x 1 r x [1]", "1: r x [1] r y []", "2 info: r x []", "3: "))
     assert report.to_json()["evidence"] == {
         "checked": {"reads": 3, "reads of another transaction's write": 1},
-        "left_out": {"transactions without micro-operations": 1}, "gaps": []}
+        "left_out": {"transactions without micro-operations": 1},
+        "gaps": [],
+    }
 
 
 @pytest.mark.parametrize(("read", "verdict"), [("[1]", "valid"), ("[1, 7]", "invalid"), ("[7, 1]", "unknown")])
@@ -77,10 +79,14 @@ class TestMicroOperations:
     @staticmethod
     def spelled(calls: list[Call], **names: str) -> list[Call]:
         return [
-            call._replace(**{
-                field: [[names.get(f, f), *rest] for f, *rest in getattr(call, field)]
-                for field in ("argument", "result")})
-            for call in calls]
+            call._replace(
+                **{
+                    field: [[names.get(f, f), *rest] for f, *rest in getattr(call, field)]
+                    for field in ("argument", "result")
+                }
+            )
+            for call in calls
+        ]
 
     @pytest.mark.parametrize(("read", "write"), [("read", "write"), ("get", "put"), ("R", "Set")])
     def test_common_spellings_are_read(self, read: str, write: str) -> None:
@@ -97,8 +103,9 @@ class TestMicroOperations:
         with pytest.raises(HistoryError, match="'rx' is neither"):
             lists([one_by_one("0: r x []")[0]._replace(result=["rx"])])
 
-    @pytest.mark.parametrize("result", [
-        [], [["r", "y", []]], [["append", "z", 3], ["r", "y", []]], [["append", "z", 2], ["r", "w", []]]])
+    @pytest.mark.parametrize(
+        "result", [[], [["r", "y", []]], [["append", "z", 3], ["r", "y", []]], [["append", "z", 2], ["r", "w", []]]]
+    )
     def test_a_completion_that_lacks_a_part_of_its_invocation_is_a_gap(self, result: list[Any]) -> None:
         *calls, last = one_by_one("0: append x 1", "1: r x [1]", "2: append z 2 r y []")
         assert lists([*calls, last._replace(result=last.result[::-1])]).verdict == "valid"
@@ -122,7 +129,10 @@ def with_final_read(seed: int, *, of_lists: bool) -> list[Call]:
 def corrupted(calls: list[Call], chosen: Callable[[Call], bool], change: Callable[[Any], Any]) -> list[Call]:
     return [
         call._replace(result=[[f, key, change(value) if f == "r" else value] for f, key, value in call.result])
-        if call.type == "ok" and chosen(call) else call for call in calls]
+        if call.type == "ok" and chosen(call)
+        else call
+        for call in calls
+    ]
 
 
 def assert_noticed(analyse: Callable[..., AnomalyReport], calls: list[Call], changes: list[Any], seed: int) -> None:
@@ -136,7 +146,8 @@ def assert_noticed(analyse: Callable[..., AnomalyReport], calls: list[Call], cha
     level = [rng.choice(models())]
     reader = rng.choice([call for call in calls if call.type == "ok" and any(f == "r" for f, *_ in call.result)])
     invented = corrupted(
-        calls, lambda call: call is reader, lambda old: [*(old or []), 999] if analyse is lists else 999)
+        calls, lambda call: call is reader, lambda old: [*(old or []), 999] if analyse is lists else 999
+    )
     assert analyse(invented, consistency_models=level).verdict != "valid"
     assert analyse(corrupted(calls, lambda _: True, lambda _: None), consistency_models=level).verdict != "valid"
 

@@ -27,8 +27,15 @@ WRITE_SKEW = "0: w ann 1 w bob 1", "1: r ann 1 w bob 2", "2: r bob 1 w ann 2"
 #: Two writers each of x and y. Both readers of x saw both writers of y, and the reverse. Neither order of one key's
 #: writes closes a cycle alone, so pruning infers nothing.
 CROSSED = (
-    "0: w x 1 w a 1", "1: w x 2 w b 1", "2: w y 1 w c 1", "3: w y 2 w d 1", "4: r x 1 r c 1 r d 1",
-    "5: r x 2 r c 1 r d 1", "6: r y 1 r a 1 r b 1", "7: r y 2 r a 1 r b 1")
+    "0: w x 1 w a 1",
+    "1: w x 2 w b 1",
+    "2: w y 1 w c 1",
+    "3: w y 2 w d 1",
+    "4: r x 1 r c 1 r d 1",
+    "5: r x 2 r c 1 r d 1",
+    "6: r y 1 r a 1 r b 1",
+    "7: r y 2 r a 1 r b 1",
+)
 
 
 def check(calls: list[Call], level: str, **options: Any) -> IsolationReport:
@@ -44,19 +51,31 @@ def can_run(calls: list[Call], level: str) -> bool:
     writes = [{key: value for f, key, value in call.result if f == "w"} for call in calls]
     reads = [{key: value for f, key, value in call.result if f == "r"} for call in calls]
     required = [
-        {place for place, one in enumerate(calls) if level.startswith("str") and one.ret < call.call
-         and ("session" not in level or one.process == call.process)} for call in calls]
+        {
+            place
+            for place, one in enumerate(calls)
+            if level.startswith("str")
+            and one.ret < call.call
+            and ("session" not in level or one.process == call.process)
+        }
+        for call in calls
+    ]
 
     @cache
     def finishes(done: frozenset[int], running: frozenset[int], state: frozenset[tuple[str, int]]) -> bool:
         held = dict(state)
         blocking = [one for one in running if "prefix" not in level]
-        return len(done) == len(calls) or any(
-            finishes(done | {one}, running - {one}, frozenset((held | writes[one]).items())) for one in running
-        ) or any(
-            finishes(done, running | {one}, state) for one in set(range(len(calls))) - done - running
-            if required[one] <= done and all(held.get(key) == value for key, value in reads[one].items())
-            and not any("serial" in level or writes[one].keys() & writes[other].keys() for other in blocking))
+        return (
+            len(done) == len(calls)
+            or any(finishes(done | {one}, running - {one}, frozenset((held | writes[one]).items())) for one in running)
+            or any(
+                finishes(done, running | {one}, state)
+                for one in set(range(len(calls))) - done - running
+                if required[one] <= done
+                and all(held.get(key) == value for key, value in reads[one].items())
+                and not any("serial" in level or writes[one].keys() & writes[other].keys() for other in blocking)
+            )
+        )
 
     return finishes(frozenset(), frozenset(), frozenset())
 
@@ -70,7 +89,7 @@ def lagging(seed: int) -> list[Call]:
         state = {key: value for one in sorted(past) for f, key, value in done[one][1] if f == "w"}
         keys, count = random.sample("xyz", 3), random.randint(0, 2)
         steps = [["r", key, state[key]] for key in keys[:count]]
-        done.append((past, steps + [["w", key, number] for key in keys[count:count + random.randint(1, 2)]]))
+        done.append((past, steps + [["w", key, number] for key in keys[count : count + random.randint(1, 2)]]))
     recorded, running = ClientHistory(), {}
     for _, steps in done:
         process = random.randrange(5)
@@ -118,8 +137,9 @@ def test_verdicts_agree_with_brute_force_and_no_transaction_of_a_proof_is_spare(
         for case in [anomaly for anomaly in report.anomalies if "write_orders" in anomaly.data]:
             tally["proofs"] += 1
             assert not can_run(only(calls, case.operations), level), (seed, level)
-            assert all(can_run(only(calls, fewer), level)
-                       for fewer in combinations(case.operations, len(case.operations) - 1)), (seed, level)
+            assert all(
+                can_run(only(calls, fewer), level) for fewer in combinations(case.operations, len(case.operations) - 1)
+            ), (seed, level)
     assert min(tally["valid"], tally["invalid"], tally["proofs"]) > 10
 
 
@@ -150,8 +170,9 @@ def test_the_solver_decides_what_pruning_leaves() -> None:
         clauses = [[one * random.choice((1, -1)) for one in random.sample(range(1, 4), 2)] for _ in range(seed % 6 + 5)]
         calls = formula(clauses)
         verdict = check(calls, "serializable").verdict
-        satisfiable = any(all(set(clause) & set(true) for clause in clauses)
-                          for true in product((1, -1), (2, -2), (3, -3)))
+        satisfiable = any(
+            all(set(clause) & set(true) for clause in clauses) for true in product((1, -1), (2, -2), (3, -3))
+        )
         assert verdict == ("valid" if satisfiable else "invalid"), clauses
         verdicts[verdict] += 1
     assert min(verdicts["valid"], verdicts["invalid"]) > 0
@@ -170,7 +191,8 @@ def test_write_skew_is_explained() -> None:
         "    T1 came before T3, because T3 read bob = 1, which T1 wrote.",
         "  So there is a cycle:",
         "    T2 came before T3, because T2 read ann = 1, which T3 overwrote with 2.",
-        "    T3 came before T2, because T3 read bob = 1, which T2 overwrote with 2: a contradiction."]
+        "    T3 came before T2, because T3 read bob = 1, which T2 overwrote with 2: a contradiction.",
+    ]
     assert [(step["kind"], step["from"], step["to"]) for step in case.data["steps"]] == [("rw", 2, 4), ("rw", 4, 2)]
 
 

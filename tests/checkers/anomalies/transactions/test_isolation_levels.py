@@ -39,8 +39,16 @@ def test_every_level_agrees_with_its_axioms(of_lists: bool, monkeypatch: pytest.
     monkeypatch.setattr(graph, "JUNCTION_SAVES", -2)  # so that small histories take the paths of large ones
     monkeypatch.setattr(visibility, "BLOCK", 2)
     tally = Counter(compared(range(300), lists=of_lists, alike=2))
-    broken = [tally[level, False] for level in (
-        "read-committed", "monotonic-atomic-view", "read-atomic", "causal-cerone", "strong-session-causal")]
+    broken = [
+        tally[level, False]
+        for level in (
+            "read-committed",
+            "monotonic-atomic-view",
+            "read-atomic",
+            "causal-cerone",
+            "strong-session-causal",
+        )
+    ]
     assert broken == sorted(set(broken)), "the histories must tell these levels apart"
     assert tally["strict-serializable", True]
 
@@ -84,23 +92,55 @@ def test_longer_histories_agree_with_the_plain_algorithm(block: int, monkeypatch
 
 
 EXAMPLES = [
-    ("monotonic-atomic-view", "read-committed", "nonmonotonic-read",
-     ["0: append x 1 append y 1", "1: r x [1] r y []"], ["0: w x 1 w y 1", "1: r x 1 w x 2 w y 2", "2: r y 2 r x 1"]),
-    ("read-atomic", "monotonic-atomic-view", "fractured-read",
-     ["0 info: append x 1 append y 1", "1: append x 2", "2: r y [] r x [1, 2]"],
-     ["0: w x 1 w y 1", "1: r x 1 w x 2 w y 2", "2: r x 1 r y 2"]),
-    ("causal-cerone", "update-atomic", "causality-violation",
-     ["0: append x 1", "1: r x [1] append y 1", "2: r y [1] r x []"],
-     ["0: w x 1", "1: r x 1 w x 2", "2: r x 2 w y 1", "3: r y 1 r x 1"]),
-    ("prefix", "parallel-snapshot-isolation", "non-prefix-read",
-     ["0: append x 1", "1: append y 1", "2: r x [1] r y []", "3: r y [1] r x []"],
-     ["0: w x 1", "1: w y 1", "2: r x 1 r y null", "3: r y 1 r x null"]),
-    ("update-serializable", "snapshot-isolation", "G-update",
-     ["0: r x [] append y 1", "1: r y [] append x 1"], ["0: r x null w y 1", "1: r y null w x 1"]),
-    ("strong-session-read-atomic", "serializable", "fractured-read-process",
-     ["0: append x 1", "0: r x []", "1: r x [1]"], ["0: w x 1", "0: w x 2", "0: r x 1"]),
-    ("strong-session-causal", "strong-session-read-atomic", "causality-violation-process",
-     ["0: append x 1", "1: r x [1]", "1: r x []"], ["0: w x 1", "1: w x 2", "2: r x 1", "2: r x 2", "2: r x 1"]),
+    (
+        "monotonic-atomic-view",
+        "read-committed",
+        "nonmonotonic-read",
+        ["0: append x 1 append y 1", "1: r x [1] r y []"],
+        ["0: w x 1 w y 1", "1: r x 1 w x 2 w y 2", "2: r y 2 r x 1"],
+    ),
+    (
+        "read-atomic",
+        "monotonic-atomic-view",
+        "fractured-read",
+        ["0 info: append x 1 append y 1", "1: append x 2", "2: r y [] r x [1, 2]"],
+        ["0: w x 1 w y 1", "1: r x 1 w x 2 w y 2", "2: r x 1 r y 2"],
+    ),
+    (
+        "causal-cerone",
+        "update-atomic",
+        "causality-violation",
+        ["0: append x 1", "1: r x [1] append y 1", "2: r y [1] r x []"],
+        ["0: w x 1", "1: r x 1 w x 2", "2: r x 2 w y 1", "3: r y 1 r x 1"],
+    ),
+    (
+        "prefix",
+        "parallel-snapshot-isolation",
+        "non-prefix-read",
+        ["0: append x 1", "1: append y 1", "2: r x [1] r y []", "3: r y [1] r x []"],
+        ["0: w x 1", "1: w y 1", "2: r x 1 r y null", "3: r y 1 r x null"],
+    ),
+    (
+        "update-serializable",
+        "snapshot-isolation",
+        "G-update",
+        ["0: r x [] append y 1", "1: r y [] append x 1"],
+        ["0: r x null w y 1", "1: r y null w x 1"],
+    ),
+    (
+        "strong-session-read-atomic",
+        "serializable",
+        "fractured-read-process",
+        ["0: append x 1", "0: r x []", "1: r x [1]"],
+        ["0: w x 1", "0: w x 2", "0: r x 1"],
+    ),
+    (
+        "strong-session-causal",
+        "strong-session-read-atomic",
+        "causality-violation-process",
+        ["0: append x 1", "1: r x [1]", "1: r x []"],
+        ["0: w x 1", "1: w x 2", "2: r x 1", "2: r x 2", "2: r x 1"],
+    ),
 ]
 
 
@@ -122,10 +162,13 @@ def test_nothing_follows_an_indeterminate_transaction_in_its_process() -> None:
 
 def test_every_read_of_a_register_counts() -> None:
     assert registers(overlapping("0: w x 1 r y null r y 1", "1: w y 1 r x null r x 1"), "read-committed").kinds == [
-        "G1c"]
+        "G1c"
+    ]
     changed = overlapping("0: w x 1", "1: w x 2", "2: r x 1 r x 2")
     assert [registers(changed, level).verdict for level in ("monotonic-atomic-view", "repeatable-read")] == [
-        "valid", "invalid"]
+        "valid",
+        "invalid",
+    ]
 
 
 def test_a_missed_append_is_explained() -> None:
@@ -137,7 +180,8 @@ def test_a_missed_append_is_explained() -> None:
         "  T3 is operation 6 (process 1, ok): read y = [1], read x = []",
         "  T2 saw T1, because process 0 ran T1 before T2.",
         "  T3 saw T2, because T3 read y = [1], with 1, which T2 appended.",
-        "  But T3 read x = [], without 1, which T1 appended."]
+        "  But T3 read x = [], without 1, which T1 appended.",
+    ]
 
 
 def test_writes_without_an_order_are_explained() -> None:
@@ -146,7 +190,8 @@ def test_writes_without_an_order_are_explained() -> None:
     assert case.message.splitlines()[4:] == [
         "  T1 came before T2, because T2 read x = 1, which T1 wrote.",
         "  T3 saw T2, because T3 read y = 2, which T2 wrote.",
-        "  T3 read x = 1 of T1, not 2 of T2, so T2 came before T1: a contradiction."]
+        "  T3 read x = 1 of T1, not 2 of T2, so T2 came before T1: a contradiction.",
+    ]
 
 
 @pytest.mark.parametrize("level", ["read-atomic", "serializable"])
@@ -171,15 +216,29 @@ def test_an_incomplete_check_is_unknown(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     path = tmp_path / "history.edn"
-    path.write_text("".join(
-        f"{{:process 0 :type :{type_} :f :txn :value [{step}]}}\n"
-        for step in ("[:w 1 1]", "[:r 1 1] [:w 2 1]", "[:r 2 1] [:r 1 nil]") for type_ in ("invoke", "ok")))
+    path.write_text(
+        "".join(
+            f"{{:process 0 :type :{type_} :f :txn :value [{step}]}}\n"
+            for step in ("[:w 1 1]", "[:r 1 1] [:w 2 1]", "[:r 2 1] [:r 1 nil]")
+            for type_ in ("invoke", "ok")
+        )
+    )
     fencepost = in_process(monkeypatch, capsys)
     for level, exact, code, incomplete in (
-        ("update-atomic", "yes", 2, True), ("update-atomic", "no", 0, True), ("read-atomic", "yes", 0, False)
+        ("update-atomic", "yes", 2, True),
+        ("update-atomic", "no", 0, True),
+        ("read-atomic", "yes", 0, False),
     ):
-        arguments = ("check", path, "--model", "rw-register", "--option", f"consistency_models={level}",
-                     "--option", f"exact={exact}")
+        arguments = (
+            "check",
+            path,
+            "--model",
+            "rw-register",
+            "--option",
+            f"consistency_models={level}",
+            "--option",
+            f"exact={exact}",
+        )
         found, out, _ = fencepost(*arguments)
         assert (found, f"the check of {level} is incomplete" in out) == (code, incomplete)
         assert list(json.loads(fencepost(*arguments, "--json")[1])["incomplete"]) == [level] * incomplete
@@ -209,12 +268,17 @@ def test_the_page_lists_every_level_under_how_it_is_decided() -> None:
     page = (ROOT / "docs" / "reference" / "isolation-levels.md").read_text(encoding="utf-8")
     listed = {
         heading: {
-            level for item in re.findall(r"^- (.*?)(?::|$)", page.split(f"## {heading}\n")[1].split("\n#")[0], re.M)
-            for level in re.findall(r"`(.+?)`", item)}
-        for heading in ("Weak levels", "Exact", "Other levels")}
+            level
+            for item in re.findall(r"^- (.*?)(?::|$)", page.split(f"## {heading}\n")[1].split("\n#")[0], re.M)
+            for level in re.findall(r"`(.+?)`", item)
+        }
+        for heading in ("Weak levels", "Exact", "Other levels")
+    }
     complete = {
-        level for level in models()
-        if not not_looked_for([level], lists=True) and not not_looked_for([level], lists=False)}
+        level
+        for level in models()
+        if not not_looked_for([level], lists=True) and not not_looked_for([level], lists=False)
+    }
     exact = {*EXACT_LEVELS, "repeatable-read", "view-serializable"}
     assert listed == {"Weak levels": complete, "Exact": exact, "Other levels": set(models()) - complete - exact}
 
@@ -235,13 +299,22 @@ class Work:
 SHAPES: dict[str, tuple[Callable[..., IsolationReport], str, Callable[[int], list[Any]]]] = {
     "empty reads": (lists, "strict-serializable", lambda n: [(0, [["append", "x", n]]), (1, [["r", "x", []]])]),
     "empty reads before appends": (lists, "causal-cerone", lambda n: [(n % 5, [["r", "x", []], ["append", "x", n]])]),
-    "appends behind the last read": (lists, "snapshot-isolation", lambda n: [
-        (0, [["append", "x", n]]), (1, [["r", "x", [0]]])]),
+    "appends behind the last read": (
+        lists,
+        "snapshot-isolation",
+        lambda n: [(0, [["append", "x", n]]), (1, [["r", "x", [0]]])],
+    ),
     "reads of nil": (registers, "serializable", lambda n: [(0, [["w", "x", n]]), (1, [["r", "x", None]])]),
-    "one stale version": (registers, "read-atomic", lambda n: [
-        (n, [["r", "x", -1 if n else None], ["w", "x", n or -1]])]),
-    "a hot key": (registers, "strong-session-causal", lambda n: [
-        (n, [["r", "x", n - 1 if n else None], ["w", "x", n]]), (-1, [["r", "x", n // 2]])]),
+    "one stale version": (
+        registers,
+        "read-atomic",
+        lambda n: [(n, [["r", "x", -1 if n else None], ["w", "x", n or -1]])],
+    ),
+    "a hot key": (
+        registers,
+        "strong-session-causal",
+        lambda n: [(n, [["r", "x", n - 1 if n else None], ["w", "x", n]]), (-1, [["r", "x", n // 2]])],
+    ),
 }
 
 

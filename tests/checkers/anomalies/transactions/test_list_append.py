@@ -69,16 +69,30 @@ class TestWithoutGraph:
         assert only(calls, "G1b").data == {"key": "x", "value": 1}
         assert "G1b" not in kinds(overlapping("0: append x 1 r x [1] append x 2"))
 
-    @pytest.mark.parametrize("text", [
-        "r x [1, 2] append x 3 r x [1, 2]", "r x [1, 2] append x 3 r x [0, 2, 3]",
-        "r x [1, 2] append x 3 r x [1, 2, 3, 4]", "r x [1, 2] append x 3 r x [1]", "append x 3 r x [1, 2, 3, 4]",
-        "append x 3 r x []", "r x null r x [2]", "append x 6 r x null"])
+    @pytest.mark.parametrize(
+        "text",
+        [
+            "r x [1, 2] append x 3 r x [1, 2]",
+            "r x [1, 2] append x 3 r x [0, 2, 3]",
+            "r x [1, 2] append x 3 r x [1, 2, 3, 4]",
+            "r x [1, 2] append x 3 r x [1]",
+            "append x 3 r x [1, 2, 3, 4]",
+            "append x 3 r x []",
+            "r x null r x [2]",
+            "append x 6 r x null",
+        ],
+    )
     def test_internal(self, text: str) -> None:
         assert "internal" in kinds(overlapping(f"0: {text}"))
 
-    @pytest.mark.parametrize("text", [
-        "r y [5, 6] append x 3 r x [1, 2, 3] append x 4 r x [1, 2, 3, 4]", "append x 1 append x 2 r x [0, 1, 2]",
-        "r x [] append x 1 r x [1]"])
+    @pytest.mark.parametrize(
+        "text",
+        [
+            "r y [5, 6] append x 3 r x [1, 2, 3] append x 4 r x [1, 2, 3, 4]",
+            "append x 1 append x 2 r x [0, 1, 2]",
+            "r x [] append x 1 r x [1]",
+        ],
+    )
     def test_internally_consistent(self, text: str) -> None:
         assert "internal" not in kinds(overlapping(f"0: {text}"))
 
@@ -114,8 +128,9 @@ class TestWithoutGraph:
         assert analyse(once).verdict == "valid"
 
     def test_contradictory_orders(self) -> None:
-        calls = overlapping("0: append x 1 r y [1]", "1: append x 2", "2: append x 3 append y 1", "3: r x [1, 3]",
-                            "4: r x [1, 2, 3]")
+        calls = overlapping(
+            "0: append x 1 r y [1]", "1: append x 2", "2: append x 3 append y 1", "3: r x [1, 3]", "4: r x [1, 2, 3]"
+        )
         assert only(calls, "incompatible-order").data == {"key": "x", "values": [[1, 3], [1, 2, 3]]}
         assert sorted(steps(only(calls, "G1c"))) == [("wr", "y"), ("ww", "x"), ("ww", "x")]
 
@@ -155,14 +170,20 @@ class TestCycles:
         assert not_(calls) == {"repeatable-read"}
 
     def test_g_nonadjacent(self) -> None:
-        calls = overlapping("0: append x 1 append t 1", "1: r x [1] r y []", "2: append y 1 append z 2",
-                            "3: r z [2] r t []")
+        calls = overlapping(
+            "0: append x 1 append t 1", "1: r x [1] r y []", "2: append y 1 append z 2", "3: r z [2] r t []"
+        )
         assert kinds(calls, "repeatable-read") == kinds(calls, "snapshot-isolation") == ["G-nonadjacent"]
         assert not_(calls) == {"repeatable-read", "snapshot-isolation"}
 
     def test_two_of_three_anti_dependencies_that_meet_are_no_g_nonadjacent(self) -> None:
-        calls = overlapping("0: r p [] r e [1]", "1: append p 1 r q []", "2: append q 1 append c 1",
-                            "3: r c [1] r s []", "4: append s 1 append e 1")
+        calls = overlapping(
+            "0: r p [] r e [1]",
+            "1: append p 1 r q []",
+            "2: append q 1 append c 1",
+            "3: r c [1] r s []",
+            "4: append s 1 append e 1",
+        )
         assert kinds(calls, "snapshot-isolation") == []
         assert kinds(calls) == ["G2-item"]
 
@@ -192,8 +213,13 @@ class TestCycles:
         assert not_(calls, "strong-session-snapshot-isolation") == {"strong-session-read-committed"}
 
     def test_unobserved_appends_come_after_observed_ones(self) -> None:
-        calls = overlapping("0: append x 1 append y 1", "1: append x 2 append y 2", "2: append x 3 append y 3",
-                            "3: r x [1, 2]", "4: r y [2]")
+        calls = overlapping(
+            "0: append x 1 append y 1",
+            "1: append x 2 append y 2",
+            "2: append x 3 append y 3",
+            "3: r x [1, 2]",
+            "4: r y [2]",
+        )
         assert kinds(calls) == ["G-single", "G0"]
 
     def test_what_a_crashed_read_would_have_returned_is_unknown(self) -> None:
@@ -210,8 +236,9 @@ class TestCycles:
         assert analyse(calls).verdict == "valid"
 
     def test_a_serializable_history_of_adya(self) -> None:
-        calls = overlapping("0: append z 1 append x 1 append y 1", "1: r x [1] append y 2", "2: r y [1, 2] append z 3",
-                            "3: r z [1, 3]")
+        calls = overlapping(
+            "0: append z 1 append x 1 append y 1", "1: r x [1] append y 2", "2: r y [1, 2] append z 3", "3: r z [1, 3]"
+        )
         assert analyse(calls, consistency_models=["serializable"]).verdict == "valid"
 
     def test_a_completion_and_an_invocation_at_the_same_time_overlap(self) -> None:
@@ -281,19 +308,23 @@ class TestReport:
 
     def test_a_read_skew_is_no_write_skew(self) -> None:
         calls = overlapping("0: append x 1 append y 1", "1: r x [1] r y []")
-        verdicts = [analyse(calls, consistency_models=["read-committed"], anomalies=[name]).verdict
-                    for name in ("write-skew", "G2", "GSIb")]
+        verdicts = [
+            analyse(calls, consistency_models=["read-committed"], anomalies=[name]).verdict
+            for name in ("write-skew", "G2", "GSIb")
+        ]
         assert verdicts == ["valid", "invalid", "invalid"]
 
-    @pytest.mark.parametrize("model", [
-        "1SR", "PL-SS", "strong-session-PL-2", "view-serializable", "session-serializable"])
+    @pytest.mark.parametrize(
+        "model", ["1SR", "PL-SS", "strong-session-PL-2", "view-serializable", "session-serializable"]
+    )
     def test_elles_names_of_models(self, model: str) -> None:
         calls = overlapping("0: append x 1 r y [1]", "1: append y 1 r x [1]")
         assert analyse(calls, consistency_models=[model]).verdict == "invalid"
 
     def test_what_forbids_no_anomaly_of_transactions_is_undecided(self) -> None:
         report = analyse(
-            overlapping("0: append x 1", "1: r x [1]"), consistency_models=["linearizable"], anomalies=["GSIa"])
+            overlapping("0: append x 1", "1: r x [1]"), consistency_models=["linearizable"], anomalies=["GSIa"]
+        )
         assert report.verdict == "unknown"
         assert "linearizable and GSIa cannot be checked on transactions" in report.words()
 
@@ -308,8 +339,10 @@ class TestReport:
     def test_one_example_of_the_paper(self) -> None:
         calls = one_by_one(
             "0: append a 1 append a 3 append a 4 append c 2 append c 3 append c 4 append c 5 append d 1 append d 2",
-            "0: append c 8 r a [1, 3, 4]", "0: append d 4 r c [2, 3, 4, 5, 8] r d [1, 2, 4] r a [1, 3, 4]",
-            "0: append b 10 r a [1, 3, 4] r c [2, 3, 4, 5] append d 3")
+            "0: append c 8 r a [1, 3, 4]",
+            "0: append d 4 r c [2, 3, 4, 5, 8] r d [1, 2, 4] r a [1, 3, 4]",
+            "0: append b 10 r a [1, 3, 4] r c [2, 3, 4, 5] append d 3",
+        )
         assert sorted(steps(only(calls, "G-single"))) == [("rw", "c"), ("wr", "c"), ("ww", "d")]
 
 
@@ -349,8 +382,14 @@ def test_an_injected_anomaly_is_found_among_serial_transactions(kind: str, seed:
     injected = example(example_texts("list-append")[kind], sequential=kind.endswith(("-process", "-realtime")))
     ended = max((call.ret or call.call for call in calls), default=0) + 1
     moved = [
-        call._replace(call=call.call + ended, ret=None if call.ret is None else call.ret + ended,
-                      process=call.process + 10_000, index=call.index + ended) for call in injected]
+        call._replace(
+            call=call.call + ended,
+            ret=None if call.ret is None else call.ret + ended,
+            process=call.process + 10_000,
+            index=call.index + ended,
+        )
+        for call in injected
+    ]
     level = level_of(example_texts("list-append")[kind])
     report = analyse([*calls, *moved], consistency_models=level)
     assert report.counts == analyse(injected, consistency_models=level).counts
@@ -359,4 +398,7 @@ def test_an_injected_anomaly_is_found_among_serial_transactions(kind: str, seed:
 
 def test_the_notation_of_these_tests() -> None:
     assert micro_operations("append x 1, r y [1, 2], r z null") == [
-        ["append", "x", 1], ["r", "y", [1, 2]], ["r", "z", None]]
+        ["append", "x", 1],
+        ["r", "y", [1, 2]],
+        ["r", "z", None],
+    ]

@@ -37,8 +37,10 @@ def test_the_example_of_each_anomaly_shows_it(kind: str) -> None:
 
 
 class TestWithoutGraph:
-    @pytest.mark.parametrize(("text", "broken"), [
-        ("r y 2 w x 2 r x 2 w x 1 r x 1", False), ("r x 1 w x 2 r x 1", True), ("r x null r x 2", True)])
+    @pytest.mark.parametrize(
+        ("text", "broken"),
+        [("r y 2 w x 2 r x 2 w x 1 r x 1", False), ("r x 1 w x 2 r x 1", True), ("r x null r x 2", True)],
+    )
     def test_internal(self, text: str, broken: bool) -> None:
         assert ("internal" in serializable(overlapping(f"0: {text}")).kinds) == broken
 
@@ -114,12 +116,17 @@ class TestCycles:
         assert analyse(calls, implied_keys=True, consistency_models=["serializable"]).verdict == "valid"
         skew = overlapping(*WRITE_SKEW)
         assert analyse(skew, implied_keys=True, consistency_models=["serializable"]).weakest_impossible == [
-            "serializable"]
+            "serializable"
+        ]
 
     def test_write_skew_behind_linearizable_keys(self) -> None:
-        calls = [*one_by_one("0: r x 1 r y 1"), *[
-            call._replace(call=call.call + 10, ret=(call.ret or 0) + 10, index=call.index + 10)
-            for call in overlapping("1: r x 1 w y 2", "2: r y 1 w x 2")]]
+        calls = [
+            *one_by_one("0: r x 1 r y 1"),
+            *[
+                call._replace(call=call.call + 10, ret=(call.ret or 0) + 10, index=call.index + 10)
+                for call in overlapping("1: r x 1 w y 2", "2: r y 1 w x 2")
+            ],
+        ]
         assert serializable(calls).verdict == "unknown"
         assert steps(serializable(calls, linearizable_keys=True), "G2-item") == [("rw", "x"), ("rw", "y")]
         permitted = analyse(calls, consistency_models=["read-committed"], linearizable_keys=True)
@@ -139,12 +146,21 @@ class TestCycles:
         report = analyse(calls, wfr_keys=True, linearizable_keys=True)
         cyclic = [anomaly.data["values"] for anomaly in report.anomalies if anomaly.kind == "cyclic-versions"]
         assert sorted(map(sorted, [[0 if value is None else value for value in values] for values in cyclic])) == [
-            [0, 1], [3, 4]]
+            [0, 1],
+            [3, 4],
+        ]
         assert report.kinds == ["G0-process", "cyclic-versions"]  # 4 was overwritten by 3 before it was written
 
-    @pytest.mark.parametrize(("earlier", "later", "order"), [
-        ("w x 1 w x 2", "w x 3 w x 4 r x 4", (2, 4)), ("w x 1 w x 2", "r x 3 w x 5", (2, 3)),
-        ("r x 1", "w x 3 w x 4", (1, 4)), ("r x 1", "r x 3 w x 5", (1, 3)), ("r x 1 w x 2", "r x 3 w x 4", (2, 3))])
+    @pytest.mark.parametrize(
+        ("earlier", "later", "order"),
+        [
+            ("w x 1 w x 2", "w x 3 w x 4 r x 4", (2, 4)),
+            ("w x 1 w x 2", "r x 3 w x 5", (2, 3)),
+            ("r x 1", "w x 3 w x 4", (1, 4)),
+            ("r x 1", "r x 3 w x 5", (1, 3)),
+            ("r x 1 w x 2", "r x 3 w x 4", (2, 3)),
+        ],
+    )
     @pytest.mark.parametrize("assumed", ["sequential-keys", "linearizable-keys"])
     def test_versions_that_others_can_see_are_ordered(
         self, earlier: str, later: str, order: tuple[int, int], assumed: str
@@ -194,14 +210,19 @@ class TestInitialValue:
 
 class TestReport:
     def test_what_counts_comes_before_what_is_allowed(self) -> None:
-        skew = analyse(overlapping("0: r a null w b 1", "1: r b null w a 1", "2: w x 1 r x null"),
-                       consistency_models=["read-atomic"])
+        skew = analyse(
+            overlapping("0: r a null w b 1", "1: r b null w a 1", "2: w x 1 r x null"),
+            consistency_models=["read-atomic"],
+        )
         assert [line.split()[0] for line in skew.words().splitlines() if line[0] != " "][:2] == ["internal:", "G2-item"]
 
     def test_only_a_valid_report_is_true(self) -> None:
         reports = [serializable(overlapping(*lines)) for lines in (WRITE_SKEW[:2], WRITE_SKEW, WRITE_SKEW[:1])]
         assert [(report.verdict, bool(report)) for report in reports] == [
-            ("valid", True), ("invalid", False), ("unknown", False)]
+            ("valid", True),
+            ("invalid", False),
+            ("unknown", False),
+        ]
 
     def test_values_written_twice_leave_it_unknown(self) -> None:
         assert serializable(overlapping("0: w x 1", "1: w x 1 r x 1")).verdict == "unknown"
@@ -230,8 +251,14 @@ def test_an_injected_anomaly_is_found_among_serial_transactions(kind: str, seed:
     injected = example(words, sequential=kind.endswith(("-process", "-realtime")))
     ended = max((call.ret or call.call for call in calls), default=0) + 1
     moved = [
-        call._replace(call=call.call + ended, ret=None if call.ret is None else call.ret + ended,
-                      process=call.process + 10_000, index=call.index + ended) for call in injected]
+        call._replace(
+            call=call.call + ended,
+            ret=None if call.ret is None else call.ret + ended,
+            process=call.process + 10_000,
+            index=call.index + ended,
+        )
+        for call in injected
+    ]
     options: dict[str, Any] = {"consistency_models": level_of(words), "sequential_keys": "sequential_keys" in words}
     report = analyse([*calls, *moved], **options)
     assert report.counts == analyse(injected, **options).counts

@@ -11,42 +11,66 @@ from fencepost.histories.event import FAIL, INFO
 ONE_KEY = {"keys": "kkk"}
 
 
-@pytest.mark.parametrize(("run", "rule", "words"), [
-    (Run().produce("ab", state=None, acks=1).produce("c"), "NoLostWrite", "lost 2 acknowledged records"),
-    (Run().produce("a", state=None, acks=0), "NoLostWrite", "A setting is at fault: with acks=0"),
-    (Run().produce("a").produce("a", state=None), "NoLostWrite", "The cluster is at fault."),
-    (Run().produce("a", state=None).elect(replicas=1), "NoLostWrite", "only one replica. Give it three"),
-    (Run().produce("a", state=None).elect(min_isr=1), "NoLostWrite", "Set min.insync.replicas=2"),
-    (Run().produce("a", state=None, acks=1).produce("a", acks=1), "NoLostWrite", "lost 1"),
-    (Run().produce("a", producer=[1, 0, 0]).produce("b", state=None, producer=[1, 0, 0], offset=0), "NoLostWrite",
-     "The client library is at fault: the producer 'app' of instance 0 sent different records under the sequence"),
-    (Run().produce("a", state=None, acks=1).delete().produce("b"), "NoLostWrite", "lost 1"),
-    (Run().produce("a", state="aborted", transactional=True).end(True), "NoLostWrite", "lost 1"),
-    (Run().produce("ab", INFO).produce("abc"), "NoDuplicateWrite", "Set enable.idempotence=true"),
-    (Run().produce("a", INFO, producer=[1, 0, 0]).produce("a", producer=[1, 1, 0]), "NoDuplicateWrite", "library"),
-    (Run().produce("a", INFO).produce("A"), "NoDuplicateWrite", "The application is at fault"),
-    (Run().produce("a", INFO).produce("Ap").produce("P"), "NoDuplicateWrite", "1 record twice"),
-    (Run().produce("p").produce("P", INFO).produce("P"), "NoDuplicateWrite", "A setting is at fault"),
-    (Run().produce("a", INFO).produce("Ab", to="out-1"), "NoDuplicateWrite", "and offset 0 of out-1"),
-    (Run().produce("a", INFO).produce("a").delete(), "NoDuplicateWrite", "twice"),
-    (Run().produce("ab").kill().produce("ABc"), "NoDuplicateWrite", "--allow duplicates:out"),
-    (Run().produce("a", transactional=True).end(True, INFO).produce("A", transactional=True).end(True),
-     "NoDuplicateWrite", "whose commit was indeterminate"),
-    (Run().produce("a", FAIL, None).produce("b").produce("a"), "NoReorderedWrite", "A setting is at fault"),
-    (Run().produce("a", FAIL, None).produce("b").produce("A"), "NoReorderedWrite", "The application is at fault"),
-    (Run().produce("a", FAIL, None).produce("b", connection=2).produce("a", connection=2), "NoReorderedWrite", "1 rec"),
-    (pipeline().produce("ac").commit(3), "NoSkippedInput", "to filter or to fan out, use --expect baseline"),
-    (pipeline().produce("a").commit(2).kill().produce("c").commit(3), "NoSkippedInput", "Commit an offset only after"),
-    (pipeline().produce("ac"), "NoSkippedInput", "offset 1 of in-0"),
-    (pipeline().produce("a").produce("bc", INFO, None).commit(3), "NoSkippedInput", "sent but not acknowledged"),
-    (pipeline().produce("a", state="aborted", transactional=True).end(False).produce("bc").commit(3), "NoSkippedInput",
-     "Seek to the committed"),
-    (Run().produce("ab", to="in-0").fetch(1).produce("b").commit(2), "NoSkippedInput", "auto.offset.reset=earliest"),
-    (pipeline().produce("a?").commit(3), "NoSkippedInput", "skipped"),
-    (pipeline().produce("ab").fetch().produce("Bc").commit(3), "NoRepeatedInput", "was not committed before"),
-    (pipeline().produce("ab").produce("Bc").commit(3), "NoRepeatedInput", "read the record once"),
-    (pipeline(**ONE_KEY).produce("acb").commit(3), "NoReorderedOutput", "it sent them in that order"),
-])
+@pytest.mark.parametrize(
+    ("run", "rule", "words"),
+    [
+        (Run().produce("ab", state=None, acks=1).produce("c"), "NoLostWrite", "lost 2 acknowledged records"),
+        (Run().produce("a", state=None, acks=0), "NoLostWrite", "A setting is at fault: with acks=0"),
+        (Run().produce("a").produce("a", state=None), "NoLostWrite", "The cluster is at fault."),
+        (Run().produce("a", state=None).elect(replicas=1), "NoLostWrite", "only one replica. Give it three"),
+        (Run().produce("a", state=None).elect(min_isr=1), "NoLostWrite", "Set min.insync.replicas=2"),
+        (Run().produce("a", state=None, acks=1).produce("a", acks=1), "NoLostWrite", "lost 1"),
+        (
+            Run().produce("a", producer=[1, 0, 0]).produce("b", state=None, producer=[1, 0, 0], offset=0),
+            "NoLostWrite",
+            "The client library is at fault: the producer 'app' of instance 0 sent different records under the sequence",
+        ),
+        (Run().produce("a", state=None, acks=1).delete().produce("b"), "NoLostWrite", "lost 1"),
+        (Run().produce("a", state="aborted", transactional=True).end(True), "NoLostWrite", "lost 1"),
+        (Run().produce("ab", INFO).produce("abc"), "NoDuplicateWrite", "Set enable.idempotence=true"),
+        (Run().produce("a", INFO, producer=[1, 0, 0]).produce("a", producer=[1, 1, 0]), "NoDuplicateWrite", "library"),
+        (Run().produce("a", INFO).produce("A"), "NoDuplicateWrite", "The application is at fault"),
+        (Run().produce("a", INFO).produce("Ap").produce("P"), "NoDuplicateWrite", "1 record twice"),
+        (Run().produce("p").produce("P", INFO).produce("P"), "NoDuplicateWrite", "A setting is at fault"),
+        (Run().produce("a", INFO).produce("Ab", to="out-1"), "NoDuplicateWrite", "and offset 0 of out-1"),
+        (Run().produce("a", INFO).produce("a").delete(), "NoDuplicateWrite", "twice"),
+        (Run().produce("ab").kill().produce("ABc"), "NoDuplicateWrite", "--allow duplicates:out"),
+        (
+            Run().produce("a", transactional=True).end(True, INFO).produce("A", transactional=True).end(True),
+            "NoDuplicateWrite",
+            "whose commit was indeterminate",
+        ),
+        (Run().produce("a", FAIL, None).produce("b").produce("a"), "NoReorderedWrite", "A setting is at fault"),
+        (Run().produce("a", FAIL, None).produce("b").produce("A"), "NoReorderedWrite", "The application is at fault"),
+        (
+            Run().produce("a", FAIL, None).produce("b", connection=2).produce("a", connection=2),
+            "NoReorderedWrite",
+            "1 rec",
+        ),
+        (pipeline().produce("ac").commit(3), "NoSkippedInput", "to filter or to fan out, use --expect baseline"),
+        (
+            pipeline().produce("a").commit(2).kill().produce("c").commit(3),
+            "NoSkippedInput",
+            "Commit an offset only after",
+        ),
+        (pipeline().produce("ac"), "NoSkippedInput", "offset 1 of in-0"),
+        (pipeline().produce("a").produce("bc", INFO, None).commit(3), "NoSkippedInput", "sent but not acknowledged"),
+        (
+            pipeline().produce("a", state="aborted", transactional=True).end(False).produce("bc").commit(3),
+            "NoSkippedInput",
+            "Seek to the committed",
+        ),
+        (
+            Run().produce("ab", to="in-0").fetch(1).produce("b").commit(2),
+            "NoSkippedInput",
+            "auto.offset.reset=earliest",
+        ),
+        (pipeline().produce("a?").commit(3), "NoSkippedInput", "skipped"),
+        (pipeline().produce("ab").fetch().produce("Bc").commit(3), "NoRepeatedInput", "was not committed before"),
+        (pipeline().produce("ab").produce("Bc").commit(3), "NoRepeatedInput", "read the record once"),
+        (pipeline(**ONE_KEY).produce("acb").commit(3), "NoReorderedOutput", "it sent them in that order"),
+    ],
+)
 def test_damage_is_reported_with_its_cause(run: Run, rule: str, words: str) -> None:
     (violation,) = run.check().violations
     assert violation.rule == rule
@@ -54,44 +78,71 @@ def test_damage_is_reported_with_its_cause(run: Run, rule: str, words: str) -> N
     assert violation.records
 
 
-@pytest.mark.parametrize("run", [
-    Run().produce("aa").produce("a"),
-    Run().produce("a", INFO, None).produce("a").produce("b", INFO),
-    Run().produce("a", INFO, producer=[1, 0, 0]).produce("a", state=None, producer=[1, 0, 0], offset=0).produce("a"),
-    Run().produce("a", INFO, producer=[1, 0, 0]).produce("A", state=None, producer=[1, 0, 0], offset=0),
-    Run().produce("a", producer=[1, 0, 0]).produce("A", state=None, producer=[1, 0, 0], offset=0),
-    Run().produce("b", FAIL, None, producer=[1, 0, 1]).produce("a", producer=[1, 0, 0])
-    .produce("b", producer=[1, 0, 1]),
-    Run().produce("a", FAIL, None).produce("b", connection=2).produce("a"),
-    Run().produce("a", state="aborted", transactional=True).end(False).produce("a", transactional=True).end(True),
-    Run().produce("a", state="aborted", transactional=True).end(True, INFO).produce("b"),
-    Run().produce("ab").produce("A"), Run().produce("ab").kill().produce("c"),
-    Run().produce("ab").end_setup().kill().produce("AB"), Run().produce("a").delete().produce("a"),
-    Run().produce("a", INFO, None, transactional=True).produce("b", INFO, None, transactional=True).end(False)
-    .produce("b", transactional=True).produce("a", transactional=True).end(True),
-    pipeline().produce("cab").commit(3), pipeline(keys="klk").produce("bac").commit(3),
-    pipeline("aAb").produce("aAb").commit(3),
-    pipeline().produce("a", state="aborted", transactional=True).commit(9, transactional=True).end(False)
-    .produce("abc"),
-])
+@pytest.mark.parametrize(
+    "run",
+    [
+        Run().produce("aa").produce("a"),
+        Run().produce("a", INFO, None).produce("a").produce("b", INFO),
+        Run()
+        .produce("a", INFO, producer=[1, 0, 0])
+        .produce("a", state=None, producer=[1, 0, 0], offset=0)
+        .produce("a"),
+        Run().produce("a", INFO, producer=[1, 0, 0]).produce("A", state=None, producer=[1, 0, 0], offset=0),
+        Run().produce("a", producer=[1, 0, 0]).produce("A", state=None, producer=[1, 0, 0], offset=0),
+        Run()
+        .produce("b", FAIL, None, producer=[1, 0, 1])
+        .produce("a", producer=[1, 0, 0])
+        .produce("b", producer=[1, 0, 1]),
+        Run().produce("a", FAIL, None).produce("b", connection=2).produce("a"),
+        Run().produce("a", state="aborted", transactional=True).end(False).produce("a", transactional=True).end(True),
+        Run().produce("a", state="aborted", transactional=True).end(True, INFO).produce("b"),
+        Run().produce("ab").produce("A"),
+        Run().produce("ab").kill().produce("c"),
+        Run().produce("ab").end_setup().kill().produce("AB"),
+        Run().produce("a").delete().produce("a"),
+        Run()
+        .produce("a", INFO, None, transactional=True)
+        .produce("b", INFO, None, transactional=True)
+        .end(False)
+        .produce("b", transactional=True)
+        .produce("a", transactional=True)
+        .end(True),
+        pipeline().produce("cab").commit(3),
+        pipeline(keys="klk").produce("bac").commit(3),
+        pipeline("aAb").produce("aAb").commit(3),
+        pipeline()
+        .produce("a", state="aborted", transactional=True)
+        .commit(9, transactional=True)
+        .end(False)
+        .produce("abc"),
+    ],
+)
 def test_correct_applications_are_valid(run: Run) -> None:
     assert run.check().verdict == "valid"
 
 
-@pytest.mark.parametrize(("run", "words"), [
-    (Run(), "nothing to check"), (Run().produce("a", INFO), "nothing to check"),
-    (Run().produce("a").end_setup(), "nothing to check"), (Run().produce("a", acks=0), "acks=0"),
-    (Run().produce("a", state="aborted", transactional=True).end(False), "nothing to check"),
-    (Run().produce("p").produce("p", INFO).produce("P"), "repeats some records on purpose"),
-    (pipeline().produce("???").commit(3), "without an id"), (pipeline().produce("abx").commit(3), "check --key"),
-    (pipeline().produce("abc", to="outs-0").commit(3), "never wrote to out, but it wrote to outs"),
-    (pipeline().produce("ac").produce("b", to="dlq-0").commit(3), "--pipeline in:out,dlq"),
-    (Run().produce("ab", to="in-0").ask("app-wait", "in-0", offset=2), "set auto.offset.reset=earliest"),
-    (pipeline().produce("a").commit(1), "had not processed 2 records"),
-    (pipeline().produce("a").commit(1).commit(3, "verifier"), "had not processed 2 records"),
-    (pipeline().produce("xyz").commit(3), "check --key"), (pipeline("a?").produce("a").commit(2), "without an id"),
-    (pipeline("aAb").produce("ab").commit(3), "have the same id"),
-    (pipeline().produce("abcx").commit(3), "1 id of no committed record")])
+@pytest.mark.parametrize(
+    ("run", "words"),
+    [
+        (Run(), "nothing to check"),
+        (Run().produce("a", INFO), "nothing to check"),
+        (Run().produce("a").end_setup(), "nothing to check"),
+        (Run().produce("a", acks=0), "acks=0"),
+        (Run().produce("a", state="aborted", transactional=True).end(False), "nothing to check"),
+        (Run().produce("p").produce("p", INFO).produce("P"), "repeats some records on purpose"),
+        (pipeline().produce("???").commit(3), "without an id"),
+        (pipeline().produce("abx").commit(3), "check --key"),
+        (pipeline().produce("abc", to="outs-0").commit(3), "never wrote to out, but it wrote to outs"),
+        (pipeline().produce("ac").produce("b", to="dlq-0").commit(3), "--pipeline in:out,dlq"),
+        (Run().produce("ab", to="in-0").ask("app-wait", "in-0", offset=2), "set auto.offset.reset=earliest"),
+        (pipeline().produce("a").commit(1), "had not processed 2 records"),
+        (pipeline().produce("a").commit(1).commit(3, "verifier"), "had not processed 2 records"),
+        (pipeline().produce("xyz").commit(3), "check --key"),
+        (pipeline("a?").produce("a").commit(2), "without an id"),
+        (pipeline("aAb").produce("ab").commit(3), "have the same id"),
+        (pipeline().produce("abcx").commit(3), "1 id of no committed record"),
+    ],
+)
 def test_what_proves_nothing_is_unknown(run: Run, words: str) -> None:
     result = run.check()
     assert result.verdict == "unknown"
@@ -110,27 +161,53 @@ def test_several_outputs_share_the_inputs() -> None:
     assert [verdict("b"), verdict("bc"), verdict("")] == ["valid", "invalid", "invalid"]
 
 
-@pytest.mark.parametrize(("ids", "verdict", "rules"), [
-    ("cab", "valid", []), ("ac", "invalid", ["NoSkippedInput"]), ("abbc", "invalid", ["NoRepeatedInput"]),
-    ("", "unknown", []), ("xyz", "unknown", []), (None, "unknown", [])])
+@pytest.mark.parametrize(
+    ("ids", "verdict", "rules"),
+    [
+        ("cab", "valid", []),
+        ("ac", "invalid", ["NoSkippedInput"]),
+        ("abbc", "invalid", ["NoRepeatedInput"]),
+        ("", "unknown", []),
+        ("xyz", "unknown", []),
+        (None, "unknown", []),
+    ],
+)
 def test_the_ids_of_a_database_are_compared_like_a_topic(ids: str | None, verdict: str, rules: list[str]) -> None:
     result = pipeline().commit(3).check(pipelines=[["in", ""]], output_ids=ids if ids is None else list(ids))
     assert (result.verdict, list(result.counts)) == (verdict, rules)
 
 
-@pytest.mark.parametrize(("sent", "idle_s", "was_stopped", "verdict"), [
-    ("abc", 0, False, "valid"), ("ab", 0, False, "invalid"), ("abcb", 0, False, "invalid"), ("ac", 0, True, "unknown"),
-    ("ac", 6, True, "invalid"), ("ab", 6, True, "unknown"), ("ab", 11, True, "invalid")])
+@pytest.mark.parametrize(
+    ("sent", "idle_s", "was_stopped", "verdict"),
+    [
+        ("abc", 0, False, "valid"),
+        ("ab", 0, False, "invalid"),
+        ("abcb", 0, False, "invalid"),
+        ("ac", 0, True, "unknown"),
+        ("ac", 6, True, "invalid"),
+        ("ab", 6, True, "unknown"),
+        ("ab", 11, True, "invalid"),
+    ],
+)
 def test_an_outbox_is_compared_once_its_relay_is_done(sent: str, idle_s: int, was_stopped: bool, verdict: str) -> None:
     run = Run().produce(sent).wait(idle_s)
     assert run.check(pipelines=[["", "out"]], input_ids=list("abc"), was_stopped=was_stopped).verdict == verdict
 
 
-@pytest.mark.parametrize(("expect", "values", "committed", "verdict", "rules"), [
-    ("baseline", "xy", 3, "valid", []), ("baseline", "x", 3, "invalid", ["NoSkippedInput"]),
-    ("baseline", "x", 2, "unknown", []), ("baseline", "xxy", 3, "invalid", ["NoRepeatedInput"]),
-    ("baseline", "yx", 3, "invalid", ["NoReorderedOutput"]), ("baseline", "xz", 3, "invalid", ["SameOutput"]),
-    ("final", "zxy", 3, "valid", []), ("final", "yx", 3, "invalid", ["SameOutput"]), ("final", "x", 2, "unknown", [])])
+@pytest.mark.parametrize(
+    ("expect", "values", "committed", "verdict", "rules"),
+    [
+        ("baseline", "xy", 3, "valid", []),
+        ("baseline", "x", 3, "invalid", ["NoSkippedInput"]),
+        ("baseline", "x", 2, "unknown", []),
+        ("baseline", "xxy", 3, "invalid", ["NoRepeatedInput"]),
+        ("baseline", "yx", 3, "invalid", ["NoReorderedOutput"]),
+        ("baseline", "xz", 3, "invalid", ["SameOutput"]),
+        ("final", "zxy", 3, "valid", []),
+        ("final", "yx", 3, "invalid", ["SameOutput"]),
+        ("final", "x", 2, "unknown", []),
+    ],
+)
 def test_outputs_are_compared_with_those_without_faults(
     expect: str, values: str, committed: int, verdict: str, rules: list[str]
 ) -> None:
@@ -141,8 +218,11 @@ def test_outputs_are_compared_with_those_without_faults(
 
 @pytest.mark.parametrize(("values", "verdict"), [("xy", "valid"), ("x", "unknown")])
 def test_without_commits_a_stopped_application_is_not_blamed_for_missing_output(values: str, verdict: str) -> None:
-    result = consumer().produce(values, keys="k" * len(values)).check(
-        expect="final", baseline={"out": [["k", "y"]]}, was_stopped=True, must_catch_up=True)
+    result = (
+        consumer()
+        .produce(values, keys="k" * len(values))
+        .check(expect="final", baseline={"out": [["k", "y"]]}, was_stopped=True, must_catch_up=True)
+    )
     assert result.verdict == verdict
 
 
@@ -171,12 +251,16 @@ def test_deleted_and_compacted_records_are_not_lost(log: dict[str, Any]) -> None
     assert "records of out that were deleted or compacted" in result.not_covered
 
 
-@pytest.mark.parametrize(("allow", "verdict"), [
-    ("duplicates", "valid"), ("duplicates:out", "valid"), ("duplicates:other", "invalid"), ("losses", "invalid")])
+@pytest.mark.parametrize(
+    ("allow", "verdict"),
+    [("duplicates", "valid"), ("duplicates:out", "valid"), ("duplicates:other", "invalid"), ("losses", "invalid")],
+)
 def test_allowed_damage_is_a_note_and_other_damage_still_counts(allow: str, verdict: str) -> None:
     result = Run().produce("a", INFO).produce("a").check(allow=[allow])
-    assert (result.verdict, [note[:8] for note in result.notes]) == (verdict, {
-        "duplicates:other": ["--allow "], "losses": []}.get(allow, ["allowed:"]))
+    assert (result.verdict, [note[:8] for note in result.notes]) == (
+        verdict,
+        {"duplicates:other": ["--allow "], "losses": []}.get(allow, ["allowed:"]),
+    )
 
 
 def test_records_that_the_producer_gave_up_are_a_note() -> None:
@@ -195,5 +279,8 @@ def test_the_verdict_says_what_it_covers() -> None:
     result = run.check(pipelines=[])
     assert result.covered == ["writes to audit (1 record), out (1 record)", "progress of group g (caught up)"]
     assert [phrase.partition(" (")[0] for phrase in result.not_covered] == [
-        "what became of the records read from in", "records for audit, out that were never sent",
-        "writes to audit under a fault", "effects outside Kafka"]
+        "what became of the records read from in",
+        "records for audit, out that were never sent",
+        "writes to audit under a fault",
+        "effects outside Kafka",
+    ]

@@ -92,8 +92,14 @@ class Application:
         plan = self.plan
         times_ms = [self.clock.randrange(10**6) if plan.clock else 1 for _ in batch]
         self.run.produce(
-            batch, *outcome, **options, producer=[7, 0, self.sequence] if plan.is_idempotent else None,
-            transactional=plan.is_transactional, connection=self.connection, times_ms=times_ms)
+            batch,
+            *outcome,
+            **options,
+            producer=[7, 0, self.sequence] if plan.is_idempotent else None,
+            transactional=plan.is_transactional,
+            connection=self.connection,
+            times_ms=times_ms,
+        )
 
     def end_transaction(self) -> None:
         if self.plan.is_transactional:
@@ -109,8 +115,14 @@ class Application:
 @st.composite
 def plans(draw: st.DrawFn) -> Plan:
     records, promise = draw(st.integers(2, 14)), draw(st.integers(0, 2))
-    return Plan(draw(st.sampled_from(["producer", "topic", "database"])), records, promise > 0, promise > 1,
-                draw(st.integers(0, 999)), place=draw(st.integers(0, records - 2)))
+    return Plan(
+        draw(st.sampled_from(["producer", "topic", "database"])),
+        records,
+        promise > 0,
+        promise > 1,
+        draw(st.integers(0, 999)),
+        place=draw(st.integers(0, records - 2)),
+    )
 
 
 @settings(max_examples=300)

@@ -24,8 +24,13 @@ def denied(resource: dict[str, str] = CLICKS, brokers: tuple[int, ...] = (11, 12
 
 
 def served(
-    history: WrittenHistory, f: str = "produce", key: str | None = "clicks-0", asked: Any = PRODUCE, got: Any = None,
-    process: int = 1, answer: str = "ok",
+    history: WrittenHistory,
+    f: str = "produce",
+    key: str | None = "clicks-0",
+    asked: Any = PRODUCE,
+    got: Any = None,
+    process: int = 1,
+    answer: str = "ok",
 ) -> WrittenHistory:
     """A request and its answer."""
     history.client("invoke", f, key, asked, process)
@@ -42,10 +47,17 @@ def test_a_denied_producer_is_served() -> None:
     assert rules(history) == ["DenialEnforced"]
 
 
-@pytest.mark.parametrize("request_", [
-    {"answer": "fail"}, {"answer": "info"}, {"process": 0}, {"key": "orders-0"}, {"asked": {**PRODUCE, "acks": 0}},
-    {"f": "poll", "key": None, "asked": {"group": "g"}, "got": {"records": {"clicks-0": [[0, "p0-1"]]}}},
-])
+@pytest.mark.parametrize(
+    "request_",
+    [
+        {"answer": "fail"},
+        {"answer": "info"},
+        {"process": 0},
+        {"key": "orders-0"},
+        {"asked": {**PRODUCE, "acks": 0}},
+        {"f": "poll", "key": None, "asked": {"group": "g"}, "got": {"records": {"clicks-0": [[0, "p0-1"]]}}},
+    ],
+)
 def test_what_is_refused_or_not_denied_is_no_violation(request_: dict[str, Any]) -> None:
     assert rules(served(denied(), **request_)) == []
 
@@ -74,17 +86,24 @@ def test_a_denial_is_in_force_until_its_deletion_is_requested(answer: str, again
     assert rules(served(history)) == again
 
 
-@pytest.mark.parametrize(("operation", "resource", "request_", "expected"), [
-    ("READ", ("topic", "clicks"), ("poll", None, {"group": "g"}, {"records": {"clicks-0": [[0, "p0-1"]]}}), 1),
-    ("READ", ("topic", "clicks"), ("poll", None, {"group": "g"}, {"records": {}}), 0),
-    ("READ", ("group", "g"), ("commit-offsets", "g", {"offsets": {"clicks-0": 4}}, {}), 1),
-    ("READ", ("topic", "*"), ("commit-offsets", "g", {"offsets": {"clicks-0": 4}}, {}), 1),
-    ("READ", ("topic", "clicks"),
-     ("commit-offsets", "g", {"offsets": {"clicks-0": 4, "orders-0": 1}}, {"offsets": {"orders-0": 1}}), 0),
-    ("READ", ("group", "g"), ("fetch-offsets", "g", {"partitions": ["clicks-0"]}, {}), 0),
-    ("ALL", ("group", "g"), ("fetch-offsets", "g", {"partitions": ["clicks-0"]}, {}), 1),
-    ("ALL", ("topic", "clicks"), ("describe-config", "clicks", {}, {}), 1),
-])
+@pytest.mark.parametrize(
+    ("operation", "resource", "request_", "expected"),
+    [
+        ("READ", ("topic", "clicks"), ("poll", None, {"group": "g"}, {"records": {"clicks-0": [[0, "p0-1"]]}}), 1),
+        ("READ", ("topic", "clicks"), ("poll", None, {"group": "g"}, {"records": {}}), 0),
+        ("READ", ("group", "g"), ("commit-offsets", "g", {"offsets": {"clicks-0": 4}}, {}), 1),
+        ("READ", ("topic", "*"), ("commit-offsets", "g", {"offsets": {"clicks-0": 4}}, {}), 1),
+        (
+            "READ",
+            ("topic", "clicks"),
+            ("commit-offsets", "g", {"offsets": {"clicks-0": 4, "orders-0": 1}}, {"offsets": {"orders-0": 1}}),
+            0,
+        ),
+        ("READ", ("group", "g"), ("fetch-offsets", "g", {"partitions": ["clicks-0"]}, {}), 0),
+        ("ALL", ("group", "g"), ("fetch-offsets", "g", {"partitions": ["clicks-0"]}, {}), 1),
+        ("ALL", ("topic", "clicks"), ("describe-config", "clicks", {}, {}), 1),
+    ],
+)
 def test_which_rights_a_request_needs(
     operation: str, resource: tuple[str, str], request_: tuple[Any, ...], expected: int
 ) -> None:

@@ -24,7 +24,8 @@ def nothing(_: WrittenHistory) -> None:
 
 def broken(before: Step = nothing, during: Step = nothing, key: str = "t-0", super_users: str = "") -> list[str]:
     history = WrittenHistory(
-        principals=["User:a"], properties={"super.users": super_users}, recovery_us={}, observations=list(OBSERVATIONS))
+        principals=["User:a"], properties={"super.users": super_users}, recovery_us={}, observations=list(OBSERVATIONS)
+    )
     history.client("invoke", "create-acl", "topic:t", ACL)
     history.client("ok", "create-acl", "topic:t", {})
     before(history)

@@ -19,23 +19,36 @@ def recover(history: PartitionHistory, outside: tuple[int, ...] = ()) -> None:
 
 
 def decide(history: PartitionHistory, allowed: bool) -> None:
-    history.observe("authorised", 1, f"topic:{TOPIC}", {
-        "principal": "User:client0", "operation": "WRITE", "allowed": allowed, "metadata_offset": 1})
+    history.observe(
+        "authorised",
+        1,
+        f"topic:{TOPIC}",
+        {"principal": "User:client0", "operation": "WRITE", "allowed": allowed, "metadata_offset": 1},
+    )
 
 
-@pytest.mark.parametrize(("error", "key", "before", "is_false"), [
-    (DENIED, KEY, lambda history: decide(history, True), True),
-    (DENIED, KEY, lambda history: decide(history, False), False),
-    (UNKNOWN, KEY, recover, True),
-    (UNKNOWN, KEY, lambda history: None, False),
-    (UNKNOWN, KEY, lambda history: recover(history, (3,)), False),
-    (UNKNOWN, f"{TOPIC}-1", recover, False),
-    (UNKNOWN, KEY, lambda history: (history.asks("delete-topic", TOPIC, {}, INFO, {}), recover(history)), False),
-    (GAP, KEY, lambda history: history.asks("produce", KEY, WRITE, OK, WRITE), True),
-    (GAP, KEY, lambda history: history.asks("produce", KEY, WRITE, INFO, WRITE), False),
-    (GAP, KEY, lambda history: history.about(
-        "log-truncate", 1, {"end_offset": 0, "old_end_offset": 0, "high_watermark": 0}, leader_epoch=0), False),
-])
+@pytest.mark.parametrize(
+    ("error", "key", "before", "is_false"),
+    [
+        (DENIED, KEY, lambda history: decide(history, True), True),
+        (DENIED, KEY, lambda history: decide(history, False), False),
+        (UNKNOWN, KEY, recover, True),
+        (UNKNOWN, KEY, lambda history: None, False),
+        (UNKNOWN, KEY, lambda history: recover(history, (3,)), False),
+        (UNKNOWN, f"{TOPIC}-1", recover, False),
+        (UNKNOWN, KEY, lambda history: (history.asks("delete-topic", TOPIC, {}, INFO, {}), recover(history)), False),
+        (GAP, KEY, lambda history: history.asks("produce", KEY, WRITE, OK, WRITE), True),
+        (GAP, KEY, lambda history: history.asks("produce", KEY, WRITE, INFO, WRITE), False),
+        (
+            GAP,
+            KEY,
+            lambda history: history.about(
+                "log-truncate", 1, {"end_offset": 0, "old_end_offset": 0, "high_watermark": 0}, leader_epoch=0
+            ),
+            False,
+        ),
+    ],
+)
 def test_a_refusal_needs_a_reason(
     error: str, key: str, before: Callable[[PartitionHistory], object], is_false: bool
 ) -> None:
@@ -47,9 +60,15 @@ def test_a_refusal_needs_a_reason(
     assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * is_false
 
 
-@pytest.mark.parametrize(("topic", "before", "is_false"), [
-    ("new", recover, True), (TOPIC, recover, False), ("new", lambda history: None, False),
-    ("new", lambda history: (history.asks("create-topic", "new", {}, INFO, {}), recover(history)), False)])
+@pytest.mark.parametrize(
+    ("topic", "before", "is_false"),
+    [
+        ("new", recover, True),
+        (TOPIC, recover, False),
+        ("new", lambda history: None, False),
+        ("new", lambda history: (history.asks("create-topic", "new", {}, INFO, {}), recover(history)), False),
+    ],
+)
 def test_a_topic_exists_only_if_it_was_created(
     topic: str, before: Callable[[PartitionHistory], object], is_false: bool
 ) -> None:
@@ -67,11 +86,15 @@ def test_a_leave_is_not_malformed(error: str | None, is_false: bool) -> None:
     assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * is_false
 
 
-@pytest.mark.parametrize(("f", "value", "error", "is_deleted", "is_false"), [
-    ("reassign", {"replicas": [1]}, "NO_REASSIGNMENT_IN_PROGRESS", False, True),
-    ("reassign", {"replicas": None}, "NO_REASSIGNMENT_IN_PROGRESS", False, False),
-    ("elect-leader", {}, "INVALID_TOPIC_EXCEPTION", False, True),
-    ("elect-leader", {}, "INVALID_TOPIC_EXCEPTION", True, False)])
+@pytest.mark.parametrize(
+    ("f", "value", "error", "is_deleted", "is_false"),
+    [
+        ("reassign", {"replicas": [1]}, "NO_REASSIGNMENT_IN_PROGRESS", False, True),
+        ("reassign", {"replicas": None}, "NO_REASSIGNMENT_IN_PROGRESS", False, False),
+        ("elect-leader", {}, "INVALID_TOPIC_EXCEPTION", False, True),
+        ("elect-leader", {}, "INVALID_TOPIC_EXCEPTION", True, False),
+    ],
+)
 def test_a_refused_move_needs_a_reason(f: str, value: dict, error: str, is_deleted: bool, is_false: bool) -> None:
     history = PartitionHistory()
     history.asks("create-topic", TOPIC, {"partitions": 1}, OK, {"partitions": 1})
@@ -82,8 +105,9 @@ def test_a_refused_move_needs_a_reason(f: str, value: dict, error: str, is_delet
     assert broken_rules(history.header, history.events, FalseRefusals) == ["NoFalseRefusal"] * is_false
 
 
-@pytest.mark.parametrize(("key", "paused", "is_false"), [
-    (KEY, 1001, True), (KEY, 101, False), ("orders-1", 1001, False)])
+@pytest.mark.parametrize(
+    ("key", "paused", "is_false"), [(KEY, 1001, True), (KEY, 101, False), ("orders-1", 1001, False)]
+)
 def test_a_controller_knows_a_partition_from_before_the_faults(key: str, paused: int, is_false: bool) -> None:
     history = PartitionHistory()
     history.add(FAULT, "pause", value={"nodes": [paused], "duration_us": 1})

@@ -7,8 +7,10 @@ from partition_history import KEY, PartitionHistory
 from fencepost.checkers.kafka.clients.latest_offsets import LatestOffsets
 
 
-@pytest.mark.parametrize(("offset", "epoch", "is_violation"), [
-    (1, 1, False), (2, 1, False), (3, 1, True), (0, 1, True), (0, 2, True), (0, 0, False)])
+@pytest.mark.parametrize(
+    ("offset", "epoch", "is_violation"),
+    [(1, 1, False), (2, 1, False), (3, 1, True), (0, 1, True), (0, 2, True), (0, 0, False)],
+)
 def test_the_offset_covers_what_was_committed_before_the_request(offset: int, epoch: int, is_violation: bool) -> None:
     history = PartitionHistory()
     history.leads(1, 1, (1, 2, 3))

@@ -23,8 +23,9 @@ class Writes(PartitionHistory):
         self.commit(("RemoveTopicRecord", {"topic_id": f"{name}@{number}"}))
 
     def altered(self, topic: str, value: str) -> None:
-        self.commit(("ConfigRecord", {
-            "resource_type": "topic", "resource_name": topic, "name": "retention.ms", "value": value}))
+        self.commit(
+            ("ConfigRecord", {"resource_type": "topic", "resource_name": topic, "name": "retention.ms", "value": value})
+        )
 
     def begins(self, f: str, key: str, process: int = 1, **value: Any) -> None:
         self.add(INVOKE, f, process=process, key=key, value=value)
@@ -125,8 +126,7 @@ def test_the_clusters_log_resolves_an_indeterminate_write() -> None:
     history.completes("create-topic", "b", INFO, None, 2)
     history.deletes("a", process=3)
     assert history.found() == {}
-    assert history.result().notes == [
-        "the cluster's metadata log has 1 record from 2 indeterminate writes"]
+    assert history.result().notes == ["the cluster's metadata log has 1 record from 2 indeterminate writes"]
 
 
 def test_a_write_that_was_refused_did_nothing() -> None:
@@ -180,8 +180,13 @@ def test_a_quorum_that_contradicts_itself_is_not_checked() -> None:
     history = Writes()
     history.creates("a")
     history.creates("a", 2)
-    history.observe("metadata-applied", 102, None, {
-        "end_offset": 1, "digest": "0", "role": "controller", "records": [[0, "NoOpRecord", {}]]}, leader_epoch=1)
+    history.observe(
+        "metadata-applied",
+        102,
+        None,
+        {"end_offset": 1, "digest": "0", "role": "controller", "records": [[0, "NoOpRecord", {}]]},
+        leader_epoch=1,
+    )
     assert history.found() == {}
 
 

@@ -23,9 +23,21 @@ class Coordinated(PartitionHistory):
 
     def accepts(self, offset: int, generation: int = 3, epoch: int = 4) -> None:
         self.record += 1
-        self.observe("offset-commit-accepted", 1, GROUP, {
-            "member": "m1", "instance": None, "offsets": {KEY: offset}, "record_offsets": {KEY: self.record},
-            "partition": HOME}, generation=generation, current_generation=generation, coordinator_epoch=epoch)
+        self.observe(
+            "offset-commit-accepted",
+            1,
+            GROUP,
+            {
+                "member": "m1",
+                "instance": None,
+                "offsets": {KEY: offset},
+                "record_offsets": {KEY: self.record},
+                "partition": HOME,
+            },
+            generation=generation,
+            current_generation=generation,
+            coordinator_epoch=epoch,
+        )
 
     def answered(self, offset: int, process: int = 1, epoch: int = 4) -> None:
         result = {"offsets": {KEY: offset}, "record_offset": self.record, "partition": HOME}
@@ -40,12 +52,25 @@ class Coordinated(PartitionHistory):
             self.completes("commit-offsets", GROUP, answer, None, 1)
 
     def fetches(self, offset: int, epoch: int = 4, process: int = 2, stable: bool = True) -> None:
-        self.asks("fetch-offsets", GROUP, {"partitions": [KEY], "require_stable": stable}, OK, {
-            "offsets": {KEY: offset}}, process, coordinator_epoch=epoch)
+        self.asks(
+            "fetch-offsets",
+            GROUP,
+            {"partitions": [KEY], "require_stable": stable},
+            OK,
+            {"offsets": {KEY: offset}},
+            process,
+            coordinator_epoch=epoch,
+        )
 
     def generation(self, number: int, epoch: int = 4) -> None:
-        self.observe("group-generation", 1, GROUP, {"members": {"m1": None}, "leader": "m1", "replaced": []},
-                     generation=number, coordinator_epoch=epoch)
+        self.observe(
+            "group-generation",
+            1,
+            GROUP,
+            {"members": {"m1": None}, "leader": "m1", "replaced": []},
+            generation=number,
+            coordinator_epoch=epoch,
+        )
 
     def loads(self, epoch: int = 4) -> None:
         self.observe("coordinator-loaded", 1, HOME, {}, coordinator_epoch=epoch)
@@ -126,7 +151,8 @@ def test_an_accepted_commit_of_unknown_outcome_may_become_visible_once(seen: lis
         history.fetches(offset)
     assert history.found() == {}
     assert history.result().notes == [
-        "the coordinators accepted 1 of 1 indeterminate commit; only accepted commits may have become visible"]
+        "the coordinators accepted 1 of 1 indeterminate commit; only accepted commits may have become visible"
+    ]
 
 
 def test_a_visible_commit_does_not_vanish() -> None:
@@ -148,9 +174,7 @@ def test_a_commit_that_was_never_accepted_is_not_visible() -> None:
 
 
 @pytest.mark.parametrize(("answer", "found"), [(OK, {}), (INFO, {}), (FAIL, {OFFSETS: 1})])
-def test_offsets_may_vanish_after_a_request_to_delete_their_topic(
-    answer: str, found: dict[str, int]
-) -> None:
+def test_offsets_may_vanish_after_a_request_to_delete_their_topic(answer: str, found: dict[str, int]) -> None:
     history = Coordinated()
     history.commits(7)
     history.asks("delete-topic", TOPIC, {}, answer, None, 5)
@@ -166,7 +190,8 @@ def test_a_commit_of_an_earlier_generation_is_not_accepted() -> None:
     history.commits(7, generation=3)
     assert history.found() == {GENERATIONS: 1}
     assert "a commit of generation 3 was accepted though the group is in generation 4" in (
-        history.result().violations[0].message)
+        history.result().violations[0].message
+    )
 
 
 def test_a_commit_may_be_answered_when_its_generation_is_over() -> None:

@@ -13,9 +13,12 @@ def two_epochs() -> PartitionHistory:
     """Broker 1 has the offsets 0 and 1 of epoch 0 and offset 2 of epoch 1, all from producer 7."""
     history = PartitionHistory()
     for epoch, sequence, records in ((0, 0, ["a", "b"]), (1, 2, ["c"])):
-        history.about("log-append", 1, {
-            "base_offset": sequence, "records": records, "role": "leader", "producer": [7, 0, sequence]},
-            leader_epoch=epoch)
+        history.about(
+            "log-append",
+            1,
+            {"base_offset": sequence, "records": records, "role": "leader", "producer": [7, 0, sequence]},
+            leader_epoch=epoch,
+        )
     history.ends[1] = 3
     return history
 
@@ -25,9 +28,16 @@ def broken(history: PartitionHistory, **report: Any) -> list[str]:
     return broken_rules(history.header, history.events, DerivedFromLogs)
 
 
-@pytest.mark.parametrize(("epochs", "is_wrong"), [
-    ([[0, 0], [1, 2]], False), ([[0, 0], [1, 2], [4, 3]], False),
-    ([[0, 0]], True), ([[0, 0], [1, 1]], True), ([[0, 0], [1, 2], [4, 5]], True)])
+@pytest.mark.parametrize(
+    ("epochs", "is_wrong"),
+    [
+        ([[0, 0], [1, 2]], False),
+        ([[0, 0], [1, 2], [4, 3]], False),
+        ([[0, 0]], True),
+        ([[0, 0], [1, 1]], True),
+        ([[0, 0], [1, 2], [4, 5]], True),
+    ],
+)
 def test_the_epoch_cache_names_the_start_of_each_epoch(epochs: list[list[int]], is_wrong: bool) -> None:
     assert broken(two_epochs(), what="log", epochs=epochs) == ["LogStateMatchesLog"] * is_wrong
 
@@ -63,8 +73,17 @@ def test_a_replica_forgets_a_producer_only_when_that_expires(has_expired: bool) 
 def offsets_log() -> PartitionHistory:
     history = PartitionHistory()
     history.writes(
-        1, 0, "g=g1[m1:a-0,m2:a-1]", "g/a-0=5(m1)", "g/a-1=6(m2)", "g=g2[m1:a-0+a-1]", "g/a-1=None", "h=g1[]", "h=None",
-        "g/a-0=8(m1)")
+        1,
+        0,
+        "g=g1[m1:a-0,m2:a-1]",
+        "g/a-0=5(m1)",
+        "g/a-1=6(m2)",
+        "g=g2[m1:a-0+a-1]",
+        "g/a-1=None",
+        "h=g1[]",
+        "h=None",
+        "g/a-0=8(m1)",
+    )
     return history
 
 
@@ -72,11 +91,18 @@ OFFSETS = {"latest offset/g/a-0": "8(m1)", "stable offset/g/a-0": "5(m1)"}
 LOADED = {**OFFSETS, "group/g": [2, ["m1"]], "assignment/g/m1": "a-0+a-1"}
 
 
-@pytest.mark.parametrize(("what", "rows", "is_wrong"), [
-    ("loaded groups", LOADED, False), ("groups", OFFSETS, False), ("loaded groups", OFFSETS, True),
-    ("loaded groups", {**LOADED, "group/h": [1, []]}, True),
-    ("groups", {**OFFSETS, "group/g": [2, ["m1", "m2"]]}, True),
-    ("groups", {**OFFSETS, "stable offset/g/a-0": "8(m1)"}, True), ("groups", {}, True)])
+@pytest.mark.parametrize(
+    ("what", "rows", "is_wrong"),
+    [
+        ("loaded groups", LOADED, False),
+        ("groups", OFFSETS, False),
+        ("loaded groups", OFFSETS, True),
+        ("loaded groups", {**LOADED, "group/h": [1, []]}, True),
+        ("groups", {**OFFSETS, "group/g": [2, ["m1", "m2"]]}, True),
+        ("groups", {**OFFSETS, "stable offset/g/a-0": "8(m1)"}, True),
+        ("groups", {}, True),
+    ],
+)
 def test_a_coordinator_has_the_last_record_of_each_key(what: str, rows: dict[str, Any], is_wrong: bool) -> None:
     assert broken(offsets_log(), what=what, offset=7, rows=rows) == ["GroupStateMatchesLog"] * is_wrong
 
@@ -96,32 +122,49 @@ def test_a_history_without_reports_is_not_checked() -> None:
 def test_a_replica_whose_log_has_diverged_knows_the_producers_of_later_records() -> None:
     history = two_epochs()
     for epoch, offset, records in ((0, 0, ["a", "x"]), (1, 2, ["c"])):
-        history.about("log-append", 2, {"base_offset": offset, "records": records, "role": "follower"},
-                      leader_epoch=epoch)
+        history.about(
+            "log-append", 2, {"base_offset": offset, "records": records, "role": "follower"}, leader_epoch=epoch
+        )
     producers = {"producer/7": [0, -1, [[0, 0], [2, 2]]]}
     history.about("derived-state", 2, {"what": "log", "epochs": [[0, 0], [1, 2]], "producers": producers})
     assert broken_rules(history.header, history.events, DerivedFromLogs) == []
 
 
-@pytest.mark.parametrize(("rows", "unsettled", "is_wrong"), [
-    ({"transaction/a": "Ongoing"}, [], False), ({}, ["a"], False),
-    ({"transaction/a": "Empty"}, [], True), ({}, [], True),
-    ({"transaction/a": "Ongoing", "transaction/b": "Empty"}, [], True)])
+@pytest.mark.parametrize(
+    ("rows", "unsettled", "is_wrong"),
+    [
+        ({"transaction/a": "Ongoing"}, [], False),
+        ({}, ["a"], False),
+        ({"transaction/a": "Empty"}, [], True),
+        ({}, [], True),
+        ({"transaction/a": "Ongoing", "transaction/b": "Empty"}, [], True),
+    ],
+)
 def test_a_transaction_coordinator_has_the_last_record_of_each_settled_id(
     rows: dict[str, Any], unsettled: list[str], is_wrong: bool
 ) -> None:
     history = PartitionHistory()
     history.about("log-opened", 1, {"log_start_offset": 0, "end_offset": 0, "high_watermark": 0})
-    history.about("log-append", 1, {
-        "base_offset": 0, "records": ["a=Empty", "b=Empty", "a=Ongoing", "b=None"], "role": "leader"}, leader_epoch=0)
+    history.about(
+        "log-append",
+        1,
+        {"base_offset": 0, "records": ["a=Empty", "b=Empty", "a=Ongoing", "b=None"], "role": "leader"},
+        leader_epoch=0,
+    )
     assert broken(history, what="transactions", rows=rows, unsettled=unsettled) == ["TxnStateMatchesLog"] * is_wrong
 
 
-@pytest.mark.parametrize(("verdict", "rows", "is_wrong"), [
-    (None, {"pending offset/g/a-0/7": "5", "pending offset/g/a-1/7": "5"}, False), (None, {}, True),
-    ("ABORT", {}, False), ("ABORT", {"latest offset/g/a-0": "5"}, True),
-    ("COMMIT", {"latest offset/g/a-0": "5"}, False),
-    ("COMMIT", {"latest offset/g/a-0": "5", "latest offset/g/a-1": "5"}, True)])
+@pytest.mark.parametrize(
+    ("verdict", "rows", "is_wrong"),
+    [
+        (None, {"pending offset/g/a-0/7": "5", "pending offset/g/a-1/7": "5"}, False),
+        (None, {}, True),
+        ("ABORT", {}, False),
+        ("ABORT", {"latest offset/g/a-0": "5"}, True),
+        ("COMMIT", {"latest offset/g/a-0": "5"}, False),
+        ("COMMIT", {"latest offset/g/a-0": "5", "latest offset/g/a-1": "5"}, True),
+    ],
+)
 def test_an_offset_of_a_transaction_counts_from_its_commit_unless_a_later_one_exists(
     verdict: str | None, rows: dict[str, Any], is_wrong: bool
 ) -> None:
@@ -132,7 +175,8 @@ def test_an_offset_of_a_transaction_counts_from_its_commit_unless_a_later_one_ex
     if verdict is not None:
         appends.append((3, [f"{verdict} 7/0"], {**producer, "marker": [verdict, 0]}))
     for offset, records, more in appends:
-        history.about("log-append", 1, {"base_offset": offset, "records": records, "role": "leader", **more},
-                      leader_epoch=0)
+        history.about(
+            "log-append", 1, {"base_offset": offset, "records": records, "role": "leader", **more}, leader_epoch=0
+        )
     rows = {"latest offset/g/a-1": "3", **rows}
     assert broken(history, what="groups", offset=0, rows=rows) == ["GroupStateMatchesLog"] * is_wrong

@@ -11,8 +11,14 @@ from fencepost.checkers.kafka.derived.metadata import Images, ZkCaches
 SETTING = {"resource_type": "topic", "resource_name": "a", "name": "retention.ms", "value": "5"}
 ACL = {"principal": "User:x", "operation": "READ", "permission": "DENY", "resource_type": "topic", "resource_name": "a"}
 PARTITION = {
-    "topic_id": "id", "partition": 0, "replicas": [11], "isr": [11], "leader": 11, "leader_epoch": 0,
-    "partition_epoch": 0}
+    "topic_id": "id",
+    "partition": 0,
+    "replicas": [11],
+    "isr": [11],
+    "leader": 11,
+    "leader_epoch": 0,
+    "partition_epoch": 0,
+}
 
 CONTEXT = {"topic/a": "id", "replicas/a-0/id": [[11], [], []], "leadership/a-0/id": [11, 0, 0, [11]]}
 ACL_ROW = {"acl/User:x/READ/DENY/topic/a": True}
@@ -23,8 +29,14 @@ IMAGE = WITHOUT_ACL | ACL_ROW
 def with_topic(**header: Any) -> WrittenHistory:
     history = WrittenHistory(**header)
     history.applied(
-        1, 4, "d", (0, "TopicRecord", {"name": "a", "topic_id": "id"}), (1, "PartitionRecord", PARTITION),
-        (2, "ConfigRecord", SETTING), (3, "AccessControlEntryRecord", ACL))
+        1,
+        4,
+        "d",
+        (0, "TopicRecord", {"name": "a", "topic_id": "id"}),
+        (1, "PartitionRecord", PARTITION),
+        (2, "ConfigRecord", SETTING),
+        (3, "AccessControlEntryRecord", ACL),
+    )
     return history
 
 
@@ -32,9 +44,17 @@ def broken(history: WrittenHistory) -> list[str]:
     return broken_rules(history.header, history.recorder.events, Images, ZkCaches)
 
 
-@pytest.mark.parametrize(("offset", "rows", "is_wrong"), [
-    (4, IMAGE, False), (5, ACL_ROW, False), (0, {}, False), (4, WITHOUT_ACL, True), (5, IMAGE, True),
-    (5, {**ACL_ROW, "config/topic/a/retention.ms": "5"}, True)])
+@pytest.mark.parametrize(
+    ("offset", "rows", "is_wrong"),
+    [
+        (4, IMAGE, False),
+        (5, ACL_ROW, False),
+        (0, {}, False),
+        (4, WITHOUT_ACL, True),
+        (5, IMAGE, True),
+        (5, {**ACL_ROW, "config/topic/a/retention.ms": "5"}, True),
+    ],
+)
 def test_an_image_is_compared_at_its_offset(offset: int, rows: dict[str, Any], is_wrong: bool) -> None:
     history = with_topic()
     history.applied(1, 5, "e", (4, "RemoveTopicRecord", {"topic_id": "id"}))
@@ -49,8 +69,10 @@ def test_a_broker_that_is_ahead_of_all_controllers_is_not_compared() -> None:
     assert broken(history) == []
 
 
-@pytest.mark.parametrize(("rows", "end_us", "is_wrong"), [
-    (WITHOUT_ACL, 9_000_000, False), (IMAGE, 5_100_000, False), (IMAGE, 9_000_000, True)])
+@pytest.mark.parametrize(
+    ("rows", "end_us", "is_wrong"),
+    [(WITHOUT_ACL, 9_000_000, False), (IMAGE, 5_100_000, False), (IMAGE, 9_000_000, True)],
+)
 def test_a_cache_drops_a_deleted_acl_in_time(rows: dict[str, Any], end_us: int, is_wrong: bool) -> None:
     history = with_topic(mode="zk")
     history.now_us = 5_000_000
@@ -89,11 +111,16 @@ def test_a_new_controller_has_loaded_the_znodes(rows: dict[str, Any], is_wrong: 
     assert broken(history) == ["MetadataMatchesRecords"] * is_wrong
 
 
-@pytest.mark.parametrize(("f", "key", "type_", "missing", "is_wrong"), [
-    ("alter-config", "a", "info", "config/topic/a/retention.ms", False),
-    ("alter-config", "a", "ok", "config/topic/a/retention.ms", True),
-    ("alter-config", "b", "info", "config/topic/a/retention.ms", True),
-    ("create-acl", "topic:a", "info", *ACL_ROW, False), ("create-acl", "group:a", "info", *ACL_ROW, True)])
+@pytest.mark.parametrize(
+    ("f", "key", "type_", "missing", "is_wrong"),
+    [
+        ("alter-config", "a", "info", "config/topic/a/retention.ms", False),
+        ("alter-config", "a", "ok", "config/topic/a/retention.ms", True),
+        ("alter-config", "b", "info", "config/topic/a/retention.ms", True),
+        ("create-acl", "topic:a", "info", *ACL_ROW, False),
+        ("create-acl", "group:a", "info", *ACL_ROW, True),
+    ],
+)
 def test_an_indeterminate_change_may_lack_its_notification(
     f: str, key: str, type_: str, missing: str, is_wrong: bool
 ) -> None:

@@ -11,8 +11,17 @@ from fencepost.checkers.kafka.derived.stable_offsets import StableOffsets
 
 #: (producer or None, record). Producer 7 commits offset 1 and aborts 3 and 4. Producer 8 has offset 8 open.
 LOG = (
-    (None, "a=1"), (7, "a=2"), (7, "COMMIT"), (7, "a=3"), (7, "b=1"), (7, "ABORT"), (None, "c=1"), (None, "c=None"),
-    (8, "a=4"), (None, "a=5"))
+    (None, "a=1"),
+    (7, "a=2"),
+    (7, "COMMIT"),
+    (7, "a=3"),
+    (7, "b=1"),
+    (7, "ABORT"),
+    (None, "c=1"),
+    (None, "c=None"),
+    (8, "a=4"),
+    (None, "a=5"),
+)
 STATE = {"high_watermark": 10, "last_stable_offset": 8, "open": [[8, 8]], "aborted": [[7, 3, 5]]}
 READ = {"high_watermark": 10, "last_stable_offset": 8, "from_offset": 4, "end_offset": 8, "aborted": [[7, 3]]}
 
@@ -35,12 +44,22 @@ def is_reported(history: PartitionHistory, transactions: dict[str, Any] | None) 
     return "LsoIsRight" in broken_rules(history.header, history.events, StableOffsets)
 
 
-@pytest.mark.parametrize(("change", "is_wrong"), [
-    ({}, False), ({"high_watermark": 5, "last_stable_offset": 3}, False),
-    ({"high_watermark": 5, "last_stable_offset": 5}, True), ({"last_stable_offset": 10}, True),
-    ({"last_stable_offset": 7}, True), ({"open": []}, True), ({"open": [[8, 8], [7, 3]]}, True),
-    ({"aborted": []}, True), ({"aborted": [[7, 4, 5]]}, True), ({"aborted": [[7, 3, 6]]}, True),
-    ({"aborted": [[7, 1, 2], [7, 3, 5]]}, True)])
+@pytest.mark.parametrize(
+    ("change", "is_wrong"),
+    [
+        ({}, False),
+        ({"high_watermark": 5, "last_stable_offset": 3}, False),
+        ({"high_watermark": 5, "last_stable_offset": 5}, True),
+        ({"last_stable_offset": 10}, True),
+        ({"last_stable_offset": 7}, True),
+        ({"open": []}, True),
+        ({"open": [[8, 8], [7, 3]]}, True),
+        ({"aborted": []}, True),
+        ({"aborted": [[7, 4, 5]]}, True),
+        ({"aborted": [[7, 3, 6]]}, True),
+        ({"aborted": [[7, 1, 2], [7, 3, 5]]}, True),
+    ],
+)
 def test_a_replica_reports_what_its_log_adds_up_to(change: dict[str, Any], is_wrong: bool) -> None:
     assert is_reported(written(), STATE | change) is is_wrong
 
@@ -49,9 +68,13 @@ def test_a_replica_that_reports_no_transactions_has_forgotten_them() -> None:
     assert is_reported(written(), None)
 
 
-@pytest.mark.parametrize(("state", "is_wrong"), [
-    ({"last_stable_offset": 3, "open": [[7, 3]], "aborted": []}, False),
-    ({"last_stable_offset": 5, "open": [], "aborted": []}, True)])
+@pytest.mark.parametrize(
+    ("state", "is_wrong"),
+    [
+        ({"last_stable_offset": 3, "open": [[7, 3]], "aborted": []}, False),
+        ({"last_stable_offset": 5, "open": [], "aborted": []}, True),
+    ],
+)
 def test_a_truncated_marker_opens_its_transaction_again(state: dict[str, Any], is_wrong: bool) -> None:
     history = written()
     assert not is_reported(history, STATE)
@@ -59,27 +82,44 @@ def test_a_truncated_marker_opens_its_transaction_again(state: dict[str, Any], i
     assert is_reported(history, {"high_watermark": 5, **state}) is is_wrong
 
 
-@pytest.mark.parametrize(("removed", "aborted", "is_wrong"), [
-    ([3], [[7, 4, 5]], False), ([3], [], True), ([3, 4], [], False)])
+@pytest.mark.parametrize(
+    ("removed", "aborted", "is_wrong"), [([3], [[7, 4, 5]], False), ([3], [], True), ([3, 4], [], False)]
+)
 def test_compaction_shortens_an_aborted_transaction(removed: list[int], aborted: object, is_wrong: bool) -> None:
     history = written()
     history.about("log-compacted", 1, {"removed": removed})
     assert is_reported(history, STATE | {"aborted": aborted}) is is_wrong
 
 
-@pytest.mark.parametrize(("change", "is_wrong"), [
-    ({}, False), ({"from_offset": 6, "aborted": []}, False),
-    ({"from_offset": 0, "end_offset": 3, "aborted": []}, False),
-    ({"aborted": []}, True), ({"end_offset": 9}, True), ({"last_stable_offset": 10}, True)])
+@pytest.mark.parametrize(
+    ("change", "is_wrong"),
+    [
+        ({}, False),
+        ({"from_offset": 6, "aborted": []}, False),
+        ({"from_offset": 0, "end_offset": 3, "aborted": []}, False),
+        ({"aborted": []}, True),
+        ({"end_offset": 9}, True),
+        ({"last_stable_offset": 10}, True),
+    ],
+)
 def test_a_fetch_lists_the_aborted_transactions_that_it_overlaps(change: dict[str, Any], is_wrong: bool) -> None:
     history = written()
     history.about("stable-read", 1, READ | change)
     assert broken_rules(history.header, history.events, StableOffsets) == ["LsoIsRight"] * is_wrong
 
 
-@pytest.mark.parametrize(("removed", "is_wrong"), [
-    ([0, 3, 4, 6], False), ([3, 4, 5, 6, 7], False), ([1], True), ([2], True),
-    ([3, 5], True), ([7], True), ([8], True)])
+@pytest.mark.parametrize(
+    ("removed", "is_wrong"),
+    [
+        ([0, 3, 4, 6], False),
+        ([3, 4, 5, 6, 7], False),
+        ([1], True),
+        ([2], True),
+        ([3, 5], True),
+        ([7], True),
+        ([8], True),
+    ],
+)
 def test_compaction_removes_only_what_is_replaced_or_aborted(removed: list[int], is_wrong: bool) -> None:
     history = written()
     history.about("log-compacted", 1, {"removed": removed})

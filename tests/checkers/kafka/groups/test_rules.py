@@ -22,11 +22,28 @@ CHANGED, REBALANCED = "consumer-group-changed", "consumer-rebalanced"
 @pytest.fixture(scope="module")
 def run() -> Execution:
     """Consumer 0.1 reads both partitions. Consumer 1.1 takes one, reads a later record of it, and is closed."""
-    writes = [{"at_us": 4_500_000, "client": 2, "f": "produce", "topic": "orders", "partition": index, "count": 2,
-               "acks": -1, "idempotent": False} for index in range(2)]
+    writes = [
+        {
+            "at_us": 4_500_000,
+            "client": 2,
+            "f": "produce",
+            "topic": "orders",
+            "partition": index,
+            "count": 2,
+            "acks": -1,
+            "idempotent": False,
+        }
+        for index in range(2)
+    ]
     return group_run(
-        {"group.protocol": "consumer", "enable.auto.commit": "true"}, member(1, 0, "subscribe"), member(3, 0),
-        member(3.1, 1, "subscribe"), *writes, member(5, 1), member(6, 1, "unsubscribe"))
+        {"group.protocol": "consumer", "enable.auto.commit": "true"},
+        member(1, 0, "subscribe"),
+        member(3, 0),
+        member(3.1, 1, "subscribe"),
+        *writes,
+        member(5, 1),
+        member(6, 1, "unsubscribe"),
+    )
 
 
 def last(events: list[Event], f: str, **fields) -> Event:
@@ -64,21 +81,27 @@ TAMPERED: dict[str, tuple[Callable[[list[Event]], object], str]] = {
     "a new owner in the old epoch": (lambda events: shared(events)[1].update(epoch=2), "OneOwnerPerEpoch"),
     "a falling epoch": (lambda events: last(events, CHANGED).epochs.update(group_epoch=1), "EpochsMonotone"),
     "an uncommitted epoch": (
-        lambda events: last(events, "member-epoch-sent").value.update(end_offset=999), "DecidedBeforeUsed"),
+        lambda events: last(events, "member-epoch-sent").value.update(end_offset=999),
+        "DecidedBeforeUsed",
+    ),
     "a row that is not in the log": (
         lambda events: last(events, "derived-state", what="consumer groups").value["rows"].update({"g#group": "e9[]"}),
-        "ReplayEqualsMemory"),
+        "ReplayEqualsMemory",
+    ),
     "a commit for another's partition": (commit_for_the_other, "AtMostOnceOwner"),
     "a commit from a stranger": (
         lambda events: last(events, "offset-commit-accepted").value.update(member="x"),
-        "CommittedOffsetNeverOverwrittenByStaleGeneration"),
+        "CommittedOffsetNeverOverwrittenByStaleGeneration",
+    ),
     "no revocation": (
         lambda events: without(events, last(events, REBALANCED, consumer="0.1", how="revoked")),
-        "NoDoubleClientAssignment"),
+        "NoDoubleClientAssignment",
+    ),
     "an ignored leave": (lambda events: without(events, last(events, "group-member-removed")), "LeaveTakesEffect"),
     "records without an assignment": (
         lambda events: without(events, last(events, REBALANCED, consumer="1.1", how="assigned")),
-        "NoRecordAfterRevocation"),
+        "NoRecordAfterRevocation",
+    ),
     "a commit past a skipped record": (skip_a_record, "AutoCommitNotAhead"),
     "a hand-over that skips a record": (skip_a_record, "CleanHandOver"),
 }
@@ -91,8 +114,9 @@ def test_the_clean_run_breaks_no_rule(run):
 @pytest.mark.parametrize("name", TAMPERED)
 def test_a_changed_history_breaks_the_rule(run, name):
     tamper, rule = TAMPERED[name]
-    events = [deepcopy(one) if one.key in ("g", None) or one.f == "derived-state" else one
-              for one in run.recorder.events]
+    events = [
+        deepcopy(one) if one.key in ("g", None) or one.f == "derived-state" else one for one in run.recorder.events
+    ]
     tamper(events)
     assert rule in broken_rules(run.header, events, *CHECKERS)
 
@@ -116,10 +140,17 @@ def test_convergence_waits_while_a_second_consumer_keeps_the_first_from_rejoinin
     """The join of consumer 0.2 waits for consumer 0.1, whose application waits for that join."""
     run = group_run(
         {"enable.auto.commit": "true", "max.poll.interval.ms": "300000", "default.api.timeout.ms": "120000"},
-        member(1, 0, "subscribe"), member(2, 1, "subscribe"), member(7.9, 0, "subscribe", second_consumer=True))
+        member(1, 0, "subscribe"),
+        member(2, 1, "subscribe"),
+        member(7.9, 0, "subscribe", second_consumer=True),
+    )
     events = run.recorder.events
     assert broken_rules(run.header, events, Convergence) == []
     # In an application of its own, consumer 0.1 would have no reason to wait.
-    apart = [one._replace(node=run.header["clients"][2])
-             if one.f in Convergence.CONSUMES and one.value.get("consumer") == "0.1" else one for one in events]
+    apart = [
+        one._replace(node=run.header["clients"][2])
+        if one.f in Convergence.CONSUMES and one.value.get("consumer") == "0.1"
+        else one
+        for one in events
+    ]
     assert broken_rules(run.header, apart, Convergence) == ["GroupEventuallyConverges"]

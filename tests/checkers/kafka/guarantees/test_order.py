@@ -14,16 +14,22 @@ class Sending(PartitionHistory):
         self.leads(1, 0, (1, 2, 3))
 
     def sends(self, *records: str, process: int = 1, idempotent: bool = True) -> None:
-        self.add(INVOKE, "produce", process=process, key=KEY,
-                 value={"records": list(records), "acks": -1, "idempotent": idempotent})
+        self.add(
+            INVOKE,
+            "produce",
+            process=process,
+            key=KEY,
+            value={"records": list(records), "acks": -1, "idempotent": idempotent},
+        )
 
     def commits(self, *records: str) -> None:
         self.everyone_writes(0, *records)
         self.reaches(1, 0, self.ends[1], (1, 2, 3))
 
 
-@pytest.mark.parametrize(("written", "found"), [
-    ("abc", {}), ("bca", {RULE: 1}), ("cab", {RULE: 1}), ("acb", {RULE: 1})])
+@pytest.mark.parametrize(
+    ("written", "found"), [("abc", {}), ("bca", {RULE: 1}), ("cab", {RULE: 1}), ("acb", {RULE: 1})]
+)
 def test_batches_are_in_the_order_in_which_they_were_sent(written: str, found: dict[str, int]) -> None:
     history = Sending()
     history.sends("a", "b", "c")
@@ -36,9 +42,21 @@ def test_others_may_write_between_them_and_the_answer_says_so() -> None:
     history.sends("a", "b")
     history.sends("x", process=2)
     history.commits("a", "x", "b")
-    history.completes("produce", KEY, OK, {
-        "records": ["a", "b"], "acks": -1, "idempotent": True, "base_offset": 0, "offsets": [0, 2],
-        "leader_epochs": [0, 0]}, 1, leader_epoch=0)
+    history.completes(
+        "produce",
+        KEY,
+        OK,
+        {
+            "records": ["a", "b"],
+            "acks": -1,
+            "idempotent": True,
+            "base_offset": 0,
+            "offsets": [0, 2],
+            "leader_epochs": [0, 0],
+        },
+        1,
+        leader_epoch=0,
+    )
     assert history.rules() == {}
 
 
@@ -47,9 +65,21 @@ def test_an_acknowledgement_of_several_batches_is_held_to_each_offset() -> None:
     history.sends("a", "b")
     history.sends("x", process=2)
     history.commits("a", "x", "b")
-    history.completes("produce", KEY, OK, {
-        "records": ["a", "b"], "acks": -1, "idempotent": True, "base_offset": 0, "offsets": [0, 1],
-        "leader_epochs": [0, 0]}, 1, leader_epoch=0)
+    history.completes(
+        "produce",
+        KEY,
+        OK,
+        {
+            "records": ["a", "b"],
+            "acks": -1,
+            "idempotent": True,
+            "base_offset": 0,
+            "offsets": [0, 1],
+            "leader_epochs": [0, 0],
+        },
+        1,
+        leader_epoch=0,
+    )
     assert history.rules() != {}
 
 
@@ -69,4 +99,5 @@ def test_the_message_names_both_records() -> None:
     history.commits("b", "a")
     assert history.message(RULE) == (
         "orders-0 has 1 record out of order. The producer (process 1) sent record a at offset 1 before record b at "
-        "offset 0. The cluster is at fault.")
+        "offset 0. The cluster is at fault."
+    )

@@ -14,12 +14,15 @@ class Logs(PartitionHistory):
         self.leads(1, 0, (1, 2, 3))
 
     def begins(self, record: str, process: int = 1, acks: int = -1, idempotent: bool = False) -> None:
-        self.add(INVOKE, "produce", process=process, key=KEY,
-                 value={"records": [record], "acks": acks, "idempotent": idempotent})
+        self.add(
+            INVOKE,
+            "produce",
+            process=process,
+            key=KEY,
+            value={"records": [record], "acks": acks, "idempotent": idempotent},
+        )
 
-    def ends_produce(
-        self, record: str, offset: int | None, process: int = 1, answer: str = OK, acks: int = -1
-    ) -> None:
+    def ends_produce(self, record: str, offset: int | None, process: int = 1, answer: str = OK, acks: int = -1) -> None:
         value = {"records": [record], "acks": acks, "idempotent": False, "base_offset": offset}
         self.completes("produce", KEY, answer, value, process, leader_epoch=0)
 
@@ -35,8 +38,14 @@ class Logs(PartitionHistory):
         self.ends_produce(record, self.ends[1] - 1 if offset is None else offset, process, acks=acks)
 
     def polls(self, *records: tuple[int, str], process: int = 2) -> None:
-        self.asks("poll", None, {"group": "g"}, OK, {
-            "group": "g", "records": {KEY: [list(record) for record in records]}}, process)
+        self.asks(
+            "poll",
+            None,
+            {"group": "g"},
+            OK,
+            {"group": "g", "records": {KEY: [list(record) for record in records]}},
+            process,
+        )
 
     def found(self) -> dict[str, int]:
         """The violations of this checker's rules alone."""
@@ -78,7 +87,7 @@ def test_produces_at_the_same_time_may_be_in_either_order() -> None:
 
 
 def test_a_record_that_was_read_precedes_the_records_produced_later() -> None:
-    """"a" is indeterminate, but it was read at offset 1 before "b", at offset 0, was sent."""
+    """ "a" is indeterminate, but it was read at offset 1 before "b", at offset 0, was sent."""
     history = Logs()
     history.begins("a")
     history.commits("b", "a")
@@ -110,7 +119,8 @@ def test_the_clusters_log_resolves_a_produce_without_a_guarantee(answer: str) ->
     assert history.found() == {}
     assert history.notes() == [
         "the cluster's log has 1 record without an acks=all acknowledgement (indeterminate, acks=0 or acks=1); "
-        "such records count as appended"]
+        "such records count as appended"
+    ]
 
 
 def test_an_acknowledgement_without_acks_all_guarantees_nothing() -> None:
@@ -175,8 +185,9 @@ def test_a_final_read_is_evidence_too() -> None:
     history.produces("b")
     history.produces("c")
     history.polls((1, "b"))
-    history.asks("final-read", KEY, {}, OK, {
-        "records": [[0, "a"], [2, "c"]], "log_start_offset": 0, "topic_id": TOPIC_ID}, 3)
+    history.asks(
+        "final-read", KEY, {}, OK, {"records": [[0, "a"], [2, "c"]], "log_start_offset": 0, "topic_id": TOPIC_ID}, 3
+    )
     assert history.found() == {"NoAckedRecordLost": 1}
 
 
@@ -190,12 +201,34 @@ def test_a_retry_that_is_in_a_deleted_topic_as_well_was_read_where_it_is_committ
         ):
             history.observe(f, node, value={"topic_id": "orders@0e", **facts}, leader_epoch=0)
     history.begins("x", 3)
-    history.observe("leader-start", 1, value={
-        "topic_id": "orders@0e", "isr": [1, 3], "replicas": [1, 2, 3], "epoch_start_offset": 0, "high_watermark": 0,
-        "end_offset": 1, "min_isr": 2}, leader_epoch=1, partition_epoch=1)
-    history.observe("high-watermark", 1, value={
-        "topic_id": "orders@0e", "high_watermark": 1, "role": "leader", "isr": [1, 3], "maximal_isr": [1, 3],
-        "min_isr": 2}, leader_epoch=1)
+    history.observe(
+        "leader-start",
+        1,
+        value={
+            "topic_id": "orders@0e",
+            "isr": [1, 3],
+            "replicas": [1, 2, 3],
+            "epoch_start_offset": 0,
+            "high_watermark": 0,
+            "end_offset": 1,
+            "min_isr": 2,
+        },
+        leader_epoch=1,
+        partition_epoch=1,
+    )
+    history.observe(
+        "high-watermark",
+        1,
+        value={
+            "topic_id": "orders@0e",
+            "high_watermark": 1,
+            "role": "leader",
+            "isr": [1, 3],
+            "maximal_isr": [1, 3],
+            "min_isr": 2,
+        },
+        leader_epoch=1,
+    )
     history.produces("a")
     history.polls((0, "a"))
     assert history.found() == {}

@@ -24,7 +24,11 @@ def with_acls(*records: tuple[str, dict]) -> WrittenHistory:
 
 
 def decided(
-    history: WrittenHistory, allowed: bool, offset: int, operation: str = "WRITE", principal: str = "User:client2",
+    history: WrittenHistory,
+    allowed: bool,
+    offset: int,
+    operation: str = "WRITE",
+    principal: str = "User:client2",
 ) -> None:
     value = {"principal": principal, "operation": operation, "allowed": allowed, "metadata_offset": offset}
     history.observe("authorised", 11, value, key="topic:orders")

@@ -4,11 +4,16 @@ import pytest
 from written_history import WrittenHistory
 
 
-@pytest.mark.parametrize(("state", "reported", "about"), [
-    ("UNFENCED", [[3, 41]], None), ("UNFENCED", [[3, 40]], "unfenced broker 3, although broker 3"),
-    ("SHUTDOWN_NOW", [[1, 41], [2, 55]], None), ("SHUTDOWN_NOW", [], None),
-    ("SHUTDOWN_NOW", [[1, 41], [2, 40]], "ended the controlled shutdown of broker 3, although broker 2"),
-])
+@pytest.mark.parametrize(
+    ("state", "reported", "about"),
+    [
+        ("UNFENCED", [[3, 41]], None),
+        ("UNFENCED", [[3, 40]], "unfenced broker 3, although broker 3"),
+        ("SHUTDOWN_NOW", [[1, 41], [2, 55]], None),
+        ("SHUTDOWN_NOW", [], None),
+        ("SHUTDOWN_NOW", [[1, 41], [2, 40]], "ended the controlled shutdown of broker 3, although broker 2"),
+    ],
+)
 def test_brokers_have_applied_what_they_must_know(state: str, reported: list[list[int]], about: str | None) -> None:
     history = WrittenHistory(observations=["broker-changed"])
     value = {"broker": 3, "state": state, "awaited_offset": 41, "reported": reported}
@@ -21,16 +26,29 @@ def test_brokers_have_applied_what_they_must_know(state: str, reported: list[lis
 def test_a_broker_shuts_down_only_when_it_leads_nothing(leads: list[str] | None) -> None:
     """Histories of earlier versions do not list the leaderships."""
     history = WrittenHistory(observations=["broker-changed"])
-    value = {"broker": 3, "state": "SHUTDOWN_NOW", "awaited_offset": 41, "reported": [],
-             **({} if leads is None else {"leads": leads})}
+    value = {
+        "broker": 3,
+        "state": "SHUTDOWN_NOW",
+        "awaited_offset": 41,
+        "reported": [],
+        **({} if leads is None else {"leads": leads}),
+    }
     history.observe("broker-changed", 101, value, broker_epoch=41)
     found = [violation.key for violation in history.violations("ShutdownLeadsNothing")]
     assert found == (["orders-0"] if leads else [])
 
 
-@pytest.mark.parametrize(("awaited", "meanwhile", "broken"), [
-    (41, None, 0), (47, None, 1), (47, "controller-claimed", 0), (47, "RegisterBrokerRecord", 0),
-    (-1, None, 1), (-1, "controller-claimed", 0)])
+@pytest.mark.parametrize(
+    ("awaited", "meanwhile", "broken"),
+    [
+        (41, None, 0),
+        (47, None, 1),
+        (47, "controller-claimed", 0),
+        (47, "RegisterBrokerRecord", 0),
+        (-1, None, 1),
+        (-1, "controller-claimed", 0),
+    ],
+)
 def test_a_shutdown_waits_for_one_change(awaited: int, meanwhile: str | None, broken: int) -> None:
     """It waits for no other offset, unless a new epoch or incarnation has begun."""
     history = WrittenHistory(observations=["broker-changed", "controller-claimed", "metadata-write"])

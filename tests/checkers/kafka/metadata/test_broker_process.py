@@ -17,9 +17,16 @@ def test_a_process_keeps_the_epoch_that_it_has_obeyed(own: int, restarts: bool, 
     assert broken_rules(history.header, history.recorder.events, BrokerProcess) == rules
 
 
-@pytest.mark.parametrize(("mode", "setting", "before", "is_broken"), [
-    ("zk", "true", "RUNNING", True), ("kraft", "true", "RUNNING", True), ("kraft", "false", "RUNNING", False),
-    ("kraft", "true", "PENDING_CONTROLLED_SHUTDOWN", False), ("migration", "true", "RUNNING", False)])
+@pytest.mark.parametrize(
+    ("mode", "setting", "before", "is_broken"),
+    [
+        ("zk", "true", "RUNNING", True),
+        ("kraft", "true", "RUNNING", True),
+        ("kraft", "false", "RUNNING", False),
+        ("kraft", "true", "PENDING_CONTROLLED_SHUTDOWN", False),
+        ("migration", "true", "RUNNING", False),
+    ],
+)
 def test_a_running_broker_asks_before_it_shuts_down(mode: str, setting: str, before: str, is_broken: bool) -> None:
     history = WrittenHistory(mode=mode, zookeepers=[201], properties={"controlled.shutdown.enable": setting})
     for state in (before, "SHUTTING_DOWN"):

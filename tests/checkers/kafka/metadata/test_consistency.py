@@ -1,6 +1,5 @@
 """The rules about committed metadata, each with a violating history and a valid one."""
 
-
 import pytest
 from written_history import WrittenHistory
 from written_metadata import committed, partition, register, topic, unregister
@@ -84,15 +83,16 @@ def test_broker_epochs_in_committed_registrations(records, rules):
 @pytest.mark.parametrize(
     ("previous", "epoch", "error", "rules"),
     [
-        ("a", 60, None, ["BrokerEpochOnlyOnRestart"]), ("a", 50, None, []), ("b", 60, None, []),
+        ("a", 60, None, ["BrokerEpochOnlyOnRestart"]),
+        ("a", 50, None, []),
+        ("b", 60, None, []),
         ("a", -1, "DUPLICATE_BROKER_REGISTRATION", []),
     ],
 )
 def test_a_registration_of_the_same_incarnation(previous, epoch, error, rules):
     history = WrittenHistory()
     value = {"broker": 11, "incarnation_id": "a", "previous_incarnation_id": previous, "previous_fenced": False}
-    history.observe(
-        "broker-registration", 1, value, error=error, broker_epoch=epoch, previous_broker_epoch=50)
+    history.observe("broker-registration", 1, value, error=error, broker_epoch=epoch, previous_broker_epoch=50)
     assert history.rules() == rules
 
 
@@ -126,10 +126,14 @@ def test_topics_and_partitions_in_committed_records(records, rules):
 VERSION = ("FeatureLevelRecord", {"name": "metadata.version", "level": 25})
 
 
-@pytest.mark.parametrize(("written", "first", "rules"), [
-    (VERSION, VERSION, []), (VERSION, register(11, "a", 4), ["BootstrapRecordsPresent"]),
-    (topic("orders", "id"), register(11, "a", 4), []),
-])
+@pytest.mark.parametrize(
+    ("written", "first", "rules"),
+    [
+        (VERSION, VERSION, []),
+        (VERSION, register(11, "a", 4), ["BootstrapRecordsPresent"]),
+        (topic("orders", "id"), register(11, "a", 4), []),
+    ],
+)
 def test_a_new_cluster_commits_its_version_first(written, first, rules):
     """Records from before the start of the history are not checked."""
     history = WrittenHistory()

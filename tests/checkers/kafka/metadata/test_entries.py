@@ -15,17 +15,30 @@ SETTING = {"resource_type": "topic", "resource_name": "orders", "name": "retenti
 SCRAM = {"name": "a", "mechanism": "SCRAM-SHA-256"}
 #: The record that sets an entry, the one that removes it, the removal as an operation, and a read with the entry.
 ENTRIES = [
-    (("AccessControlEntryRecord", ACL_FIELDS), ("RemoveAccessControlEntryRecord", ACL_FIELDS),
-     ("delete-acl", "topic:orders", ACL), ("describe-acls", "topic:orders", {"User:a READ ALLOW": "ALLOW"})),
-    (("ClientQuotaRecord", {**QUOTA, "value": "7"}), ("ClientQuotaRecord", {**QUOTA, "value": None}),
-     ("alter-client", "user:a", {"name": QUOTA["key"], "value": None}),
-     ("describe-client", "user:a", {QUOTA["key"]: "7"})),
-    (("UserScramCredentialRecord", {**SCRAM, "salt": "7"}), ("RemoveUserScramCredentialRecord", SCRAM),
-     ("alter-client", "user:a", {"name": "SCRAM-SHA-256", "value": None}),
-     ("describe-client", "user:a", {"SCRAM-SHA-256": "7"})),
-    (("ConfigRecord", {**SETTING, "value": "7"}), ("ConfigRecord", {**SETTING, "value": None}),
-     ("alter-config", "orders", {"name": "retention.ms", "value": None}),
-     ("describe-config", "orders", {"retention.ms": "7"})),
+    (
+        ("AccessControlEntryRecord", ACL_FIELDS),
+        ("RemoveAccessControlEntryRecord", ACL_FIELDS),
+        ("delete-acl", "topic:orders", ACL),
+        ("describe-acls", "topic:orders", {"User:a READ ALLOW": "ALLOW"}),
+    ),
+    (
+        ("ClientQuotaRecord", {**QUOTA, "value": "7"}),
+        ("ClientQuotaRecord", {**QUOTA, "value": None}),
+        ("alter-client", "user:a", {"name": QUOTA["key"], "value": None}),
+        ("describe-client", "user:a", {QUOTA["key"]: "7"}),
+    ),
+    (
+        ("UserScramCredentialRecord", {**SCRAM, "salt": "7"}),
+        ("RemoveUserScramCredentialRecord", SCRAM),
+        ("alter-client", "user:a", {"name": "SCRAM-SHA-256", "value": None}),
+        ("describe-client", "user:a", {"SCRAM-SHA-256": "7"}),
+    ),
+    (
+        ("ConfigRecord", {**SETTING, "value": "7"}),
+        ("ConfigRecord", {**SETTING, "value": None}),
+        ("alter-config", "orders", {"name": "retention.ms", "value": None}),
+        ("describe-config", "orders", {"retention.ms": "7"}),
+    ),
 ]
 each_entry = pytest.mark.parametrize(("setting", "removal", "request_", "read"), ENTRIES)
 TOPIC = (0, "TopicRecord", {"name": "orders", "topic_id": "t"})
@@ -47,9 +60,17 @@ def describe(history: WrittenHistory, f: str, key: str, entries: dict[str, str],
 
 
 @each_entry
-@pytest.mark.parametrize(("offset", "is_shown", "is_violation"), [
-    (999, False, False), (999, True, True), (1000, True, False), (1000, False, True), (2000, True, True),
-    (2000, False, False)])
+@pytest.mark.parametrize(
+    ("offset", "is_shown", "is_violation"),
+    [
+        (999, False, False),
+        (999, True, True),
+        (1000, True, False),
+        (1000, False, True),
+        (2000, True, True),
+        (2000, False, False),
+    ],
+)
 def test_a_read_shows_the_entries_at_its_offset(setting, removal, request_, read, offset, is_shown, is_violation):
     history = with_entry(setting)
     history.client("invoke", *request_)
@@ -59,8 +80,9 @@ def test_a_read_shows_the_entries_at_its_offset(setting, removal, request_, read
 
 
 @each_entry
-@pytest.mark.parametrize(("is_removed", "lags", "is_violation"), [
-    (True, False, False), (False, True, False), (False, False, True)])
+@pytest.mark.parametrize(
+    ("is_removed", "lags", "is_violation"), [(True, False, False), (False, True, False), (False, False, True)]
+)
 def test_an_acknowledged_removal_is_committed_unless_a_controller_lags(
     setting, removal, request_, read, is_removed, lags, is_violation
 ):
@@ -89,8 +111,10 @@ def test_an_earlier_request_explains_a_removal_only_if_it_is_indeterminate(
     assert rules(history) == (["DeletionRequested"] if is_violation else [])
 
 
-@pytest.mark.parametrize(("zxid", "value", "is_violation"), [
-    (1, "7", False), (2, "7", True), (2, "8", False), (1, "9", True), (1, None, True)])
+@pytest.mark.parametrize(
+    ("zxid", "value", "is_violation"),
+    [(1, "7", False), (2, "7", True), (2, "8", False), (1, "9", True), (1, None, True)],
+)
 def test_a_read_from_zookeeper_is_no_older_than_the_slowest_server(zxid, value, is_violation):
     history = with_entry(ENTRIES[3][0], mode="zk", zookeepers=[1, 2])
     history.applied(1, 2001, "changed", (2000, "ConfigRecord", {**SETTING, "value": "8"}))

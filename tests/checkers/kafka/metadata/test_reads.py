@@ -11,15 +11,34 @@ def committed(**header: Any) -> WrittenHistory:
     history = WrittenHistory(**header)
     history.commit(100)
     history.applied(
-        1, 39, "image",
+        1,
+        39,
+        "image",
         (30, "TopicRecord", {"name": "orders", "topic_id": "t"}),
         (35, "RemoveTopicRecord", {"topic_id": "t"}),
         (37, "TopicRecord", {"name": "orders", "topic_id": "u"}),
-        (38, "ConfigRecord", {
-            "resource_type": "topic", "resource_name": "orders", "name": "retention.ms", "value": "7"}))
-    history.applied(1, 41, "later", (40, "AccessControlEntryRecord", {
-        "principal": "User:a", "operation": "READ", "permission": "DENY", "resource_type": "topic",
-        "resource_name": "orders"}))
+        (
+            38,
+            "ConfigRecord",
+            {"resource_type": "topic", "resource_name": "orders", "name": "retention.ms", "value": "7"},
+        ),
+    )
+    history.applied(
+        1,
+        41,
+        "later",
+        (
+            40,
+            "AccessControlEntryRecord",
+            {
+                "principal": "User:a",
+                "operation": "READ",
+                "permission": "DENY",
+                "resource_type": "topic",
+                "resource_name": "orders",
+            },
+        ),
+    )
     return history
 
 
@@ -31,8 +50,14 @@ def describe_topics(history: WrittenHistory, topics: dict[str, str], offset: int
 @pytest.mark.parametrize(
     ("topics", "offset", "guilty"),
     [
-        ({}, 29, False), ({"orders": "t"}, 30, False), ({"orders": "t"}, 34, False), ({}, 35, False),
-        ({"orders": "u"}, 90, False), ({"orders": "t"}, 35, True), ({}, 34, True), ({"orders": "t"}, 37, True),
+        ({}, 29, False),
+        ({"orders": "t"}, 30, False),
+        ({"orders": "t"}, 34, False),
+        ({}, 35, False),
+        ({"orders": "u"}, 90, False),
+        ({"orders": "t"}, 35, True),
+        ({}, 34, True),
+        ({"orders": "t"}, 37, True),
         ({"orders": "u", "clicks": "v"}, 37, True),
     ],
 )
@@ -108,15 +133,24 @@ def test_an_acknowledged_write_that_is_not_committed(f, key, invoked, result):
     assert history.rules() == []
 
 
-@pytest.mark.parametrize(("topic", "name", "guilty"), [
-    ("orders", "min.insync.replicas", False), ("orders", "retention.ms", True), ("clicks", "retention.ms", True)])
+@pytest.mark.parametrize(
+    ("topic", "name", "guilty"),
+    [("orders", "min.insync.replicas", False), ("orders", "retention.ms", True), ("clicks", "retention.ms", True)],
+)
 def test_deleting_an_absent_setting_needs_no_record(topic, name, guilty):
     history = WrittenHistory()
     history.commit(9)
     history.applied(
-        1, 2, "image", (0, "TopicRecord", {"name": "orders", "topic_id": "t"}),
-        (1, "ConfigRecord", {
-            "resource_type": "topic", "resource_name": "orders", "name": "retention.ms", "value": "7"}))
+        1,
+        2,
+        "image",
+        (0, "TopicRecord", {"name": "orders", "topic_id": "t"}),
+        (
+            1,
+            "ConfigRecord",
+            {"resource_type": "topic", "resource_name": "orders", "name": "retention.ms", "value": "7"},
+        ),
+    )
     write(history, "alter-config", topic, {"name": name, "value": None}, "ok", {})
     assert history.rules() == (["AcknowledgedMetadataWrite"] if guilty else [])
 

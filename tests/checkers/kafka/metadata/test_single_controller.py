@@ -1,6 +1,5 @@
 """SingleControllerPerEpoch and ControllerStateIsPrefix, each with a violating history and a valid one."""
 
-
 import pytest
 from written_history import WrittenHistory
 from written_metadata import claim, write

@@ -12,13 +12,34 @@ class Offsets(PartitionHistory):
     """A history with a coordinator. By default, broker 1 leads __consumer_offsets-1 in epoch 4."""
 
     def accepts(
-        self, offset: int, record: int, *, epoch: int = 4, member: str = "m1", generation: int = 3,
-        current: int | None = None, node: int = 1, instance: str | None = None, holder: str | None = None,
+        self,
+        offset: int,
+        record: int,
+        *,
+        epoch: int = 4,
+        member: str = "m1",
+        generation: int = 3,
+        current: int | None = None,
+        node: int = 1,
+        instance: str | None = None,
+        holder: str | None = None,
     ) -> None:
-        self.observe("offset-commit-accepted", node, GROUP, {
-            "member": member, "instance": instance, "offsets": {KEY: offset}, "current_member_of_instance": holder,
-            "record_offsets": {KEY: record}, "partition": HOME}, generation=generation,
-            current_generation=generation if current is None else current, coordinator_epoch=epoch)
+        self.observe(
+            "offset-commit-accepted",
+            node,
+            GROUP,
+            {
+                "member": member,
+                "instance": instance,
+                "offsets": {KEY: offset},
+                "current_member_of_instance": holder,
+                "record_offsets": {KEY: record},
+                "partition": HOME,
+            },
+            generation=generation,
+            current_generation=generation if current is None else current,
+            coordinator_epoch=epoch,
+        )
 
     def commits(self, offset: int, record: int, answer: str = OK, epoch: int = 4, **facts: Any) -> None:
         self.add("invoke", "commit-offsets", process=1, key=GROUP, value={"offsets": {KEY: offset}})
@@ -27,21 +48,40 @@ class Offsets(PartitionHistory):
         self.completes("commit-offsets", GROUP, answer, result, 1, coordinator_epoch=epoch)
 
     def fetches(self, offset: int | None, epoch: int = 4, f: str = "fetch-offsets", stable: bool = True) -> None:
-        self.asks(f, GROUP, {"partitions": [KEY], "require_stable": stable}, OK, {"offsets": {KEY: offset}}, 2,
-                  coordinator_epoch=epoch)
+        self.asks(
+            f,
+            GROUP,
+            {"partitions": [KEY], "require_stable": stable},
+            OK,
+            {"offsets": {KEY: offset}},
+            2,
+            coordinator_epoch=epoch,
+        )
 
     def generation(self, number: int, *members: str, epoch: int = 4, node: int = 1) -> None:
-        self.observe("group-generation", node, GROUP, {
-            "members": dict.fromkeys(members), "leader": members[0], "replaced": []}, generation=number,
-            coordinator_epoch=epoch)
+        self.observe(
+            "group-generation",
+            node,
+            GROUP,
+            {"members": dict.fromkeys(members), "leader": members[0], "replaced": []},
+            generation=number,
+            coordinator_epoch=epoch,
+        )
 
     def removes(self, member: str, why: str = "session-timeout", epoch: int = 4, node: int = 1) -> None:
-        self.observe("group-member-removed", node, GROUP, {"member": member, "instance": None, "why": why},
-                     generation=3, coordinator_epoch=epoch)
+        self.observe(
+            "group-member-removed",
+            node,
+            GROUP,
+            {"member": member, "instance": None, "why": why},
+            generation=3,
+            coordinator_epoch=epoch,
+        )
 
     def assigns(self, generation: int, epoch: int = 4, **assignment: list[str]) -> None:
-        self.observe("group-assignment", 1, GROUP, {"assignment": assignment}, generation=generation,
-                     coordinator_epoch=epoch)
+        self.observe(
+            "group-assignment", 1, GROUP, {"assignment": assignment}, generation=generation, coordinator_epoch=epoch
+        )
 
 
 # --- CommittedOffsetReadable ------------------------------------------------------------------------------------------
@@ -62,14 +102,17 @@ def test_a_commit_that_was_refused_in_part_is_not_taken_for_an_older_one() -> No
     history.commits(5, 22)
     history.commits(7, 31, INFO)
     history.add("invoke", "commit-offsets", process=1, key=GROUP, value={"offsets": {KEY: 7}})
-    history.completes("commit-offsets", GROUP, OK, {"offsets": {}, "record_offset": 31, "partition": HOME}, 1,
-                    coordinator_epoch=4)
+    history.completes(
+        "commit-offsets", GROUP, OK, {"offsets": {}, "record_offset": 31, "partition": HOME}, 1, coordinator_epoch=4
+    )
     history.fetches(5)
     assert history.rules() == {}
 
 
-@pytest.mark.parametrize(("has_left", "commits_again", "rules"), [
-    (True, False, {}), (False, False, {"OffsetInUseNeverExpires": 1}), (True, True, {"CommittedOffsetReadable": 1})])
+@pytest.mark.parametrize(
+    ("has_left", "commits_again", "rules"),
+    [(True, False, {}), (False, False, {"OffsetInUseNeverExpires": 1}), (True, True, {"CommittedOffsetReadable": 1})],
+)
 def test_an_offset_may_expire_when_its_owner_has_left(has_left, commits_again, rules) -> None:
     history = Offsets()
     history.assigns(3, m1=[KEY])
@@ -77,16 +120,24 @@ def test_an_offset_may_expire_when_its_owner_has_left(has_left, commits_again, r
     if has_left:
         history.removes("m1")
     history.observe(
-        "offset-expired", 1, GROUP, {"of": KEY, "partition": HOME, "record_offset": 23}, coordinator_epoch=4)
+        "offset-expired", 1, GROUP, {"of": KEY, "partition": HOME, "record_offset": 23}, coordinator_epoch=4
+    )
     if commits_again:
         history.commits(7, 24, generation=-1)
     history.fetches(-1)
     assert history.rules() == rules
 
 
-@pytest.mark.parametrize(("of", "why", "has_left", "is_violation"), [
-    (KEY, "offsets", False, True), (KEY, "offsets", True, False), (KEY, "topic", False, False),
-    (None, "group", False, True), (None, "group", True, False)])
+@pytest.mark.parametrize(
+    ("of", "why", "has_left", "is_violation"),
+    [
+        (KEY, "offsets", False, True),
+        (KEY, "offsets", True, False),
+        (KEY, "topic", False, False),
+        (None, "group", False, True),
+        (None, "group", True, False),
+    ],
+)
 def test_only_the_deletion_of_its_topic_removes_an_offset_in_use(of, why, has_left, is_violation) -> None:
     history = Offsets()
     history.generation(3, "m1")
@@ -192,8 +243,13 @@ def test_an_unstable_fetch_counts_once_the_high_watermark_covers_what_was_loaded
     history.commits(7, 31)
     history.observe("coordinator-loaded", 2, HOME, {"loaded_to": 40, "log_end_offset": 40}, coordinator_epoch=5)
     history.observe("log-opened", 2, HOME, {"topic_id": "o@1", "end_offset": 0, "high_watermark": 0})
-    history.observe("high-watermark", 2, HOME, {
-        "topic_id": "o@1", "high_watermark": high_watermark, "role": "leader"}, leader_epoch=5)
+    history.observe(
+        "high-watermark",
+        2,
+        HOME,
+        {"topic_id": "o@1", "high_watermark": high_watermark, "role": "leader"},
+        leader_epoch=5,
+    )
     history.fetches(-1, epoch=5, stable=False)
     assert ("CommittedOffsetReadable" in history.rules()) is broken
 
@@ -206,11 +262,31 @@ def test_a_commit_is_not_required_after_an_expected_loss_of_its_record(asked: bo
     history.writes(1, 0, "c", role="leader")
     history.writes(2, 0, "c")
     history.reaches(1, 0, 1, (1, 2))
-    history.observe("offset-commit-accepted", 1, GROUP, {
-        "member": "m1", "instance": None, "offsets": {KEY: 7}, "current_member_of_instance": None,
-        "record_offsets": {KEY: 0}, "partition": KEY}, generation=3, current_generation=3, coordinator_epoch=0)
-    history.asks("commit-offsets", GROUP, {"offsets": {KEY: 7}}, OK, {"record_offset": 0, "partition": KEY}, 1,
-               coordinator_epoch=0)
+    history.observe(
+        "offset-commit-accepted",
+        1,
+        GROUP,
+        {
+            "member": "m1",
+            "instance": None,
+            "offsets": {KEY: 7},
+            "current_member_of_instance": None,
+            "record_offsets": {KEY: 0},
+            "partition": KEY,
+        },
+        generation=3,
+        current_generation=3,
+        coordinator_epoch=0,
+    )
+    history.asks(
+        "commit-offsets",
+        GROUP,
+        {"offsets": {KEY: 7}},
+        OK,
+        {"record_offset": 0, "partition": KEY},
+        1,
+        coordinator_epoch=0,
+    )
     history.dies(1)
     history.dies(2)
     if asked:
@@ -221,9 +297,11 @@ def test_a_commit_is_not_required_after_an_expected_loss_of_its_record(asked: bo
     assert ("CommittedOffsetReadable" in history.rules()) is not asked
 
 
-@pytest.mark.parametrize(("compacts", "kept", "asked", "broken"), [
-    (2, 1, True, False), (1, 1, True, True), (2, 2, True, True), (2, 1, False, True)],
-    ids=["replaced and lost", "compacted on another replica", "nothing lost", "unexpected loss"])
+@pytest.mark.parametrize(
+    ("compacts", "kept", "asked", "broken"),
+    [(2, 1, True, False), (1, 1, True, True), (2, 2, True, True), (2, 1, False, True)],
+    ids=["replaced and lost", "compacted on another replica", "nothing lost", "unexpected loss"],
+)
 def test_a_compacted_commit_is_not_required_after_an_expected_loss_of_the_next(
     compacts: int, kept: int, asked: bool, broken: bool
 ) -> None:
@@ -233,12 +311,32 @@ def test_a_compacted_commit_is_not_required_after_an_expected_loss_of_the_next(
     for record, offset in enumerate((5, 7)):
         history.writes(1, 0, f"c={offset}", role="leader")
         history.everyone_writes(0, f"c={offset}", nodes=(2, 3) if record < kept else (2,))
-        history.observe("offset-commit-accepted", 1, GROUP, {
-            "member": "m1", "instance": None, "offsets": {KEY: offset}, "current_member_of_instance": None,
-            "record_offsets": {KEY: record}, "partition": KEY}, generation=3, current_generation=3, coordinator_epoch=0)
+        history.observe(
+            "offset-commit-accepted",
+            1,
+            GROUP,
+            {
+                "member": "m1",
+                "instance": None,
+                "offsets": {KEY: offset},
+                "current_member_of_instance": None,
+                "record_offsets": {KEY: record},
+                "partition": KEY,
+            },
+            generation=3,
+            current_generation=3,
+            coordinator_epoch=0,
+        )
         history.reaches(1, 0, record + 1, (1, 2))
-        history.asks("commit-offsets", GROUP, {"offsets": {KEY: offset}}, OK,
-                     {"record_offset": record, "partition": KEY}, 1, coordinator_epoch=0)
+        history.asks(
+            "commit-offsets",
+            GROUP,
+            {"offsets": {KEY: offset}},
+            OK,
+            {"record_offset": record, "partition": KEY},
+            1,
+            coordinator_epoch=0,
+        )
     history.about("log-compacted", compacts, {"end_offset": 2, "removed": [0]})
     history.dies(1)
     history.dies(2)

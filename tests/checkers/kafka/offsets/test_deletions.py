@@ -19,8 +19,13 @@ class Committed(PartitionHistory):
         self.observe("log-opened", 1, HOME, position)
         self.observe("leader-start", 1, HOME, {**position, "isr": [1, 2], "min_isr": 2}, leader_epoch=4)
         self.observe("coordinator-loaded", 1, HOME, {}, coordinator_epoch=4)
-        self.observe("log-append", 1, HOME, {
-            "topic_id": "o", "base_offset": 0, "records": ["commit", "tombstone"], "role": "leader"}, leader_epoch=4)
+        self.observe(
+            "log-append",
+            1,
+            HOME,
+            {"topic_id": "o", "base_offset": 0, "records": ["commit", "tombstone"], "role": "leader"},
+            leader_epoch=4,
+        )
         self.accepts()
 
     def accepts(self) -> None:
@@ -32,29 +37,55 @@ class Committed(PartitionHistory):
         self.add("observe", f, node=1, key="g", value=value, error=error, coordinator_epoch=4)
 
     def fetched(self, offset: int = 7, epoch: int = 4, stable: bool = True) -> list[str]:
-        self.asks("fetch-offsets", "g", {"require_stable": stable}, OK, {"offsets": {KEY: offset}}, 2,
-                  coordinator_epoch=epoch)
+        self.asks(
+            "fetch-offsets", "g", {"require_stable": stable}, OK, {"offsets": {KEY: offset}}, 2, coordinator_epoch=epoch
+        )
         return broken_rules(self.header, self.events, OffsetDeletions)
 
 
-@pytest.mark.parametrize(("is_committed", "epoch", "stable", "rules"), [
-    (False, 4, True, RETURNED), (False, 4, False, []), (False, 5, True, []), (True, 4, False, RETURNED),
-    (True, 5, True, RETURNED), (True, 5, False, []), (True, 3, True, [])])
+@pytest.mark.parametrize(
+    ("is_committed", "epoch", "stable", "rules"),
+    [
+        (False, 4, True, RETURNED),
+        (False, 4, False, []),
+        (False, 5, True, []),
+        (True, 4, False, RETURNED),
+        (True, 5, True, RETURNED),
+        (True, 5, False, []),
+        (True, 3, True, []),
+    ],
+)
 def test_a_tombstone_binds_other_fetches_when_it_is_committed(is_committed, epoch, stable, rules):
     history = Committed()
     history.tombstone("offset-expired")
     if is_committed:
-        history.observe("high-watermark", 1, HOME, {
-            "topic_id": "o", "high_watermark": 2, "role": "leader", "isr": [1, 2], "maximal_isr": [1, 2],
-            "min_isr": 2}, leader_epoch=4)
+        history.observe(
+            "high-watermark",
+            1,
+            HOME,
+            {
+                "topic_id": "o",
+                "high_watermark": 2,
+                "role": "leader",
+                "isr": [1, 2],
+                "maximal_isr": [1, 2],
+                "min_isr": 2,
+            },
+            leader_epoch=4,
+        )
     assert history.fetched(7, epoch, stable) == rules
 
 
 def test_a_deposed_coordinator_does_not_learn_that_its_tombstone_was_committed():
     history = Committed()
     history.tombstone("offset-expired")
-    history.observe("log-append", 2, HOME, {
-        "topic_id": "o", "base_offset": 0, "records": ["commit", "tombstone"], "role": "follower"}, leader_epoch=4)
+    history.observe(
+        "log-append",
+        2,
+        HOME,
+        {"topic_id": "o", "base_offset": 0, "records": ["commit", "tombstone"], "role": "follower"},
+        leader_epoch=4,
+    )
     view = {"topic_id": "o", "isr": [2, 3], "maximal_isr": [2, 3], "min_isr": 2}
     history.observe("leader-start", 2, HOME, {**view, "high_watermark": 0, "end_offset": 2}, leader_epoch=5)
     history.observe("high-watermark", 2, HOME, {**view, "high_watermark": 2, "role": "leader"}, leader_epoch=5)
@@ -62,9 +93,16 @@ def test_a_deposed_coordinator_does_not_learn_that_its_tombstone_was_committed()
     assert history.fetched(7, 5) == RETURNED
 
 
-@pytest.mark.parametrize(("f", "partition", "then", "rules"), [
-    ("delete-group", None, None, RETURNED), ("delete-offsets", KEY, None, RETURNED),
-    ("delete-offsets", "clicks-0", None, []), ("delete-group", None, "commit", []), ("delete-group", None, "load", [])])
+@pytest.mark.parametrize(
+    ("f", "partition", "then", "rules"),
+    [
+        ("delete-group", None, None, RETURNED),
+        ("delete-offsets", KEY, None, RETURNED),
+        ("delete-offsets", "clicks-0", None, []),
+        ("delete-group", None, "commit", []),
+        ("delete-group", None, "load", []),
+    ],
+)
 def test_an_acknowledged_deletion_binds_its_coordinator(f, partition, then, rules):
     history = Committed()
     history.asks(f, "g", {"partitions": [partition]}, coordinator_epoch=4)
@@ -86,10 +124,17 @@ def test_a_coordinator_that_saw_the_deletion_of_a_topic_deletes_its_offsets(node
     assert history.fetched() == rules
 
 
-@pytest.mark.parametrize(("f", "key", "partition", "is_requested"), [
-    ("delete-group", "g", None, True), ("delete-group", "other", None, False), ("delete-offsets", "g", KEY, True),
-    ("delete-offsets", "g", "clicks-0", False), ("delete-topic", TOPIC, None, True),
-    ("delete-topic", "clicks", None, False)])
+@pytest.mark.parametrize(
+    ("f", "key", "partition", "is_requested"),
+    [
+        ("delete-group", "g", None, True),
+        ("delete-group", "other", None, False),
+        ("delete-offsets", "g", KEY, True),
+        ("delete-offsets", "g", "clicks-0", False),
+        ("delete-topic", TOPIC, None, True),
+        ("delete-topic", "clicks", None, False),
+    ],
+)
 def test_a_tombstone_needs_a_request(f, key, partition, is_requested):
     history = Committed()
     history.add("invoke", f, process=0, key=key, value={"partitions": [partition]})

@@ -21,13 +21,18 @@ class Znodes(PartitionHistory):
 
     def owns(self, consumer: str | None, session: int) -> None:
         self.zxid += 1
-        self.observe("partition-owned", 201, GROUP, {
-            "partition": KEY, "owner": consumer, "session": session, "zxid": self.zxid})
+        self.observe(
+            "partition-owned", 201, GROUP, {"partition": KEY, "owner": consumer, "session": session, "zxid": self.zxid}
+        )
 
     def writes_offset(self, offset: int, session: int) -> int:
         self.zxid += 1
-        self.observe("offset-commit-accepted", 201, GROUP, {
-            "store": "zookeeper", "session": session, "offsets": {KEY: offset}, "zxid": self.zxid})
+        self.observe(
+            "offset-commit-accepted",
+            201,
+            GROUP,
+            {"store": "zookeeper", "session": session, "offsets": {KEY: offset}, "zxid": self.zxid},
+        )
         return self.zxid
 
     def commits(self, offset: int, session: int, process: int = 1, answer: str = OK) -> int:
@@ -35,16 +40,23 @@ class Znodes(PartitionHistory):
         self.add("invoke", "commit-offsets", process=process, key=GROUP, value=value)
         zxid = self.writes_offset(offset, session)
         self.completes(
-            "commit-offsets", GROUP, answer, {**value, "zxids": {KEY: zxid}} if answer == OK else None, process)
+            "commit-offsets", GROUP, answer, {**value, "zxids": {KEY: zxid}} if answer == OK else None, process
+        )
         return zxid
 
     def reads(
-        self, offset: int, zxid: int | None = None, kafka: int | None = None, f: str = "final-offsets",
-        stable: bool = True, **epochs: int,
+        self,
+        offset: int,
+        zxid: int | None = None,
+        kafka: int | None = None,
+        f: str = "final-offsets",
+        stable: bool = True,
+        **epochs: int,
     ) -> None:
         value: dict[str, Any] = {
             "offsets": {KEY: max(offset, -1 if kafka is None else kafka)},
-            "zxids": {KEY: self.zxid if zxid is None else zxid}}
+            "zxids": {KEY: self.zxid if zxid is None else zxid},
+        }
         if kafka is not None:
             value["stores"] = {"kafka": {KEY: kafka}, "zookeeper": {KEY: offset}}
         self.asks(f, GROUP, {"partitions": [KEY], "require_stable": stable}, OK, value, 2, **epochs)
@@ -170,8 +182,13 @@ def test_a_read_during_which_a_commit_starts_proves_nothing() -> None:
     history = Znodes()
     history.add("invoke", "final-offsets", process=2, key=GROUP, value={"partitions": [KEY]})
     history.commits(9, 11)
-    history.completes("final-offsets", GROUP, OK, {
-        "offsets": {KEY: 9}, "zxids": {KEY: history.zxid}, "stores": {"kafka": {KEY: 9}, "zookeeper": {KEY: 7}}}, 2)
+    history.completes(
+        "final-offsets",
+        GROUP,
+        OK,
+        {"offsets": {KEY: 9}, "zxids": {KEY: history.zxid}, "stores": {"kafka": {KEY: 9}, "zookeeper": {KEY: 7}}},
+        2,
+    )
     assert history.found() == {}
 
 
@@ -220,12 +237,29 @@ def test_each_store_is_checked_separately(kafka: int, zookeeper: int, broken: in
     history = Znodes()
     history.commits(7, 11)
     history.add("invoke", "commit-offsets", process=1, key=GROUP, value={"offsets": {KEY: 6}, "member": "c1"})
-    history.observe("offset-commit-accepted", 1, GROUP, {
-        "member": "", "instance": None, "offsets": {KEY: 6}, "current_member_of_instance": None,
-        "record_offsets": {KEY: 3}, "partition": "__consumer_offsets-1"}, generation=-1, current_generation=0,
-        coordinator_epoch=4)
-    history.completes("commit-offsets", GROUP, OK, {
-        "offsets": {KEY: 6}, "record_offset": 3, "partition": "__consumer_offsets-1", "zxids": {}}, 1,
-        coordinator_epoch=4)
+    history.observe(
+        "offset-commit-accepted",
+        1,
+        GROUP,
+        {
+            "member": "",
+            "instance": None,
+            "offsets": {KEY: 6},
+            "current_member_of_instance": None,
+            "record_offsets": {KEY: 3},
+            "partition": "__consumer_offsets-1",
+        },
+        generation=-1,
+        current_generation=0,
+        coordinator_epoch=4,
+    )
+    history.completes(
+        "commit-offsets",
+        GROUP,
+        OK,
+        {"offsets": {KEY: 6}, "record_offset": 3, "partition": "__consumer_offsets-1", "zxids": {}},
+        1,
+        coordinator_epoch=4,
+    )
     history.reads(zookeeper, kafka=kafka, f="fetch-offsets", coordinator_epoch=4)
     assert history.rules() == ({"CommittedOffsetReadable": broken} if broken else {})

@@ -57,5 +57,6 @@ def test_a_broker_gets_only_committed_epochs(epoch: int, is_wrong: bool) -> None
     history.commit(history.change(isr=(1, 2), leader=1))
     history.leads(1, epoch, (1, 2))
     history.about(
-        "isr-changed", 1, {"isr": [1], "maximal_isr": [1], "why": "answer"}, leader_epoch=epoch, partition_epoch=epoch)
+        "isr-changed", 1, {"isr": [1], "maximal_isr": [1], "why": "answer"}, leader_epoch=epoch, partition_epoch=epoch
+    )
     assert broken_rules(history.header, history.events, Decisions) == ["DecidedBeforeUsed"] * 2 * is_wrong

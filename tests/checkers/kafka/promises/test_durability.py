@@ -22,9 +22,17 @@ def promise(history: WrittenHistory, what: str, promised: Any, durable: Any = No
     history.observe("promise", node, {"what": what, "promised": promised, "durable": durable})
 
 
-@pytest.mark.parametrize(("what", "promised", "durable", "is_wrong"), [
-    ("vote", [5, 2], [5, 2], False), ("vote", [5, 2], [5, None], True), ("fetch offset", 7, 7, False),
-    ("fetch offset", 8, 7, True), ("zxid", 3, 4, False), ("accepted epoch", 2, 1, True)])
+@pytest.mark.parametrize(
+    ("what", "promised", "durable", "is_wrong"),
+    [
+        ("vote", [5, 2], [5, 2], False),
+        ("vote", [5, 2], [5, None], True),
+        ("fetch offset", 7, 7, False),
+        ("fetch offset", 8, 7, True),
+        ("zxid", 3, 4, False),
+        ("accepted epoch", 2, 1, True),
+    ],
+)
 def test_a_promise_is_on_disk(what: str, promised: Any, durable: Any, is_wrong: bool) -> None:
     history = WrittenHistory()
     promise(history, what, promised, durable)
@@ -38,8 +46,10 @@ def test_a_candidate_has_synced_its_epoch_and_its_vote(durable: list[Any], is_wr
     assert broken(history) == ["DurableBeforePromised"] * is_wrong
 
 
-@pytest.mark.parametrize(("epoch", "voted", "is_wiped", "is_wrong"), [
-    (5, 2, False, False), (6, None, False, False), (5, None, True, False), (5, None, False, True)])
+@pytest.mark.parametrize(
+    ("epoch", "voted", "is_wiped", "is_wrong"),
+    [(5, 2, False, False), (6, None, False, False), (5, None, True, False), (5, None, False, True)],
+)
 def test_a_vote_lasts_for_its_epoch(epoch: int, voted: int | None, is_wiped: bool, is_wrong: bool) -> None:
     history = WrittenHistory()
     enter(history, "unattached", 5, 2, [5, 2])
@@ -56,8 +66,15 @@ def test_only_a_later_leader_truncates_acknowledged_records(epoch: int, is_wrong
     assert broken(history) == ["PromiseKept"] * is_wrong
 
 
-@pytest.mark.parametrize(("what", "epoch", "is_wrong"), [
-    ("current epoch", 5, False), ("accepted epoch", 6, False), ("current epoch", 4, True), ("accepted epoch", 5, True)])
+@pytest.mark.parametrize(
+    ("what", "epoch", "is_wrong"),
+    [
+        ("current epoch", 5, False),
+        ("accepted epoch", 6, False),
+        ("current epoch", 4, True),
+        ("accepted epoch", 5, True),
+    ],
+)
 def test_an_accepted_epoch_excludes_other_leaders(what: str, epoch: int, is_wrong: bool) -> None:
     history = WrittenHistory(mode="zk")
     promise(history, "accepted epoch", 5, 5)

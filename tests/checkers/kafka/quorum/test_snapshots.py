@@ -35,8 +35,11 @@ def committed(end: int = 10) -> WrittenHistory:
 @pytest.mark.parametrize(
     ("start", "earliest", "rules"),
     [
-        (90, 80, ["SnapshotAtLogStart"]), (90, None, ["SnapshotAtLogStart"]),
-        (90, 90, []), (80, 90, []), (0, None, []),
+        (90, 80, ["SnapshotAtLogStart"]),
+        (90, None, ["SnapshotAtLogStart"]),
+        (90, 90, []),
+        (80, 90, []),
+        (0, None, []),
     ],
 )
 def test_a_log_begins_where_a_snapshot_reaches(start, earliest, rules):
@@ -45,9 +48,14 @@ def test_a_log_begins_where_a_snapshot_reaches(start, earliest, rules):
     assert history.rules() == rules
 
 
-@pytest.mark.parametrize(("suffix", "how", "rules"), [
-    (".checkpoint", {}, ["SnapshotDurable"]), (".checkpoint.part", {}, []), (".checkpoint", {"wiped": True}, []),
-])
+@pytest.mark.parametrize(
+    ("suffix", "how", "rules"),
+    [
+        (".checkpoint", {}, ["SnapshotDurable"]),
+        (".checkpoint.part", {}, []),
+        (".checkpoint", {"wiped": True}, []),
+    ],
+)
 def test_a_snapshot_is_synced_before_it_gets_its_name(suffix, how, rules):
     history = committed(10)
     created(history, 2, 10, "image")
@@ -160,9 +168,14 @@ def test_a_snapshot_is_skipped_if_the_image_at_its_offset_is_unknown():
 # --- NoSnapshotWhileStarting ------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("node", "then", "rules"), [
-    (11, None, ["NoSnapshotWhileStarting"]), (11, "RECOVERY", []), (1, None, []),
-])
+@pytest.mark.parametrize(
+    ("node", "then", "rules"),
+    [
+        (11, None, ["NoSnapshotWhileStarting"]),
+        (11, "RECOVERY", []),
+        (1, None, []),
+    ],
+)
 def test_a_broker_that_starts_writes_no_snapshot(node, then, rules):
     """A controller in the same process may."""
     history = committed(10)

@@ -22,14 +22,32 @@ def running(**header: Any) -> WrittenHistory:
     history = WrittenHistory(recovery_us=BOUNDS, **header)
     history.observe("controller-claimed", 1, {}, at_us=SECOND, controller_epoch=1)
     history.applied(
-        1, 5, "five",
-        *((place, "RegisterBrokerRecord", {
-            "broker_id": broker, "incarnation_id": f"of {broker}", "broker_epoch": broker, "fenced": False})
-          for place, broker in enumerate(BROKERS)),
+        1,
+        5,
+        "five",
+        *(
+            (
+                place,
+                "RegisterBrokerRecord",
+                {"broker_id": broker, "incarnation_id": f"of {broker}", "broker_epoch": broker, "fenced": False},
+            )
+            for place, broker in enumerate(BROKERS)
+        ),
         (3, "TopicRecord", {"name": "__consumer_offsets", "topic_id": "t"}),
-        (4, "PartitionRecord", {
-            "topic_id": "t", "partition": 0, "replicas": list(BROKERS), "isr": list(BROKERS), "leader": 11,
-            "leader_epoch": 0, "partition_epoch": 0}))
+        (
+            4,
+            "PartitionRecord",
+            {
+                "topic_id": "t",
+                "partition": 0,
+                "replicas": list(BROKERS),
+                "isr": list(BROKERS),
+                "leader": 11,
+                "leader_epoch": 0,
+                "partition_epoch": 0,
+            },
+        ),
+    )
     leads(history, 11, 0)
     return history
 
@@ -42,8 +60,12 @@ def leads(history: WrittenHistory, node: int, epoch: int, loads: bool = True) ->
 
 
 def change(history: WrittenHistory, isr: list[int], leader: int = -2, offset: int = 5) -> None:
-    history.applied(1, offset + 1, f"{offset}", (offset, "PartitionChangeRecord", {
-        "topic_id": "t", "partition": 0, "isr": isr, "leader": leader}))
+    history.applied(
+        1,
+        offset + 1,
+        f"{offset}",
+        (offset, "PartitionChangeRecord", {"topic_id": "t", "partition": 0, "isr": isr, "leader": leader}),
+    )
 
 
 def fault(history: WrittenHistory, kind: str, at_us: int, duration_us: int, *nodes: int, **more: Any) -> None:
@@ -101,11 +123,18 @@ def test_a_controller_that_claims_in_time_ends_the_wait() -> None:
 @pytest.mark.parametrize("links", [None, [[2, 3], [3, 2]]])
 def test_a_fault_that_affects_the_majority_suspends_the_time_limit(links: list[list[int]] | None) -> None:
     """A fault affects voter 2, or its link to voter 3, until 15 s. The quorum then has 2 s."""
+
     def affected() -> WrittenHistory:
         history = running()
         history.observe("node-stopped", 1, {"how": "kill"}, at_us=10 * SECOND)
-        fault(history, "slow-node" if links is None else "link", 11 * SECOND, 4 * SECOND, 2,
-              **({} if links is None else {"links": links}))
+        fault(
+            history,
+            "slow-node" if links is None else "link",
+            11 * SECOND,
+            4 * SECOND,
+            2,
+            **({} if links is None else {"links": links}),
+        )
         return history
 
     history = affected()
@@ -114,11 +143,11 @@ def test_a_fault_that_affects_the_majority_suspends_the_time_limit(links: list[l
     assert found(affected(), 17_100_000) == ["ControllerBoundedTime"]
 
 
-@pytest.mark.parametrize(("leader", "until_us", "broken"), [
-    (2, 17_900_000, False), (2, 18_100_000, True), (3, 11_900_000, False), (3, 12_100_000, True)])
-def test_the_time_limit_waits_for_a_leader_whose_controller_is_slow(
-    leader: int, until_us: int, broken: bool
-) -> None:
+@pytest.mark.parametrize(
+    ("leader", "until_us", "broken"),
+    [(2, 17_900_000, False), (2, 18_100_000, True), (3, 11_900_000, False), (3, 12_100_000, True)],
+)
+def test_the_time_limit_waits_for_a_leader_whose_controller_is_slow(leader: int, until_us: int, broken: bool) -> None:
     """Voter 1 dies at 10 s. The controller of voter 2 is slow until 16 s."""
     history = running(voters=5)
     history.observe("node-stopped", 1, {"how": "kill"}, at_us=10 * SECOND)
@@ -203,10 +232,13 @@ def test_a_replica_returns_to_the_isr_in_time(back: bool, broken: bool) -> None:
     assert found(history, 20 * SECOND) == (["IsrBoundedTime"] if broken else [])
 
 
-@pytest.mark.parametrize(("leader", "server", "has_time"), [
-    (None, 202, True), (203, 202, True), (201, 203, True), (201, None, True), (201, 202, False)])
+@pytest.mark.parametrize(
+    ("leader", "server", "has_time"),
+    [(None, 202, True), (203, 202, True), (201, 203, True), (201, None, True), (201, 202, False)],
+)
 def test_an_ensemble_that_has_lost_a_server_gets_extra_time(
-        leader: int | None, server: int | None, has_time: bool) -> None:
+    leader: int | None, server: int | None, has_time: bool
+) -> None:
     """It gets none if the server was not the leader, and no broker involved was connected to it."""
     history = running(mode="zk", zookeepers=[201, 202, 203])
     if leader is not None:
@@ -242,8 +274,9 @@ def test_a_new_leader_of_committed_offsets_loads_them_in_time(loads: bool, broke
 @pytest.mark.parametrize(("fenced", "broken"), [(True, True), (False, False)])
 def test_a_broker_that_runs_is_unfenced_in_time(fenced: bool, broken: bool) -> None:
     history = running()
-    history.applied(1, 6, "six", (5, "BrokerRegistrationChangeRecord", {
-        "broker_id": 13, "broker_epoch": 13, "fenced": fenced}))
+    history.applied(
+        1, 6, "six", (5, "BrokerRegistrationChangeRecord", {"broker_id": 13, "broker_epoch": 13, "fenced": fenced})
+    )
     assert found(history, 20 * SECOND) == (["UnfencedBoundedTime"] if broken else [])
 
 
@@ -308,9 +341,14 @@ def led_by_11() -> WrittenHistory:
     return history
 
 
-@pytest.mark.parametrize(("cut", "until_us", "broken"), [
-    ([13], 11_900_000, False), ([13], 12_100_000, True), ([12, 13], 60 * SECOND, False),
-])
+@pytest.mark.parametrize(
+    ("cut", "until_us", "broken"),
+    [
+        ([13], 11_900_000, False),
+        ([13], 12_100_000, True),
+        ([12, 13], 60 * SECOND, False),
+    ],
+)
 def test_a_lagging_follower_delays_a_commit_only_for_a_limited_time(
     cut: list[int], until_us: int, broken: bool
 ) -> None:

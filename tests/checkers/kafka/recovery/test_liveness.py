@@ -24,27 +24,53 @@ def recovered() -> dict[str, Any]:
     }
     for broker in REPLICAS:
         nodes[str(broker)] = {
-            "broker": {"state": "RUNNING", "broker_epoch": broker, "metadata": dict(metadata), "partitions": {}}}
+            "broker": {"state": "RUNNING", "broker_epoch": broker, "metadata": dict(metadata), "partitions": {}}
+        }
     return {"nodes": nodes}
 
 
 def healed(
-    isr: list[int] = REPLICAS, leader: int = 11, fenced: bool = False, outside: tuple[int, ...] = (), **header: Any,
+    isr: list[int] = REPLICAS,
+    leader: int = 11,
+    fenced: bool = False,
+    outside: tuple[int, ...] = (),
+    **header: Any,
 ) -> WrittenHistory:
     """Three brokers and one partition; voter 1 leads epoch 4. All faults but the permanent ones end at 10 s."""
-    history = WrittenHistory(
-        observations=["metadata-applied", "controller-claimed", "controller-renounced"], **header)
+    history = WrittenHistory(observations=["metadata-applied", "controller-claimed", "controller-renounced"], **header)
     history.observe("controller-claimed", 1, {"next_offset": 10, "epoch_start_offset": 9}, controller_epoch=4)
     records: list[tuple[int, str, dict[str, Any]]] = [
-        (broker, "RegisterBrokerRecord", {
-            "broker_id": broker, "incarnation_id": f"of {broker}", "broker_epoch": broker, "fenced": fenced,
-            "in_controlled_shutdown": False})
+        (
+            broker,
+            "RegisterBrokerRecord",
+            {
+                "broker_id": broker,
+                "incarnation_id": f"of {broker}",
+                "broker_epoch": broker,
+                "fenced": fenced,
+                "in_controlled_shutdown": False,
+            },
+        )
         for broker in REPLICAS
     ]
     records.append((18, "TopicRecord", {"name": "orders", "topic_id": "t"}))
-    records.append((19, "PartitionRecord", {
-        "topic_id": "t", "partition": 0, "replicas": REPLICAS, "isr": isr, "adding_replicas": [],
-        "removing_replicas": [], "leader": leader, "leader_epoch": 0, "partition_epoch": 0}))
+    records.append(
+        (
+            19,
+            "PartitionRecord",
+            {
+                "topic_id": "t",
+                "partition": 0,
+                "replicas": REPLICAS,
+                "isr": isr,
+                "adding_replicas": [],
+                "removing_replicas": [],
+                "leader": leader,
+                "leader_epoch": 0,
+                "partition_epoch": 0,
+            },
+        )
+    )
     history.applied(1, 20, "twenty", *records)
     history.fault("heal", {"quiet_us": QUIET_US, **({"outside": outside} if outside else {})}, at_us=10 * SECOND)
     return history
@@ -60,8 +86,10 @@ def test_a_cluster_that_recovered():
     assert rules(healed()) == []
 
 
-@pytest.mark.parametrize(("log", "offset", "broken"), [
-    ("orders-0/t", 22, False), ("orders-0/gone", 22, True), ("orders-1/t", 22, True), ("orders-0/gone", 19, False)])
+@pytest.mark.parametrize(
+    ("log", "offset", "broken"),
+    [("orders-0/t", 22, False), ("orders-0/gone", 22, True), ("orders-1/t", 22, True), ("orders-0/gone", 19, False)],
+)
 def test_logs_of_removed_replicas_are_deleted(log: str, offset: int, broken: bool) -> None:
     """Only brokers that have applied the removal are checked. Another rule covers the others."""
     state = recovered()
@@ -73,8 +101,16 @@ def test_logs_of_removed_replicas_are_deleted(log: str, offset: int, broken: boo
 def test_a_reassignment_ends_once_its_target_is_in_the_isr(isr: list[int], broken: bool) -> None:
     """It moves from brokers 11 and 12 to 11 and 13."""
     history = healed()
-    history.applied(1, 21, "twenty", (20, "PartitionChangeRecord", {
-        "topic_id": "t", "partition": 0, "isr": isr, "adding_replicas": [13], "removing_replicas": [12]}))
+    history.applied(
+        1,
+        21,
+        "twenty",
+        (
+            20,
+            "PartitionChangeRecord",
+            {"topic_id": "t", "partition": 0, "isr": isr, "adding_replicas": [13], "removing_replicas": [12]},
+        ),
+    )
     assert ("ReassignmentEnds" in rules(history)) == broken
 
 
@@ -136,8 +172,12 @@ def test_a_leader_whose_controller_renounced():
 def test_metadata_that_was_applied_just_now_need_not_be_everywhere():
     history = healed()
     history.observe(
-        "metadata-applied", 1, {"end_offset": 30, "digest": "thirty", "role": "controller", "records": []},
-        at_us=21 * SECOND - 1_000, leader_epoch=1)
+        "metadata-applied",
+        1,
+        {"end_offset": 30, "digest": "thirty", "role": "controller", "records": []},
+        at_us=21 * SECOND - 1_000,
+        leader_epoch=1,
+    )
     assert rules(history) == []
 
 
@@ -196,7 +236,9 @@ def test_a_partition_that_only_failed_nodes_could_lead_needs_no_leader():
     history.client("info", "final-read", "orders-0", {}, error="TIMED_OUT", at_us=20 * SECOND + 1)
     assert rules(history, without(13)) == []
     assert reasons(history) == [
-        ("EventuallyReadable", "outside-the-core"), ("IsrEventuallyConverges", "outside-the-core")]
+        ("EventuallyReadable", "outside-the-core"),
+        ("IsrEventuallyConverges", "outside-the-core"),
+    ]
     history = healed([12], -1, outside=(13,))
     assert rules(history, without(13)) == ["IsrEventuallyConverges"]
     assert reasons(history) == []
@@ -214,16 +256,36 @@ def test_too_few_surviving_replicas_for_a_write(minimum, expected):
     assert bool(reasons(history)) != bool(expected)
 
 
-@pytest.mark.parametrize(("operation", "rule"), [
-    ("final-offsets", "CommitEventuallyReadable"), ("subscribe", "GroupEventuallyJoined")])
+@pytest.mark.parametrize(
+    ("operation", "rule"), [("final-offsets", "CommitEventuallyReadable"), ("subscribe", "GroupEventuallyJoined")]
+)
 def test_a_group_waits_for_its_own_partition_of_the_offsets(operation: str, rule: str) -> None:
     for away in range(3):
         history = healed([11, 12], outside=(13,))
-        history.applied(1, 24, "more", (20, "TopicRecord", {"name": "__consumer_offsets", "topic_id": "o"}), *(
-            (21 + partition, "PartitionRecord", {
-                "topic_id": "o", "partition": partition, "replicas": [12, 13], "isr": [13 if partition == away else 12],
-                "adding_replicas": [], "removing_replicas": [], "leader": -1 if partition == away else 12,
-                "leader_epoch": 0, "partition_epoch": 0}) for partition in range(3)))
+        history.applied(
+            1,
+            24,
+            "more",
+            (20, "TopicRecord", {"name": "__consumer_offsets", "topic_id": "o"}),
+            *(
+                (
+                    21 + partition,
+                    "PartitionRecord",
+                    {
+                        "topic_id": "o",
+                        "partition": partition,
+                        "replicas": [12, 13],
+                        "isr": [13 if partition == away else 12],
+                        "adding_replicas": [],
+                        "removing_replicas": [],
+                        "leader": -1 if partition == away else 12,
+                        "leader_epoch": 0,
+                        "partition_epoch": 0,
+                    },
+                )
+                for partition in range(3)
+            ),
+        )
         history.client("invoke", operation, "billing", {"topics": ["orders"]}, at_us=20 * SECOND)
         history.client("fail", operation, "billing", {"topics": ["orders"]}, error="NEVER_SENT", at_us=20 * SECOND + 1)
         assert (rule in rules(history, without(13))) is (away != group_partition("billing", 3))
@@ -233,7 +295,12 @@ def test_a_group_waits_for_its_own_partition_of_the_offsets(operation: str, rule
 
 
 def produce(
-    history: WrittenHistory, type_: str, error: str | None, at_us: int, acks: int = -1, process: int = 0,
+    history: WrittenHistory,
+    type_: str,
+    error: str | None,
+    at_us: int,
+    acks: int = -1,
+    process: int = 0,
 ) -> None:
     value = {"records": ["p0-1"], "acks": acks, "idempotent": False}
     history.client("invoke", "produce", "orders-0", value, process, at_us=at_us)
@@ -265,14 +332,32 @@ def test_a_client_may_learn_once_where_the_leader_is_or_that_its_connection_is_d
     assert rules(history) == expected
 
 
-@pytest.mark.parametrize(("loaded", "expected"), [
-    ("__consumer_offsets-0", []), ("__consumer_offsets-1", ["CommitEventuallyAccepted"])])
+@pytest.mark.parametrize(
+    ("loaded", "expected"), [("__consumer_offsets-0", []), ("__consumer_offsets-1", ["CommitEventuallyAccepted"])]
+)
 def test_a_coordinator_may_refuse_during_a_load_that_ends(loaded, expected):
     history = healed()
-    history.applied(1, 22, "twenty", (20, "TopicRecord", {"name": "__consumer_offsets", "topic_id": "o"}), (
-        21, "PartitionRecord", {
-            "topic_id": "o", "partition": 0, "replicas": REPLICAS, "isr": REPLICAS, "adding_replicas": [],
-            "removing_replicas": [], "leader": 11, "leader_epoch": 0, "partition_epoch": 0}))
+    history.applied(
+        1,
+        22,
+        "twenty",
+        (20, "TopicRecord", {"name": "__consumer_offsets", "topic_id": "o"}),
+        (
+            21,
+            "PartitionRecord",
+            {
+                "topic_id": "o",
+                "partition": 0,
+                "replicas": REPLICAS,
+                "isr": REPLICAS,
+                "adding_replicas": [],
+                "removing_replicas": [],
+                "leader": 11,
+                "leader_epoch": 0,
+                "partition_epoch": 0,
+            },
+        ),
+    )
     history.observe("coordinator-loaded", 11, {}, key="__consumer_offsets-0", at_us=15 * SECOND)
     history.client("invoke", "commit-offsets", "billing", {}, at_us=16 * SECOND)
     history.client("fail", "commit-offsets", "billing", {}, error="COORDINATOR_LOAD_IN_PROGRESS")
@@ -290,11 +375,30 @@ def test_a_client_may_learn_both():
 def test_an_operation_that_began_before_the_topic_existed_is_ignored():
     history = healed()
     history.client("invoke", "produce", "clicks-0", {"records": ["p0-1"], "acks": -1}, at_us=16 * SECOND)
-    history.applied(1, 22, "twenty", (20, "TopicRecord", {"name": "clicks", "topic_id": "c"}), (21, "PartitionRecord", {
-        "topic_id": "c", "partition": 0, "replicas": REPLICAS, "isr": REPLICAS, "adding_replicas": [],
-        "removing_replicas": [], "leader": 11, "leader_epoch": 0, "partition_epoch": 0}))
-    history.client("fail", "produce", "clicks-0", {"records": ["p0-1"], "acks": -1}, error="NEVER_SENT",
-                   at_us=18 * SECOND)
+    history.applied(
+        1,
+        22,
+        "twenty",
+        (20, "TopicRecord", {"name": "clicks", "topic_id": "c"}),
+        (
+            21,
+            "PartitionRecord",
+            {
+                "topic_id": "c",
+                "partition": 0,
+                "replicas": REPLICAS,
+                "isr": REPLICAS,
+                "adding_replicas": [],
+                "removing_replicas": [],
+                "leader": 11,
+                "leader_epoch": 0,
+                "partition_epoch": 0,
+            },
+        ),
+    )
+    history.client(
+        "fail", "produce", "clicks-0", {"records": ["p0-1"], "acks": -1}, error="NEVER_SENT", at_us=18 * SECOND
+    )
     assert rules(history) == []
 
 
@@ -341,15 +445,21 @@ def test_a_partition_that_was_deleted_meanwhile_need_not_be_readable():
 # --- brokers that operators unregistered ------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("asked", "started", "excused"), [
-    (True, False, True), (False, False, False), (True, True, False)])
+@pytest.mark.parametrize(
+    ("asked", "started", "excused"), [(True, False, True), (False, False, False), (True, True, False)]
+)
 def test_a_broker_that_was_unregistered_on_request_need_not_be_there(asked: bool, started: bool, excused: bool) -> None:
     """The request was still open at the heal. A process that starts after it registers again."""
     history = healed()
     if asked:
         history.client("invoke", "unregister-broker", "13", {}, 9)
-    history.applied(1, 21, "twenty", (20, "UnregisterBrokerRecord", {"broker_id": 13, "broker_epoch": 13}),
-                    (21, "PartitionChangeRecord", {"topic_id": "t", "partition": 0, "isr": [11, 12], "leader": -2}))
+    history.applied(
+        1,
+        21,
+        "twenty",
+        (20, "UnregisterBrokerRecord", {"broker_id": 13, "broker_epoch": 13}),
+        (21, "PartitionChangeRecord", {"topic_id": "t", "partition": 0, "isr": [11, 12], "leader": -2}),
+    )
     if started:
         history.start(13)
     assert (rules(history) == []) is excused
@@ -359,19 +469,42 @@ def test_a_broker_that_was_unregistered_on_request_need_not_be_there(asked: bool
 @pytest.mark.parametrize(("coordinator", "excused"), [(13, True), (12, False)])
 def test_a_client_that_waits_for_a_failed_coordinator_need_not_have_joined(coordinator: int, excused: bool) -> None:
     history = healed(isr=[11, 12], outside=(13,))
-    history.applied(1, 20, "twenty", (20, "TopicRecord", {"name": "__consumer_offsets", "topic_id": "o"}), (
-        21, "PartitionRecord", {
-            "topic_id": "o", "partition": 0, "replicas": [11, 12, 13], "isr": [11, 12], "adding_replicas": [],
-            "removing_replicas": [], "leader": coordinator, "leader_epoch": 0, "partition_epoch": 0}))
+    history.applied(
+        1,
+        20,
+        "twenty",
+        (20, "TopicRecord", {"name": "__consumer_offsets", "topic_id": "o"}),
+        (
+            21,
+            "PartitionRecord",
+            {
+                "topic_id": "o",
+                "partition": 0,
+                "replicas": [11, 12, 13],
+                "isr": [11, 12],
+                "adding_replicas": [],
+                "removing_replicas": [],
+                "leader": coordinator,
+                "leader_epoch": 0,
+                "partition_epoch": 0,
+            },
+        ),
+    )
     history.applied(1, 22, "twenty", (22, "PartitionChangeRecord", {"topic_id": "o", "partition": 0, "leader": 11}))
     history.client("invoke", "subscribe", "billing", {"topics": ["orders"]}, 1, at_us=16 * SECOND)
     history.client("fail", "subscribe", "billing", {"topics": ["orders"]}, 1, "TIMED_OUT", at_us=20 * SECOND)
     assert ("GroupEventuallyJoined" not in rules(history)) is excused
 
 
-@pytest.mark.parametrize(("outside", "attempts", "voters", "excused"), [
-    (1, 1, 3, True), (1, 2, 3, False), (2, 1, 3, False), (1, 1, 0, False),
-])
+@pytest.mark.parametrize(
+    ("outside", "attempts", "voters", "excused"),
+    [
+        (1, 1, 3, True),
+        (1, 2, 3, False),
+        (2, 1, 3, False),
+        (1, 1, 0, False),
+    ],
+)
 def test_each_broker_may_forward_one_request_to_a_failed_controller(
     outside: int, attempts: int, voters: int, excused: bool
 ) -> None:
@@ -398,9 +531,14 @@ def test_a_topic_with_more_replicas_than_surviving_brokers_need_not_be_created(
     assert (reasons(history) == [("EventuallyAdministered", "outside-the-core")]) is excused
 
 
-@pytest.mark.parametrize(("error", "found"), [
-    ("INVALID_CONFIG", []), ("INVALID_PARTITIONS", []), ("NOT_CONTROLLER", ["EventuallyAdministered"]),
-])
+@pytest.mark.parametrize(
+    ("error", "found"),
+    [
+        ("INVALID_CONFIG", []),
+        ("INVALID_PARTITIONS", []),
+        ("NOT_CONTROLLER", ["EventuallyAdministered"]),
+    ],
+)
 def test_the_refusal_of_an_impossible_request_is_ignored(error: str, found: list[str]) -> None:
     history = healed()
     change = {"name": "min.insync.replicas", "value": "0"}
@@ -409,8 +547,10 @@ def test_the_refusal_of_an_impossible_request_is_ignored(error: str, found: list
     assert rules(history) == found
 
 
-@pytest.mark.parametrize(("value", "outcome", "found"), [
-    ({"quiet": "service"}, "info", True), ({"quiet": "service"}, "ok", False), ({}, "info", False)])
+@pytest.mark.parametrize(
+    ("value", "outcome", "found"),
+    [({"quiet": "service"}, "info", True), ({"quiet": "service"}, "ok", False), ({}, "info", False)],
+)
 def test_the_deletion_of_a_topic_is_a_service(value: dict[str, str], outcome: str, found: bool) -> None:
     history = healed()
     history.client("invoke", "delete-topic", "late", value, 1, at_us=16 * SECOND)

@@ -13,25 +13,39 @@ from fencepost.checkers.kafka.zookeeper.registration import ZkRegistration
 from fencepost.histories.event import FAULT, OBSERVE, OK, Event
 
 HEADER: dict[str, Any] = {
-    "mode": "zk", "brokers": [1, 2], "zookeepers": [201, 202], "clients": [1001], "controllers": []}
+    "mode": "zk",
+    "brokers": [1, 2],
+    "zookeepers": [201, 202],
+    "clients": [1001],
+    "controllers": [],
+}
 PARTITION = {"leader": 1, "leader_epoch": 3, "partition_epoch": 7, "isr": [1, 2]}
 END_US = 60_000_000
 
 
 def final_state() -> dict[int, Any]:
     """The final state of a cluster that has recovered."""
+
     def broker(node: int, active: bool) -> dict[str, Any]:
         cache = {"partitions": {"orders-0/orders@1": dict(PARTITION)}}
         return {
             "broker": {"state": "RUNNING", "broker_epoch": node, "cache": cache},
-            "controller": {"active": active, "controller_epoch": 5 if active else 0}}
+            "controller": {"active": active, "controller_epoch": 5 if active else 0},
+        }
+
     return {
-        1: broker(1, True), 2: broker(2, False), 201: {"zookeeper": {"state": "leading", "current_epoch": 4}},
-        202: {"zookeeper": {"state": "following", "current_epoch": 4}}}
+        1: broker(1, True),
+        2: broker(2, False),
+        201: {"zookeeper": {"state": "leading", "current_epoch": 4}},
+        202: {"zookeeper": {"state": "following", "current_epoch": 4}},
+    }
 
 
 def check_run(
-    change: Any = None, outside: Sequence[int] = (), asked: Event | None = None, state: Any = PARTITION,
+    change: Any = None,
+    outside: Sequence[int] = (),
+    asked: Event | None = None,
+    state: Any = PARTITION,
     other: Any = None,
 ) -> Result:
     """Check a run whose final state was altered by `change`. outside: the nodes with permanent faults."""
@@ -42,7 +56,9 @@ def check_run(
     records = [
         [1000, "RegisterBrokerRecord", {"broker_id": 1, "broker_epoch": 1, "incarnation_id": "1-a", "fenced": False}],
         [2000, "RegisterBrokerRecord", {"broker_id": 2, "broker_epoch": 2, "incarnation_id": "2-a", "fenced": False}],
-        [3000, "TopicRecord", {"name": "orders", "topic_id": "orders@1"}], [4000, "PartitionRecord", partition]]
+        [3000, "TopicRecord", {"name": "orders", "topic_id": "orders@1"}],
+        [4000, "PartitionRecord", partition],
+    ]
     if other is not None:
         records.append([4001, "PartitionRecord", {"topic_id": "orders@1", "partition": 1, **other}])
     applied = {"end_offset": 5000, "digest": "d", "role": "controller", "records": records}
@@ -50,7 +66,8 @@ def check_run(
         Event(0, 1_000_000, OBSERVE, "controller-claimed", node=1, value={}, epochs={"controller_epoch": 5}),
         Event(1, 2_000_000, OBSERVE, "metadata-applied", node=201, value=applied, epochs={"leader_epoch": 4}),
         Event(2, 30_000_000, FAULT, "heal", value={"quiet_us": 20_000_000, "outside": list(outside)}),
-        Event(3, END_US, FAULT, "quiet-end", value={"nodes": {str(node): state for node, state in states.items()}})]
+        Event(3, END_US, FAULT, "quiet-end", value={"nodes": {str(node): state for node, state in states.items()}}),
+    ]
     events.append(Event(4, 1, "invoke", "poll", process=0))
     events += [asked] if asked is not None else []
     return result_of(HEADER, sorted(events, key=lambda event: event.time_us), ZkLiveness)
@@ -60,13 +77,19 @@ def test_a_recovered_cluster_is_valid() -> None:
     assert check_run().verdict == "valid"
 
 
-@pytest.mark.parametrize(("outside", "asked_us", "expected"), [
-    ([2], 40_000_000, []), ([2], 1_000_000, ["EventuallyMetadataConverges"]),
-    ([202], 40_000_000, ["EventuallyMetadataConverges"])])
+@pytest.mark.parametrize(
+    ("outside", "asked_us", "expected"),
+    [
+        ([2], 40_000_000, []),
+        ([2], 1_000_000, ["EventuallyMetadataConverges"]),
+        ([202], 40_000_000, ["EventuallyMetadataConverges"]),
+    ],
+)
 def test_a_topic_is_not_deleted_without_its_replicas(outside: list[int], asked_us: int, expected: list[str]) -> None:
     def forget(states: dict[int, Any]) -> None:
         states[1]["broker"]["cache"]["partitions"].clear()
         states[2]["broker"]["cache"]["partitions"]["orders-0/orders@1"]["leader_epoch"] = 2
+
     asked = Event(9, asked_us, OK, "delete-topic", process=0, key="orders", value={})
     result = check_run(forget, outside, asked, {**PARTITION, "isr": [1]} if outside == [2] else PARTITION)
     assert sorted({violation.rule for violation in result.violations}) == expected
@@ -77,6 +100,7 @@ def test_a_topic_is_not_deleted_without_its_replicas(outside: list[int], asked_u
 def test_a_topic_is_deleted_as_a_whole(replica: int, expected: list[str]) -> None:
     def forget(states: dict[int, Any]) -> None:
         states[1]["broker"]["cache"]["partitions"].clear()
+
     asked = Event(9, 40_000_000, OK, "delete-topic", process=0, key="orders", value={})
     alone = {"replicas": [1], "isr": [1]}
     there = {"leader": -1 if replica == 2 else 1, "leader_epoch": 1, "partition_epoch": 1, "replicas": [replica]}
@@ -84,14 +108,17 @@ def test_a_topic_is_deleted_as_a_whole(replica: int, expected: list[str]) -> Non
     assert sorted({violation.rule for violation in result.violations}) == expected
 
 
-@pytest.mark.parametrize(("outside", "asked_us", "fires"), [
-    ([3], 40_000_000, False), ([3], None, True), ([3], 1_000_000, True), ([202], 40_000_000, True)])
+@pytest.mark.parametrize(
+    ("outside", "asked_us", "fires"),
+    [([3], 40_000_000, False), ([3], None, True), ([3], 1_000_000, True), ([202], 40_000_000, True)],
+)
 def test_replicas_stay_out_of_the_isr_only_while_a_deletion_waits_for_a_failed_broker(
     outside: list[int], asked_us: int | None, fires: bool
 ) -> None:
     def shrink(states: dict[int, Any]) -> None:
         for broker in (1, 2):
             states[broker]["broker"]["cache"]["partitions"]["orders-0/orders@1"]["isr"] = [1]
+
     asked = None if asked_us is None else Event(9, asked_us, OK, "delete-topic", process=0, key="orders", value={})
     result = check_run(shrink, outside, asked, {**PARTITION, "replicas": [1, 2, 3], "isr": [1]})
     assert [violation.rule for violation in result.violations] == ["IsrEventuallyConverges"] * fires
@@ -138,13 +165,21 @@ def starting_broker(states: dict[int, Any]) -> None:
     states[2]["broker"]["state"] = "STARTING"
 
 
-@pytest.mark.parametrize(("change", "rule"), [
-    (two_controllers, "ControllerAvailability"), (old_controller, "ControllerAvailability"),
-    (no_controller, "ControllerAvailability"), (no_leader_of_the_ensemble, "EventuallyLeaderElected"),
-    (a_server_of_an_older_epoch, "EventuallyLeaderElected"), (stale_cache, "EventuallyMetadataConverges"),
-    (missing_partition, "EventuallyMetadataConverges"), (unregistered_epoch, "LiveBrokerEventuallyRegistered"),
-    (stopped_broker, "LiveBrokerEventuallyRegistered"), (starting_broker, "LiveBrokerEventuallyRegistered"),
-])
+@pytest.mark.parametrize(
+    ("change", "rule"),
+    [
+        (two_controllers, "ControllerAvailability"),
+        (old_controller, "ControllerAvailability"),
+        (no_controller, "ControllerAvailability"),
+        (no_leader_of_the_ensemble, "EventuallyLeaderElected"),
+        (a_server_of_an_older_epoch, "EventuallyLeaderElected"),
+        (stale_cache, "EventuallyMetadataConverges"),
+        (missing_partition, "EventuallyMetadataConverges"),
+        (unregistered_epoch, "LiveBrokerEventuallyRegistered"),
+        (stopped_broker, "LiveBrokerEventuallyRegistered"),
+        (starting_broker, "LiveBrokerEventuallyRegistered"),
+    ],
+)
 def test_each_failure_to_recover_is_reported(change: Any, rule: str) -> None:
     assert [violation.rule for violation in check_run(change).violations] == [rule]
 
@@ -162,7 +197,7 @@ def test_a_broker_that_is_not_registered_is_named() -> None:
 @pytest.mark.parametrize(("owner", "violations"), [(11, 0), (10, 1)])
 def test_a_registration_belongs_to_the_brokers_own_session(owner: int, violations: int) -> None:
     value = {"incarnation_id": "1-a", "session": 11, "owner": owner}
-    event = (Event(0, 1, OBSERVE, "broker-registered", node=1, value=value, epochs={"broker_epoch": 4}))
+    event = Event(0, 1, OBSERVE, "broker-registered", node=1, value=value, epochs={"broker_epoch": 4})
     assert len(broken_rules(HEADER, [event], ZkRegistration)) == violations
 
 

@@ -15,7 +15,9 @@ from fencepost.histories.vocabulary import OBSERVATIONS
 SECOND = 1_000_000
 HEADER: dict[str, Any] = {
     "timing": {"replica_lag_time_max_us": 2 * SECOND, "leader_imbalance_check_interval_us": 3 * SECOND},
-    "recovery_us": {"connections": SECOND}, "observations": list(OBSERVATIONS)}
+    "recovery_us": {"connections": SECOND},
+    "observations": list(OBSERVATIONS),
+}
 
 Step = Callable[[PartitionHistory], object]
 
@@ -43,12 +45,18 @@ def test_a_leader_removes_a_lagging_follower_in_time(time_us: int, broken: list[
     assert broken_at(lagging(), time_us, LaggingFollowers) == broken
 
 
-@pytest.mark.parametrize(("step", "is_broken"), [
-    (lambda history: history.proposes(1, 0, 0, (1, 2), (0, 1)), False),
-    (lambda history: (history.proposes(1, 0, 0, (1, 3), (0, 2)), history.sees_isr(1, 0, 1, (1, 3))), True),
-    (lambda history: (history.writes(3, 0, "a"), history.reaches(1, 0, 1, (1, 2, 3))), False),
-    (lambda history: history.follows(1, 2, 1), False), (lambda history: history.dies(1), False),
-    (slowed(1), False), (slowed(3), True)])
+@pytest.mark.parametrize(
+    ("step", "is_broken"),
+    [
+        (lambda history: history.proposes(1, 0, 0, (1, 2), (0, 1)), False),
+        (lambda history: (history.proposes(1, 0, 0, (1, 3), (0, 2)), history.sees_isr(1, 0, 1, (1, 3))), True),
+        (lambda history: (history.writes(3, 0, "a"), history.reaches(1, 0, 1, (1, 2, 3))), False),
+        (lambda history: history.follows(1, 2, 1), False),
+        (lambda history: history.dies(1), False),
+        (slowed(1), False),
+        (slowed(3), True),
+    ],
+)
 def test_only_a_healthy_leader_without_a_proposal_must_act(step: Step, is_broken: bool) -> None:
     history = lagging()
     step(history)
@@ -74,25 +82,43 @@ def test_a_controller_restores_the_preferred_leader_in_time(time_us: int, broken
     assert broken_at(displaced(), time_us, PreferredLeaders) == broken
 
 
-@pytest.mark.parametrize(("step", "is_broken"), [
-    (lambda history: history.commit(history.change(leader=1)), False),
-    (lambda history: history.commit(history.change(leader=3)), True),
-    (lambda history: history.commit(history.change((2, 3))), False),
-    (lambda history: history.commit(history.unfence(1, fenced=True)), False),
-    (lambda history: history.observe("controller-renounced", 101, None, {}), False),
-    (lambda history: history.add(INVOKE, "delete-topic", process=0, key=TOPIC), False),
-    (lambda history: history.add(FAULT, "log-directory-failure", node=1, value={
-        "nodes": [1], "partitions": [KEY], "duration_us": 9 * SECOND}), False),
-    (slowed(101), False), (slowed(3), True)])
+@pytest.mark.parametrize(
+    ("step", "is_broken"),
+    [
+        (lambda history: history.commit(history.change(leader=1)), False),
+        (lambda history: history.commit(history.change(leader=3)), True),
+        (lambda history: history.commit(history.change((2, 3))), False),
+        (lambda history: history.commit(history.unfence(1, fenced=True)), False),
+        (lambda history: history.observe("controller-renounced", 101, None, {}), False),
+        (lambda history: history.add(INVOKE, "delete-topic", process=0, key=TOPIC), False),
+        (
+            lambda history: history.add(
+                FAULT,
+                "log-directory-failure",
+                node=1,
+                value={"nodes": [1], "partitions": [KEY], "duration_us": 9 * SECOND},
+            ),
+            False,
+        ),
+        (slowed(101), False),
+        (slowed(3), True),
+    ],
+)
 def test_only_a_healthy_controller_must_elect_an_eligible_replica(step: Step, is_broken: bool) -> None:
     history = displaced()
     step(history)
     assert bool(broken_at(history, 6 * SECOND, PreferredLeaders)) == is_broken
 
 
-@pytest.mark.parametrize(("properties", "is_broken"), [
-    ({}, True), ({"auto.leader.rebalance.enable": "false"}, False), ({"fencepost.work.znode.us": "1"}, False),
-    ({"leader.imbalance.per.broker.percentage": "100"}, False)])
+@pytest.mark.parametrize(
+    ("properties", "is_broken"),
+    [
+        ({}, True),
+        ({"auto.leader.rebalance.enable": "false"}, False),
+        ({"fencepost.work.znode.us": "1"}, False),
+        ({"leader.imbalance.per.broker.percentage": "100"}, False),
+    ],
+)
 def test_settings_can_permit_an_imbalance(properties: dict[str, str], is_broken: bool) -> None:
     history = displaced(mode="zk", zookeepers=[201], properties=properties)
     assert bool(broken_at(history, 6 * SECOND, PreferredLeaders)) == is_broken

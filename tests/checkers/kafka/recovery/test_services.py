@@ -22,35 +22,46 @@ SPEC = RunSpec(seed=1, duration_us=4_000_000, faults=[])
 
 def no_join(original: Callable[..., Any]) -> Callable[..., Any]:
     return lambda self, home, request, reply: (
-        None if self._node.now_us > DEAD_FROM_US else original(self, home, request, reply))
+        None if self._node.now_us > DEAD_FROM_US else original(self, home, request, reply)
+    )
 
 
 def no_commit(original: Callable[..., Any]) -> Callable[..., Any]:
     return lambda self, request, reply: (
-        reply.send(OffsetCommitResponse(errors.COORDINATOR_LOAD_IN_PROGRESS)) if self._node.now_us > DEAD_FROM_US
-        else original(self, request, reply))
+        reply.send(OffsetCommitResponse(errors.COORDINATOR_LOAD_IN_PROGRESS))
+        if self._node.now_us > DEAD_FROM_US
+        else original(self, request, reply)
+    )
 
 
 def nothing_fetched(original: Callable[..., Any]) -> Callable[..., Any]:
     return lambda self, request, reply: (
         reply.send(FetchResponse(None, 0, 0, ()))
-        if self._node.now_us > DEAD_FROM_US and request.principal != "User:admin" else original(self, request, reply))
+        if self._node.now_us > DEAD_FROM_US and request.principal != "User:admin"
+        else original(self, request, reply)
+    )
 
 
 def no_administration(*operations: str) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
-    return lambda original: lambda self, request, reply: (
-        reply.send(AdminResponse(errors.NOT_CONTROLLER))
-        if self._node.now_us > DEAD_FROM_US and request.request.operation in operations
-        else original(self, request, reply))
+    return lambda original: (
+        lambda self, request, reply: (
+            reply.send(AdminResponse(errors.NOT_CONTROLLER))
+            if self._node.now_us > DEAD_FROM_US and request.request.operation in operations
+            else original(self, request, reply)
+        )
+    )
 
 
-@pytest.mark.parametrize(("owner", "method", "broken", "rule"), [
-    (GroupMembership, "join", no_join, "GroupEventuallyJoined"),
-    (GroupCoordinator, "handle_offset_commit", no_commit, "CommitEventuallyAccepted"),
-    (ConsumerRequests, "handle_fetch", nothing_fetched, "EventuallyConsumed"),
-    (QuorumController, "handle_envelope", no_administration("create-topic"), "EventuallyAdministered"),
-    (QuorumController, "handle_envelope", no_administration("create-acl"), "EventuallyAdministered"),
-])
+@pytest.mark.parametrize(
+    ("owner", "method", "broken", "rule"),
+    [
+        (GroupMembership, "join", no_join, "GroupEventuallyJoined"),
+        (GroupCoordinator, "handle_offset_commit", no_commit, "CommitEventuallyAccepted"),
+        (ConsumerRequests, "handle_fetch", nothing_fetched, "EventuallyConsumed"),
+        (QuorumController, "handle_envelope", no_administration("create-topic"), "EventuallyAdministered"),
+        (QuorumController, "handle_envelope", no_administration("create-acl"), "EventuallyAdministered"),
+    ],
+)
 def test_a_failed_service_is_reported(
     monkeypatch: pytest.MonkeyPatch, owner: type, method: str, broken: Callable[..., Any], rule: str
 ) -> None:

@@ -25,9 +25,15 @@ def violated(history: PartitionHistory, after_us: int = 3_000_000) -> list[str]:
     return [violation.rule for violation in result.violations]
 
 
-@pytest.mark.parametrize(("answer", "outside", "after_us", "rules"), [
-    (OK, (), 3_000_000, ["ReassignmentTakesEffect"]), (INFO, (), 3_000_000, []), (OK, (3,), 3_000_000, []),
-    (OK, (), 1_000, [])])
+@pytest.mark.parametrize(
+    ("answer", "outside", "after_us", "rules"),
+    [
+        (OK, (), 3_000_000, ["ReassignmentTakesEffect"]),
+        (INFO, (), 3_000_000, []),
+        (OK, (3,), 3_000_000, []),
+        (OK, (), 1_000, []),
+    ],
+)
 def test_an_ignored_reassignment(answer: str, outside: tuple[int, ...], after_us: int, rules: list[str]) -> None:
     history = healed(outside)
     history.asks("reassign", KEY, MOVE, answer, MOVED)
@@ -37,10 +43,14 @@ def test_an_ignored_reassignment(answer: str, outside: tuple[int, ...], after_us
 @pytest.mark.parametrize("committed_at", range(3))
 def test_the_target_may_be_committed_before_the_request_or_after_the_response(committed_at: int) -> None:
     history = healed()
-    steps = [lambda: history.add(INVOKE, "reassign", process=0, key=KEY, value=MOVE),
-             lambda: history.completes("reassign", KEY, OK, MOVED)]
-    steps.insert(committed_at, lambda: history.commit(
-        history.change(replicas=[2, 3, 4, 1], adding_replicas=[4], removing_replicas=[1])))
+    steps = [
+        lambda: history.add(INVOKE, "reassign", process=0, key=KEY, value=MOVE),
+        lambda: history.completes("reassign", KEY, OK, MOVED),
+    ]
+    steps.insert(
+        committed_at,
+        lambda: history.commit(history.change(replicas=[2, 3, 4, 1], adding_replicas=[4], removing_replicas=[1])),
+    )
     for step in steps:
         step()
     history.commit(history.change(replicas=[1, 2, 3], adding_replicas=[], removing_replicas=[]))
@@ -55,11 +65,15 @@ def test_kafka_keeps_the_removals_of_an_earlier_reassignment() -> None:
     assert violated(history) == []
 
 
-@pytest.mark.parametrize(("then", "rules"), [
-    (lambda history: None, ["CoordinatorResigns"]),
-    (lambda history: history.observe("coordinator-unloaded", 1, coordinator_epoch=0), []),
-    (lambda history: history.observe("node-stopped", 1, None, {"how": "kill"}), []),
-    (lambda history: history.leads(1, 2, (1, 2, 3)), [])])
+@pytest.mark.parametrize(
+    ("then", "rules"),
+    [
+        (lambda history: None, ["CoordinatorResigns"]),
+        (lambda history: history.observe("coordinator-unloaded", 1, coordinator_epoch=0), []),
+        (lambda history: history.observe("node-stopped", 1, None, {"how": "kill"}), []),
+        (lambda history: history.leads(1, 2, (1, 2, 3)), []),
+    ],
+)
 def test_a_coordinator_that_became_a_follower(then, rules: list[str]) -> None:
     history = healed()
     history.leads(1, 0, (1, 2, 3))
@@ -69,9 +83,15 @@ def test_a_coordinator_that_became_a_follower(then, rules: list[str]) -> None:
     assert violated(history) == rules
 
 
-@pytest.mark.parametrize(("generations", "members", "is_assigned", "rules"), [
-    (3, {"a": None}, False, ["RebalanceCompletes"]), (2, {"a": None}, False, []), (3, {}, False, []),
-    (4, {"a": None}, True, [])])
+@pytest.mark.parametrize(
+    ("generations", "members", "is_assigned", "rules"),
+    [
+        (3, {"a": None}, False, ["RebalanceCompletes"]),
+        (2, {"a": None}, False, []),
+        (3, {}, False, []),
+        (4, {"a": None}, True, []),
+    ],
+)
 def test_a_group_that_keeps_rebalancing(generations: int, members: dict, is_assigned: bool, rules: list[str]) -> None:
     history = healed()
     for generation in range(generations):
@@ -81,8 +101,9 @@ def test_a_group_that_keeps_rebalancing(generations: int, members: dict, is_assi
     assert violated(history) == rules
 
 
-@pytest.mark.parametrize(("outside", "after_heal_us", "rules"), [
-    ((), 0, ["RequestAnswered"]), ((), 1, []), ((3,), 0, [])])
+@pytest.mark.parametrize(
+    ("outside", "after_heal_us", "rules"), [((), 0, ["RequestAnswered"]), ((), 1, []), ((3,), 0, [])]
+)
 def test_an_unanswered_request(outside: tuple[int, ...], after_heal_us: int, rules: list[str]) -> None:
     history = healed(outside)
     value = {"request": "SyncGroupRequest", "from": 1001, "timed_out_us": history.events[-1].time_us + after_heal_us}

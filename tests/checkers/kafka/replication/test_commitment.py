@@ -38,18 +38,26 @@ def test_an_offset_commit_is_acknowledged_after_its_record_is_committed(high_wat
     assert rules(history) == broken
 
 
-@pytest.mark.parametrize(("high_watermark", "stable", "broken"), [
-    (31, True, ["OnlyCommittedOffsetsFetched"]), (32, True, []), (31, False, ["OnlyCommittedOffsetsFetched"]),
-    (32, False, [])])
-def test_fetches_return_only_committed_offsets(
-    high_watermark: int, stable: bool, broken: list[str]
-) -> None:
+@pytest.mark.parametrize(
+    ("high_watermark", "stable", "broken"),
+    [
+        (31, True, ["OnlyCommittedOffsetsFetched"]),
+        (32, True, []),
+        (31, False, ["OnlyCommittedOffsetsFetched"]),
+        (32, False, []),
+    ],
+)
+def test_fetches_return_only_committed_offsets(high_watermark: int, stable: bool, broken: list[str]) -> None:
     history = PartitionHistory()
     value = {"topic_id": "o", "log_start_offset": 0, "end_offset": 40, "high_watermark": high_watermark}
     history.observe("log-opened", 1, OFFSETS, value)
     for offset, record_offset in ((5, 22), (7, 31), (7, 33)):
-        history.observe("offset-commit-accepted", 1, "billing", {
-            "offsets": {KEY: offset}, "record_offsets": {KEY: record_offset}, "partition": OFFSETS})
+        history.observe(
+            "offset-commit-accepted",
+            1,
+            "billing",
+            {"offsets": {KEY: offset}, "record_offsets": {KEY: record_offset}, "partition": OFFSETS},
+        )
     for offset in (-1, 5, 7):
         asked = {"partitions": [KEY], "require_stable": stable}
         history.asks("fetch-offsets", "billing", asked, result={"offsets": {KEY: offset}})

@@ -114,9 +114,17 @@ def test_a_committed_record_that_no_replica_has_is_lost_globally() -> None:
 
 
 def final_read(history: PartitionHistory, *records: str, topic_id: str = TOPIC_ID) -> None:
-    history.asks("final-read", KEY, None, OK, {
-        "records": [[offset, record] for offset, record in enumerate(records)], "log_start_offset": 0,
-        "topic_id": topic_id})
+    history.asks(
+        "final-read",
+        KEY,
+        None,
+        OK,
+        {
+            "records": [[offset, record] for offset, record in enumerate(records)],
+            "log_start_offset": 0,
+            "topic_id": topic_id,
+        },
+    )
 
 
 def test_a_final_read_that_shows_another_record_is_a_loss() -> None:
@@ -137,8 +145,13 @@ def test_a_final_read_that_stops_short_proves_nothing() -> None:
 
 def test_a_final_read_of_another_incarnation_of_the_topic_proves_nothing() -> None:
     history = committed()
-    history.observe("log-append", 1, KEY, {
-        "topic_id": "orders@2f", "base_offset": 0, "records": ["x", "y"], "role": "leader"}, leader_epoch=0)
+    history.observe(
+        "log-append",
+        1,
+        KEY,
+        {"topic_id": "orders@2f", "base_offset": 0, "records": ["x", "y"], "role": "leader"},
+        leader_epoch=0,
+    )
     final_read(history, "x", "y", topic_id="orders@2f")
     assert history.rules() == {}
 
@@ -153,8 +166,9 @@ def test_a_clients_ok_counts_if_the_leaders_response_was_not_observed() -> None:
     history = PartitionHistory()
     history.leads(1, 0, (1, 2, 3))
     history.writes(1, 0, "r0", role="leader")
-    history.asks("produce", KEY, {"records": ["r0"], "acks": -1, "idempotent": False}, OK, {"base_offset": 0},
-               leader_epoch=0)
+    history.asks(
+        "produce", KEY, {"records": ["r0"], "acks": -1, "idempotent": False}, OK, {"base_offset": 0}, leader_epoch=0
+    )
     fail_over(history, 2, (2, 3))
     assert history.rules()["NoAckedRecordLost"] == 1
 
@@ -270,9 +284,13 @@ def last_replica(
     if isr_at_registration != (2,):
         history.commit(history.unfence(1, fenced=True), history.change((2,), -1))
     history.commit(history.unfence(2), history.change(None, 2))
-    epoch = sum(1 for event in history.events if event.f == "metadata-applied" and event.node == 101
-                for record in event.value["records"]
-                if record[1] == "PartitionChangeRecord" and record[2]["leader"] != -2)
+    epoch = sum(
+        1
+        for event in history.events
+        if event.f == "metadata-applied" and event.node == 101
+        for record in event.value["records"]
+        if record[1] == "PartitionChangeRecord" and record[2]["leader"] != -2
+    )
     history.leads(2, epoch, (2,), partition_epoch=9)
     return history
 
@@ -382,13 +400,17 @@ def test_a_loss_on_the_last_known_leader_is_expected(
     """With eligible leader replicas: only the last leader is left, and it lost a record in a disk fault."""
     history = committed(properties={"eligible.leader.replicas.enable": "true"})
     history.dies(1, lost_from=1)
-    history.commit(history.unfence(1, fenced=True), history.change(
-        (), -1, eligible_leader_replicas=list(eligible), last_known_elr=[1]))
+    history.commit(
+        history.unfence(1, fenced=True),
+        history.change((), -1, eligible_leader_replicas=list(eligible), last_known_elr=[1]),
+    )
     history.register(1)
     history.opened(1, 1)
     history.commit(
-        history.unfence(1), history.change((1,), 1, eligible_leader_replicas=[], last_known_elr=[]),
-        *(history.registration(node) for node in returning))
+        history.unfence(1),
+        history.change((1,), 1, eligible_leader_replicas=[], last_known_elr=[]),
+        *(history.registration(node) for node in returning),
+    )
     history.leads(1, 2, (1,), partition_epoch=2)
     assert history.rules() == ({} if excused else {"LeaderCompleteness": 1, "NoAckedRecordLost": 1})
     assert history.reasons() == (["last-known-leader"] if excused else [])
@@ -400,7 +422,8 @@ def test_an_observed_disk_fault_that_took_something_else_excuses_nothing() -> No
     history = last_replica()
     history.events = [
         event._replace(value={"from_offset": 2, "end_offset": 2}) if event.f == "disk-lost" else event
-        for event in history.events]
+        for event in history.events
+    ]
     assert history.rules()["LeaderCompleteness"] == 1
     assert history.reasons() == []
 
@@ -489,8 +512,7 @@ def test_a_deletion_that_was_answered_before_the_topic_existed_excuses_nothing()
 def test_a_loss_is_expected_after_the_quorum_lost_its_disks(wiped: int, excused: bool) -> None:
     history = committed()
     for voter in (101, 102, 103)[:wiped]:
-        history.observe("disk-lost", voter, "__cluster_metadata-0", {
-            "from_offset": 3, "end_offset": 9, "wiped": True})
+        history.observe("disk-lost", voter, "__cluster_metadata-0", {"from_offset": 3, "end_offset": 9, "wiped": True})
     history.offset = 3
     history.commit(history.change((3,), 3))
     history.truncates(3, 0, 0)
@@ -526,8 +548,9 @@ def test_two_reads_of_one_offset_that_differ_are_inconsistent() -> None:
 @pytest.mark.parametrize(("record", "is_lost"), [("r1", False), ("r9", True)])
 def test_an_acknowledged_record_that_no_replica_wrote_is_lost(record: str, is_lost: bool) -> None:
     history = committed()
-    history.asks("produce", KEY, {"records": [record], "acks": -1, "idempotent": True}, OK, {"base_offset": 1},
-                 leader_epoch=0)
+    history.asks(
+        "produce", KEY, {"records": [record], "acks": -1, "idempotent": True}, OK, {"base_offset": 1}, leader_epoch=0
+    )
     assert ("NoAckedRecordLost" in history.rules()) is is_lost
 
 
@@ -560,15 +583,37 @@ def test_a_batch_retried_on_a_recreated_topic_is_acknowledged_there(answered: bo
     recreated = {"topic_id": "orders@2"}
     history.commit(
         ("TopicRecord", {"name": TOPIC, **recreated}),
-        ("PartitionRecord", {
-            **recreated, "partition": 0, "replicas": [1, 2, 3], "isr": [1, 2, 3], "adding_replicas": [],
-            "removing_replicas": [], "leader": 1, "leader_epoch": 0, "partition_epoch": 0}))
+        (
+            "PartitionRecord",
+            {
+                **recreated,
+                "partition": 0,
+                "replicas": [1, 2, 3],
+                "isr": [1, 2, 3],
+                "adding_replicas": [],
+                "removing_replicas": [],
+                "leader": 1,
+                "leader_epoch": 0,
+                "partition_epoch": 0,
+            },
+        ),
+    )
     history.add("invoke", "produce", process=1, key=KEY, value={"records": ["r0"], "acks": -1})
     for node in (1, 2, 3):
-        history.observe("log-append", node, KEY, {
-            **recreated, "base_offset": 0, "records": ["r0"], "role": "follower"}, leader_epoch=0)
+        history.observe(
+            "log-append",
+            node,
+            KEY,
+            {**recreated, "base_offset": 0, "records": ["r0"], "role": "follower"},
+            leader_epoch=0,
+        )
     if answered:
-        history.observe("produce-answered", 1, KEY, {
-            **recreated, "base_offset": 0, "end_offset": 1, "acks": -1, "records": ["r0"]}, leader_epoch=0)
+        history.observe(
+            "produce-answered",
+            1,
+            KEY,
+            {**recreated, "base_offset": 0, "end_offset": 1, "acks": -1, "records": ["r0"]},
+            leader_epoch=0,
+        )
     history.add(OK, "produce", process=1, key=KEY, value={"base_offset": 0}, leader_epoch=0)
     assert history.rules() == {}

@@ -175,8 +175,12 @@ def test_a_replica_outside_the_isr_is_not_exempt_once_it_joins() -> None:
     history.reaches(1, 0, 2, (1, 2))
     history.dies(3, lost_from=1)
     history.commit(history.change((1, 2, 3)))
-    assert history.rules() == {"StrongIsr": 1, "LeaderCandidateCompleteness": 1, "UncleanReplicaExcluded": 1,
-                             "ReplicationQuorumSuperset": 1}
+    assert history.rules() == {
+        "StrongIsr": 1,
+        "LeaderCandidateCompleteness": 1,
+        "UncleanReplicaExcluded": 1,
+        "ReplicationQuorumSuperset": 1,
+    }
 
 
 def test_a_replica_that_was_about_to_join_is_exempt() -> None:
@@ -367,8 +371,12 @@ def test_with_eligible_leader_replicas_the_last_member_leaves_too() -> None:
 
 def test_a_broker_that_is_shutting_down_or_unregistered_is_in_no_isr() -> None:
     history = led()
-    history.commit(("BrokerRegistrationChangeRecord", {
-        "broker_id": 3, "broker_epoch": 2, "fenced": None, "in_controlled_shutdown": True}))
+    history.commit(
+        (
+            "BrokerRegistrationChangeRecord",
+            {"broker_id": 3, "broker_epoch": 2, "fenced": None, "in_controlled_shutdown": True},
+        )
+    )
     assert "is shutting down" in history.message("NoFencedBrokerInIsr")
     history = led()
     history.commit(("UnregisterBrokerRecord", {"broker_id": 3, "broker_epoch": 2}))
@@ -448,9 +456,22 @@ def test_partitions_are_distinguished_by_topic_id() -> None:
     history = led()
     history.reaches(1, 0, 2, (1, 2, 3))
     history.observe("log-opened", 1, KEY, {"topic_id": "orders@2f", "end_offset": 0, "high_watermark": 0})
-    history.observe("leader-start", 1, KEY, {
-        "topic_id": "orders@2f", "isr": [1], "replicas": [1], "epoch_start_offset": 0, "high_watermark": 0,
-        "end_offset": 0, "min_isr": 1}, leader_epoch=5, partition_epoch=0)
+    history.observe(
+        "leader-start",
+        1,
+        KEY,
+        {
+            "topic_id": "orders@2f",
+            "isr": [1],
+            "replicas": [1],
+            "epoch_start_offset": 0,
+            "high_watermark": 0,
+            "end_offset": 0,
+            "min_isr": 1,
+        },
+        leader_epoch=5,
+        partition_epoch=0,
+    )
     assert history.rules() == {}
 
 
@@ -460,9 +481,14 @@ def test_a_broker_that_never_registered_is_not_checked() -> None:
     assert history.rules() == {}
 
 
-@pytest.mark.parametrize(("known", "leader", "rules"), [
-    (1, -2, {}), (0, -2, {"IsrComparedAndSet": 1}), (0, 1, {}),
-])
+@pytest.mark.parametrize(
+    ("known", "leader", "rules"),
+    [
+        (1, -2, {}),
+        (0, -2, {"IsrComparedAndSet": 1}),
+        (0, 1, {}),
+    ],
+)
 def test_with_zookeeper_an_isr_is_written_over_the_state_that_its_leader_knew(
     known: int, leader: int, rules: dict[str, int]
 ) -> None:

@@ -53,8 +53,12 @@ def test_the_configured_minimum_counts_if_the_leader_uses_a_lower_one() -> None:
 def test_a_leader_may_not_have_heard_of_the_last_change(first: str, then: str, broken: bool) -> None:
     """Two members are enough wherever the minimum has ever been 2."""
     history = alone((1, 2), properties={"min.insync.replicas": first})
-    history.commit(("ConfigRecord", {
-        "resource_type": "topic", "resource_name": "orders", "name": "min.insync.replicas", "value": then}))
+    history.commit(
+        (
+            "ConfigRecord",
+            {"resource_type": "topic", "resource_name": "orders", "name": "min.insync.replicas", "value": then},
+        )
+    )
     history.everyone_writes(1, "r0", nodes=(1, 2))
     history.answers(1, 1, 0, "r0")
     assert history.rules() == ({ACKS: 1} if broken else {})
@@ -127,8 +131,9 @@ def test_a_record_that_was_read_too_early_and_lost_is_no_skip_in_a_poll() -> Non
     assert history.reasons() == ["last-replica-standing"]
 
 
-@pytest.mark.parametrize(("isr", "eligible", "broken"), [
-    ((), "false", True), ((), "true", False), ((1,), "false", False)])
+@pytest.mark.parametrize(
+    ("isr", "eligible", "broken"), [((), "false", True), ((), "true", False), ((1,), "false", False)]
+)
 def test_an_isr_keeps_its_last_member(isr: tuple[int, ...], eligible: str, broken: bool) -> None:
     history = PartitionHistory(properties={"eligible.leader.replicas.enable": eligible})
     history.commit(history.change(isr, -1))

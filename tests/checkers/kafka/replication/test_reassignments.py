@@ -7,8 +7,10 @@ from partition_history import PartitionHistory
 from fencepost.checkers.kafka.replication.reassignments import Reassignments
 
 
-@pytest.mark.parametrize(("replicas", "isr", "broken"), [
-    ([1, 3], (1, 3), []), ([1, 2], (1, 2), []), ([1, 3], (1,), ["ReassignmentKeepsCopies"])])
+@pytest.mark.parametrize(
+    ("replicas", "isr", "broken"),
+    [([1, 3], (1, 3), []), ([1, 2], (1, 2), []), ([1, 3], (1,), ["ReassignmentKeepsCopies"])],
+)
 def test_a_move_is_completed_in_sync_or_cancelled(replicas: list[int], isr: tuple[int, ...], broken: list[str]) -> None:
     history = PartitionHistory(isr=(1, 2), replicas=(1, 2))
     history.commit(history.change(replicas=[1, 3, 2], adding_replicas=[3], removing_replicas=[2]))

@@ -29,8 +29,10 @@ RECORDS_LOST = ("orders-0/t", {"from_offset": 0, "end_offset": 9})
 def destroyed(kind: str = "wiped-disk", *files: tuple[str, dict[str, Any]], **more: Any) -> list[Event]:
     """A fault hits node 3 at the very start, and destroys these files."""
     value = {"fault": 0, "nodes": [3], "beyond": True, **more}
-    return [Event(0, 0, FAULT, kind, None, 3, None, value, None, None),
-            *(Event(0, 0, OBSERVE, "disk-lost", None, 3, key, lost, None, None) for key, lost in files)]
+    return [
+        Event(0, 0, FAULT, kind, None, 3, None, value, None, None),
+        *(Event(0, 0, OBSERVE, "disk-lost", None, 3, key, lost, None, None) for key, lost in files),
+    ]
 
 
 def broken(header: dict[str, Any], events: Sequence[Event], before: list[Event]) -> set[str]:
@@ -62,8 +64,9 @@ def ensemble_history(*epochs: tuple[int, str, int, int]) -> tuple[dict[str, Any]
     recorder = Recorder()
     for node, state, epoch, accepted in epochs:
         value = {"state": state, "leader": node if state == "leading" else None, "last_zxid": 0}
-        recorder.observe(1_000, "zk-state", node, None, value, None, {
-            "current_epoch": epoch, "accepted_epoch": accepted})
+        recorder.observe(
+            1_000, "zk-state", node, None, value, None, {"current_epoch": epoch, "accepted_epoch": accepted}
+        )
     return {"mode": "zk", "zookeepers": [1, 2, 3]}, recorder.events
 
 
@@ -85,8 +88,9 @@ def _truncates_committed_records(history: WrittenHistory) -> None:
 def _fetches_what_is_not_committed(history: PartitionHistory) -> None:
     value = {"topic_id": "o", "log_start_offset": 0, "end_offset": 40, "high_watermark": 31}
     history.observe("log-opened", 1, OFFSETS, value)
-    history.observe("offset-commit-accepted", 1, "billing", {
-        "offsets": {KEY: 7}, "record_offsets": {KEY: 31}, "partition": OFFSETS})
+    history.observe(
+        "offset-commit-accepted", 1, "billing", {"offsets": {KEY: 7}, "record_offsets": {KEY: 31}, "partition": OFFSETS}
+    )
     asked = {"partitions": [KEY], "require_stable": True}
     history.asks("fetch-offsets", "billing", asked, result={"offsets": {KEY: 7}})
 
@@ -94,31 +98,46 @@ def _fetches_what_is_not_committed(history: PartitionHistory) -> None:
 STAYING = {
     "ElectionSafety": quorum_history(lambda history: [history.state(node, "leader", 5) for node in (1, 2)]),
     "SingleLeader": quorum_history(
-        lambda history: [history.state(node, "follower", 5, leader=3 - node) for node in (1, 2)]),
+        lambda history: [history.state(node, "follower", 5, leader=3 - node) for node in (1, 2)]
+    ),
     "VoteOncePerEpoch": quorum_history(_votes_twice),
     "MonotonicEpoch": quorum_history(_falls_back),
     "NoTruncationBelowHighWatermark": quorum_history(_truncates_committed_records),
-    "SnapshotDurable": quorum_history(lambda history: history.observe(
-        "disk-lost", 2, {"lost": "Snapshot", "kept": "None"}, key="__cluster_metadata-0/10-1.checkpoint")),
-    "EpochFencing": quorum_history(lambda history: history.observe(
-        "request-accepted", 11, {"topic_id": "t", "request": "Fetch", "from": 12, "local_leader_epoch": 3},
-        key="orders-0", leader_epoch=1)),
+    "SnapshotDurable": quorum_history(
+        lambda history: history.observe(
+            "disk-lost", 2, {"lost": "Snapshot", "kept": "None"}, key="__cluster_metadata-0/10-1.checkpoint"
+        )
+    ),
+    "EpochFencing": quorum_history(
+        lambda history: history.observe(
+            "request-accepted",
+            11,
+            {"topic_id": "t", "request": "Fetch", "from": 12, "local_leader_epoch": 3},
+            key="orders-0",
+            leader_epoch=1,
+        )
+    ),
     "AnsweredOnceCommitted": replica_history(lambda history: history.answers(1, 1, 0, "r0", "r1")),
     "OnlyCommittedRead": replica_history(
-        lambda history: history.asks("poll", None, {"group": None}, result={"records": {KEY: [[0, "r0"], [1, "r1"]]}})),
+        lambda history: history.asks("poll", None, {"group": None}, result={"records": {KEY: [[0, "r0"], [1, "r1"]]}})
+    ),
     "OnlyCommittedOffsetsFetched": replica_history(_fetches_what_is_not_committed),
     "HighWatermarkWithinLog": replica_history(lambda history: history.follower_reaches(2, 1, 9)),
     "AcksAllNeedsMinIsr": replica_history(lambda history: history.answers(1, 1, 0, "r0"), (1,)),
     "HighWatermarkNeedsMinIsr": replica_history(lambda history: history.reaches(1, 1, 1, (1,)), (1,)),
     "LogStateMatchesLog": replica_history(
-        lambda history: history.about("derived-state", 1, {"what": "log", "epochs": []})),
+        lambda history: history.about("derived-state", 1, {"what": "log", "epochs": []})
+    ),
     "CompactionKeepsLatest": replica_history(lambda history: history.about("log-compacted", 1, {"removed": [1]})),
     "LsoIsRight": replica_history(
-        lambda history: history.about("stable-read", 1, {"high_watermark": 0, "last_stable_offset": 1})),
+        lambda history: history.about("stable-read", 1, {"high_watermark": 0, "last_stable_offset": 1})
+    ),
     "GroupStateMatchesLog": replica_history(
-        lambda history: history.about("derived-state", 2, {"what": "groups", "offset": 0, "rows": {"group/g": []}})),
+        lambda history: history.about("derived-state", 2, {"what": "groups", "offset": 0, "rows": {"group/g": []}})
+    ),
     "DurableBeforePromised": quorum_history(
-        lambda history: history.observe("promise", 2, {"what": "fetch offset", "promised": 5, "durable": 4})),
+        lambda history: history.observe("promise", 2, {"what": "fetch offset", "promised": 5, "durable": 4})
+    ),
     "ZkOneLeaderPerEpoch": ensemble_history((1, "leading", 5, 5), (2, "leading", 5, 5)),
     "ZkMonotonicEpoch": ensemble_history((2, "looking", 4, 5), (2, "looking", 4, 4)),
 }
@@ -126,10 +145,25 @@ STAYING = {
 
 #: These rules need long histories, which the tests of their checkers have. Here a stand-in reports them.
 REPORTED = {
-    "LegalTargetAssignment", "ValidPartitionEpoch", "ValidStableGroupState", "OneOwnerPerEpoch", "EpochsMonotone",
-    "ReplayEqualsMemory", "NoRecordAfterRevocation", "TxnStateMatchesLog", "NoLostWrite", "NoDuplicateWrite",
-    "NoReorderedWrite", "NoSkippedInput", "NoRepeatedInput", "NoReorderedOutput", "SameOutput", "ConsumerProgress",
-    "ProducerProgress", "VerifySucceeds"}
+    "LegalTargetAssignment",
+    "ValidPartitionEpoch",
+    "ValidStableGroupState",
+    "OneOwnerPerEpoch",
+    "EpochsMonotone",
+    "ReplayEqualsMemory",
+    "NoRecordAfterRevocation",
+    "TxnStateMatchesLog",
+    "NoLostWrite",
+    "NoDuplicateWrite",
+    "NoReorderedWrite",
+    "NoSkippedInput",
+    "NoRepeatedInput",
+    "NoReorderedOutput",
+    "SameOutput",
+    "ConsumerProgress",
+    "ProducerProgress",
+    "VerifySucceeds",
+}
 
 
 def test_every_rule_without_assumptions_has_a_case_here() -> None:
@@ -146,8 +180,10 @@ def test_only_findings_of_rules_without_assumptions_stay_violations() -> None:
                 self.report(rule, "broken", event)
 
     header = {**WrittenHistory().header, "beyond": ["wiped-disk"]}
-    events = [*destroyed("wiped-disk", METADATA_LOST, RECORDS_LOST),
-              Event(3, 1, OBSERVE, "node-started", None, 3, None, None, None, {"incarnation": 1})]
+    events = [
+        *destroyed("wiped-disk", METADATA_LOST, RECORDS_LOST),
+        Event(3, 1, OBSERVE, "node-started", None, 3, None, None, None, {"incarnation": 1}),
+    ]
     (result,) = run_checkers(header, events, [StandIn])
     assert {violation.rule for violation in result.violations} == REPORTED
 
@@ -157,11 +193,15 @@ def test_rules_without_assumptions_are_checked_after_any_catastrophe(rule: str) 
     assert rule in broken(*STAYING[rule], destroyed("wiped-disk", METADATA_LOST, RECORDS_LOST))
 
 
-@pytest.mark.parametrize(("before", "is_checked"), [
-    (destroyed("wiped-disk", METADATA_LOST), False), (destroyed("power-loss", RECORDS_LOST), True),
-    (destroyed("power-loss", ("__cluster_metadata-0", {"from_offset": 8, "end_offset": 9})), True),
-    (destroyed("wiped-disk", METADATA_LOST, beyond=False), True),
-])
+@pytest.mark.parametrize(
+    ("before", "is_checked"),
+    [
+        (destroyed("wiped-disk", METADATA_LOST), False),
+        (destroyed("power-loss", RECORDS_LOST), True),
+        (destroyed("power-loss", ("__cluster_metadata-0", {"from_offset": 8, "end_offset": 9})), True),
+        (destroyed("wiped-disk", METADATA_LOST, beyond=False), True),
+    ],
+)
 def test_committed_metadata_is_required_until_the_quorum_loses_synced_data(
     before: list[Event], is_checked: bool
 ) -> None:
@@ -206,9 +246,11 @@ def test_catastrophic_faults_are_generated_on_request(selection: str, mode: str)
 def test_catastrophic_faults_are_not_generated_by_default() -> None:
     rhythm = FaultTiming(2_000_000, 28_000_000, 200_000, 900_000, 3_000_000, 3_000_000, ("orders-0",))
     drawn = {
-        selection: [fault for seed in range(40)
-                    for fault in generate_schedule(partial(Stream, seed), rhythm, selection)]
-        for selection in ("all", "beyond")}
+        selection: [
+            fault for seed in range(40) for fault in generate_schedule(partial(Stream, seed), rhythm, selection)
+        ]
+        for selection in ("all", "beyond")
+    }
     assert not any(fault.beyond for fault in drawn["all"])
     assert {fault.kind for fault in drawn["beyond"]} == set(selected_kinds("beyond", "kraft"))
     with pytest.raises(FaultError, match="beyond is for --mode kraft and zk only"):

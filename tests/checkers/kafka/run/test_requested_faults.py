@@ -17,11 +17,33 @@ from fencepost.nemesis.schedule.injector import Injector
 from fencepost.nemesis.schedule.reading import fault_from_data
 
 _DISKS = [{"kind": "wiped-disk", "at": "2s", "duration": "500ms", "target": f"node {node}"} for node in (1, 2, 3)]
-_LOAD = {"duration": "4s", "workload": [
-    {"at": "500ms", "client": 0, "f": "create-topic", "key": "orders", "partitions": 1, "replication_factor": 3,
-     "configs": {}, "retry": True},
-    {"at": "1s", "times": 12, "every": "500ms", "client": 0, "f": "produce", "topic": "orders", "partition": 0,
-     "count": 1, "acks": -1, "idempotent": False}]}
+_LOAD = {
+    "duration": "4s",
+    "workload": [
+        {
+            "at": "500ms",
+            "client": 0,
+            "f": "create-topic",
+            "key": "orders",
+            "partitions": 1,
+            "replication_factor": 3,
+            "configs": {},
+            "retry": True,
+        },
+        {
+            "at": "1s",
+            "times": 12,
+            "every": "500ms",
+            "client": 0,
+            "f": "produce",
+            "topic": "orders",
+            "partition": 0,
+            "count": 1,
+            "acks": -1,
+            "idempotent": False,
+        },
+    ],
+}
 
 
 @pytest.fixture
@@ -58,7 +80,10 @@ def test_every_disk_may_be_wiped_on_request(fencepost: Command, tmp_path: Path) 
 
 def test_a_stored_schedule_and_a_generated_fault_stay_protected() -> None:
     assert asked([{"kind": "kill"}, {"kind": "kill", "draws": 3}, {"kind": "kill", "asked": False}]) == [
-        {"asked": True, "kind": "kill"}, {"kind": "kill", "draws": 3}, {"kind": "kill", "asked": False}]
+        {"asked": True, "kind": "kill"},
+        {"kind": "kill", "draws": 3},
+        {"kind": "kill", "asked": False},
+    ]
 
 
 def test_a_role_selects_a_node_that_is_up() -> None:
@@ -71,8 +96,9 @@ def test_a_role_selects_a_node_that_is_up() -> None:
 
 
 def test_a_majority_may_stay_down_on_request() -> None:
-    kills = [{"kind": "kill", "target": {"role": "node", "id": node}, "remains": True, "duration_us": 0}
-             for node in (1, 2)]
+    kills = [
+        {"kind": "kill", "target": {"role": "node", "id": node}, "remains": True, "duration_us": 0} for node in (1, 2)
+    ]
     assert [error for error, _ in inject(*kills)] == [None, "a majority of the brokers is to be left"]
     assert [error for error, _ in inject(*({**kill, "asked": True} for kill in kills))] == [None, None]
 
@@ -83,9 +109,16 @@ def checked(recorder: Recorder, **header: Any) -> Result | None:
     return next((result for result in results if result.checker == "asked-faults"), None)
 
 
-@pytest.mark.parametrize(("kind", "more", "verdict"), [
-    ("isolate", {}, "unknown"), ("pause", {}, "unknown"), ("kill", {}, "valid"),
-    ("isolate", {"remains": True}, "valid"), ("isolate", {"duration_us": 1}, "valid")])
+@pytest.mark.parametrize(
+    ("kind", "more", "verdict"),
+    [
+        ("isolate", {}, "unknown"),
+        ("pause", {}, "unknown"),
+        ("kill", {}, "valid"),
+        ("isolate", {"remains": True}, "valid"),
+        ("isolate", {"duration_us": 1}, "valid"),
+    ],
+)
 def test_a_fault_that_needs_time_and_has_none_was_not_injected(kind: str, more: dict[str, Any], verdict: str) -> None:
     recorder = Recorder()
     recorder.fault(1_000_000, kind, 1, {"fault": 0, "nodes": [1], "duration_us": 0, "asked": True, **more})
@@ -105,12 +138,14 @@ def test_a_run_with_a_skipped_fault_is_not_valid() -> None:
     assert result is not None
     assert result.verdict == "unknown"
     assert result.notes == [
-        "a fault of the schedule was not injected (fault 1, kill at 2.000 s), so the run did not test the schedule"]
+        "a fault of the schedule was not injected (fault 1, kill at 2.000 s), so the run did not test the schedule"
+    ]
     assert checked(recorder) is None, "no fault was requested"
 
 
-@pytest.mark.parametrize(("kind", "lasted_us", "verdict"), [
-    ("isolate", 0, "unknown"), ("isolate", 1, "valid"), ("kill", 0, "valid")])
+@pytest.mark.parametrize(
+    ("kind", "lasted_us", "verdict"), [("isolate", 0, "unknown"), ("isolate", 1, "valid"), ("kill", 0, "valid")]
+)
 def test_a_fault_whose_until_is_reached_at_once_was_not_injected(kind: str, lasted_us: int, verdict: str) -> None:
     recorder = Recorder()
     recorder.fault(1_000_000, kind, 1, {"fault": 0, "nodes": [1], "duration_us": 500_000, "asked": True})

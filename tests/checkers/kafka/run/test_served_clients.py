@@ -14,8 +14,9 @@ def checked(history: WrittenHistory) -> dict[str, Result]:
     return {result.checker: result for result in run_checkers(history.header, history.recorder.events)}
 
 
-@pytest.mark.parametrize(("answers", "verdict"), [
-    (("fail", "fail"), UNKNOWN), (("fail", "info"), UNKNOWN), (("fail", "ok"), VALID)])
+@pytest.mark.parametrize(
+    ("answers", "verdict"), [(("fail", "fail"), UNKNOWN), (("fail", "info"), UNKNOWN), (("fail", "ok"), VALID)]
+)
 def test_a_run_in_which_every_request_was_refused_is_unknown(answers: tuple[str, ...], verdict: str) -> None:
     history = WrittenHistory()
     for answer in answers:
@@ -23,12 +24,12 @@ def test_a_run_in_which_every_request_was_refused_is_unknown(answers: tuple[str,
         error = None if answer == "ok" else "TOPIC_AUTHORIZATION_FAILED"
         history.client(answer, "describe-config", "orders", {"entries": {}, "node": 11, "offset": 0}, error=error)
     results = checked(history)
-    assert results["evidence"].verdict == conclude({}, [], list(results.values())).verdict \
-        == verdict
+    assert results["evidence"].verdict == conclude({}, [], list(results.values())).verdict == verdict
     if verdict == UNKNOWN:
         assert results["evidence"].notes == [
             "describe-config never succeeded in 2 attempts, so it was not tested; the most common result was "
-            "TOPIC_AUTHORIZATION_FAILED"]
+            "TOPIC_AUTHORIZATION_FAILED"
+        ]
 
 
 def test_a_rule_that_had_nothing_to_check_says_so() -> None:

@@ -13,8 +13,14 @@ from fencepost.harness.simulation.spec import RunSpec
 
 BROKER = {"broker_id": 1, "broker_epoch": 0, "incarnation_id": "i", "fenced": False}
 PARTITION = {
-    "topic_id": "id", "partition": 0, "replicas": [3, 1, 2], "isr": [3, 1, 2], "leader": 1, "leader_epoch": 0,
-    "partition_epoch": 0}
+    "topic_id": "id",
+    "partition": 0,
+    "replicas": [3, 1, 2],
+    "isr": [3, 1, 2],
+    "leader": 1,
+    "leader_epoch": 0,
+    "partition_epoch": 0,
+}
 HEADERS = {mode: Execution(RunSpec(seed=1, mode=mode, faults=[], workload=[])).header for mode in ("kraft", "zk")}
 
 
@@ -23,8 +29,13 @@ def cluster(mode: str, **header: Any) -> WrittenHistory:
     history = WrittenHistory()
     history.header = {**HEADERS[mode], **header}
     history.applied(
-        101, 3, "d", (0, "RegisterBrokerRecord", BROKER), (1, "TopicRecord", {"name": "a", "topic_id": "id"}),
-        (2, "PartitionRecord", PARTITION))
+        101,
+        3,
+        "d",
+        (0, "RegisterBrokerRecord", BROKER),
+        (1, "TopicRecord", {"name": "a", "topic_id": "id"}),
+        (2, "PartitionRecord", PARTITION),
+    )
     if mode == "zk":
         history.observe("zk-state", 201, {"state": "following"})
         history.observe("broker-registered", 1, {"session": 7})
@@ -54,8 +65,13 @@ DISRUPTIONS: dict[str, tuple[str, int, Callable[[WrittenHistory], object]]] = {
     "ensemble member": ("zk", 202, lambda history: history.observe("zk-state", 201, {"state": "looking"})),
     "controller": ("zk", 1, lambda history: history.observe("controller-renounced", 1, {})),
     "session": ("zk", 1, lambda history: history.observe("zk-session-expired", 201, {"session": 7})),
-    "broker": ("kraft", 1, lambda history: history.applied(
-        101, 4, "e", (3, "BrokerRegistrationChangeRecord", {"broker_id": 1, "fenced": True}))),
+    "broker": (
+        "kraft",
+        1,
+        lambda history: history.applied(
+            101, 4, "e", (3, "BrokerRegistrationChangeRecord", {"broker_id": 1, "fenced": True})
+        ),
+    ),
     "partition leader": ("kraft", 1, lambda history: change(history, leader=2)),
     "isr member": ("kraft", 2, lambda history: change(history, isr=[3, 1])),
     "group member": ("kraft", 1001, expel),
@@ -63,8 +79,9 @@ DISRUPTIONS: dict[str, tuple[str, int, Callable[[WrittenHistory], object]]] = {
 
 
 @pytest.mark.parametrize("name", DISRUPTIONS)
-@pytest.mark.parametrize(("hits", "at_us", "is_wrong"), [
-    (False, 7_000_000, True), (True, 7_000_000, False), (True, 60_000_000, True)])
+@pytest.mark.parametrize(
+    ("hits", "at_us", "is_wrong"), [(False, 7_000_000, True), (True, 7_000_000, False), (True, 60_000_000, True)]
+)
 def test_only_a_recent_fault_on_an_involved_node_explains(name: str, hits: bool, at_us: int, is_wrong: bool) -> None:
     mode, involved, disrupt = DISRUPTIONS[name]
     history = cluster(mode)

@@ -27,11 +27,15 @@ def test_a_timer_of_a_group_waits_for_its_timeout(waited_us: int, is_wrong: bool
 
 
 @ON_TIME_OR_NOT
-@pytest.mark.parametrize(("role", "key", "role_value", "expulsion", "value"), [
-    ("coordinator-loading", "a-0", None, "group-member-expired", EXPIRED),
-    ("controller-claimed", None, {}, "broker-changed", {"broker": 11, "state": "FENCED"}),
-    ("zk-state", None, {"state": "leading"}, "zk-session-expired", {"session": 7, "timeout_us": TIMEOUT_US}),
-    ("leader-start", "a-0", LEADS, "isr-proposed", {**LEADS, "isr": [1]})])
+@pytest.mark.parametrize(
+    ("role", "key", "role_value", "expulsion", "value"),
+    [
+        ("coordinator-loading", "a-0", None, "group-member-expired", EXPIRED),
+        ("controller-claimed", None, {}, "broker-changed", {"broker": 11, "state": "FENCED"}),
+        ("zk-state", None, {"state": "leading"}, "zk-session-expired", {"session": 7, "timeout_us": TIMEOUT_US}),
+        ("leader-start", "a-0", LEADS, "isr-proposed", {**LEADS, "isr": [1]}),
+    ],
+)
 def test_a_new_leader_restarts_the_timeout(
     role: str, key: str | None, role_value: Any, expulsion: str, value: Any, waited_us: int, is_wrong: bool
 ) -> None:

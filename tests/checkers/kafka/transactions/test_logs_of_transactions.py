@@ -15,8 +15,11 @@ from fencepost.histories.event import Event
 def changed(f: str, after_ms: int, is_meant: Callable[[Event], object], **fields: object) -> list[Event]:
     """Return the run's events. The first such event after that time has other fields, or other fields in its value."""
     events = list(transactional_run().events)
-    event = next(one for one in events
-                 if one.f == f and one.time_us >= after_ms * 1000 and one.type != "invoke" and is_meant(one))
+    event = next(
+        one
+        for one in events
+        if one.f == f and one.time_us >= after_ms * 1000 and one.type != "invoke" and is_meant(one)
+    )
     own = {name: fields.pop(name) for name in ("type", "error") if name in fields}
     events[event.index] = event._replace(**own, value={**event.value, **fields})
     return events
@@ -38,29 +41,50 @@ def first_of(checker: type, events: list[Event]) -> tuple[str, str]:
 def test_a_correct_run_is_valid_for_every_checker_of_transactions():
     verdicts = {result.checker: result.verdict for result in transactional_run().results}
     assert transactional_run().verdict == "valid"
-    assert {verdicts[name] for name in (
-        "transaction-reads", "exactly-once", "transaction-progress", "transaction-markers", "transactional-offsets",
-        "transaction-timeouts")} == {"valid"}
+    assert {
+        verdicts[name]
+        for name in (
+            "transaction-reads",
+            "exactly-once",
+            "transaction-progress",
+            "transaction-markers",
+            "transactional-offsets",
+            "transaction-timeouts",
+        )
+    } == {"valid"}
 
 
-@pytest.mark.parametrize(("change", "rule", "words"), [
-    (("txn-state-written", 0, in_state("PrepareCommit"), {"state": "PrepareAbort"}), "DecisionIsFinal", "no coord"),
-    (("txn-state-written", 0, in_state("PrepareCommit"), {"partitions": ["orders-0", "orders-1", "results-0"]}),
-     "DecisionIsFinal", "results-0 had not replicated its marker"),
-    (("txn", 0, of_app, {"type": "fail"}), "TxnAtomicity", "never asked to commit"),
-    (("txn", 2000, of_app, {"type": "ok"}), "TxnAtomicity", "was acknowledged as committed"),
-    (("txn", 0, of_app, {"offsets": {"orders-0": 7}}), "TxnAtomicity", "committed without its offsets"),
-    (("poll", 2700, bool, {"isolation_level": "read_committed"}), "NoPrecommittedRead", "no marker for it"),
-    (("txn", 0, of_app, {"sends": [["orders-0", "lost", None], ["orders-0", "p0-0", 0]]}), "ProducerOrder", "later"),
-])
+@pytest.mark.parametrize(
+    ("change", "rule", "words"),
+    [
+        (("txn-state-written", 0, in_state("PrepareCommit"), {"state": "PrepareAbort"}), "DecisionIsFinal", "no coord"),
+        (
+            ("txn-state-written", 0, in_state("PrepareCommit"), {"partitions": ["orders-0", "orders-1", "results-0"]}),
+            "DecisionIsFinal",
+            "results-0 had not replicated its marker",
+        ),
+        (("txn", 0, of_app, {"type": "fail"}), "TxnAtomicity", "never asked to commit"),
+        (("txn", 2000, of_app, {"type": "ok"}), "TxnAtomicity", "was acknowledged as committed"),
+        (("txn", 0, of_app, {"offsets": {"orders-0": 7}}), "TxnAtomicity", "committed without its offsets"),
+        (("poll", 2700, bool, {"isolation_level": "read_committed"}), "NoPrecommittedRead", "no marker for it"),
+        (
+            ("txn", 0, of_app, {"sends": [["orders-0", "lost", None], ["orders-0", "p0-0", 0]]}),
+            "ProducerOrder",
+            "later",
+        ),
+    ],
+)
 def test_markers_must_fit_decisions_and_clients(change, rule, words):
     found, message = first_of(Markers, changed(*change[:3], **change[3]))
     assert (found, words in message) == (rule, True), message
 
 
 def test_a_leader_must_refuse_an_old_epoch():
-    batch = next(one for one in transactional_run().events
-                 if one.time_us > 2_000_000 and one.key == "orders-0" and one.value.get("transactional"))
+    batch = next(
+        one
+        for one in transactional_run().events
+        if one.time_us > 2_000_000 and one.key == "orders-0" and one.value.get("transactional")
+    )
     events = changed("log-append", 2000, batch.__eq__, producer=[batch.value["producer"][0], 0, 0])
     assert first_of(Markers, events)[0] == "ProducerFencing"
 
@@ -74,20 +98,27 @@ def test_a_marker_must_not_end_two_transactions():
 
 
 def test_a_fetch_returns_no_pending_offset_and_a_stable_one_the_latest():
-    before, after = (one.value["offsets"] for one in transactional_run().events
-                     if one.f == "fetch-offsets" and one.type == "ok")
+    before, after = (
+        one.value["offsets"] for one in transactional_run().events if one.f == "fetch-offsets" and one.type == "ok"
+    )
     assert before != after
     assert "open or aborted" in first_of(TransactionalOffsets, changed("fetch-offsets", 0, bool, offsets=after))[1]
     assert "later in the log" in first_of(TransactionalOffsets, changed("fetch-offsets", 4000, bool, offsets=before))[1]
-    stable = [one._replace(value={**one.value, "require_stable": True}) if one.f == "fetch-offsets" else one
-              for one in transactional_run().events]
+    stable = [
+        one._replace(value={**one.value, "require_stable": True}) if one.f == "fetch-offsets" else one
+        for one in transactional_run().events
+    ]
     assert "UNSTABLE_OFFSET_COMMIT" in first_of(TransactionalOffsets, stable)[1]
 
 
-@pytest.mark.parametrize(("change", "words"), [
-    (("txn-state-written", 0, in_state("Ongoing", "gone"), {"timeout_us": 9_000_000}), "after only"),
-    (("txn", 2000, of_app, {"error": "PRODUCER_FENCED", "fatal": True}), "had no rival"),
-    (("txn", 2000, of_app, {"error": "TIMED_OUT"}), "there had been no fault")])
+@pytest.mark.parametrize(
+    ("change", "words"),
+    [
+        (("txn-state-written", 0, in_state("Ongoing", "gone"), {"timeout_us": 9_000_000}), "after only"),
+        (("txn", 2000, of_app, {"error": "PRODUCER_FENCED", "fatal": True}), "had no rival"),
+        (("txn", 2000, of_app, {"error": "TIMED_OUT"}), "there had been no fault"),
+    ],
+)
 def test_a_producer_is_not_disturbed_without_a_reason(change, words):
     rule, message = first_of(TransactionTimeouts, changed(*change[:3], **change[3]))
     assert (rule, words in message) == ("NoSpuriousFatalError", True), message
@@ -99,8 +130,7 @@ def test_a_state_must_not_last_for_ever(last, rule):
     stuck = next(one for one in events if one.f == "txn-state-written" and in_state(last, "gone")(one))
     kept = [one for one in events if one.f != "txn-state-written" or one.key != "gone" or one.index <= stuck.index]
     kept = [one for one in kept if one.key != "gone" or one.process is None]
-    result = result_of(transactional_run().header, [*kept, end._replace(time_us=60_000_000)],
-                       TransactionTimeouts)
+    result = result_of(transactional_run().header, [*kept, end._replace(time_us=60_000_000)], TransactionTimeouts)
     assert rule in {violation.rule for violation in result.violations}
 
 
@@ -115,6 +145,10 @@ def test_a_healthy_coordinator_must_abort_a_transaction_soon_after_its_timeout()
 def test_an_offset_does_not_expire_while_it_is_pending(at_us, broken):
     events = [one for one in transactional_run().events if one.time_us < at_us]
     accepted = next(one for one in reversed(events) if one.f == "txn-offsets-accepted")
-    expiry = accepted._replace(index=len(events), time_us=at_us, f="offset-expired", value={
-        "of": "orders-0", "partition": accepted.value["partition"], "record_offset": 99})
+    expiry = accepted._replace(
+        index=len(events),
+        time_us=at_us,
+        f="offset-expired",
+        value={"of": "orders-0", "partition": accepted.value["partition"], "record_offset": 99},
+    )
     assert broken_rules(transactional_run().header, [*events, expiry], TransactionalOffsets) == broken

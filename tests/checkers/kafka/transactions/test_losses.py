@@ -22,9 +22,19 @@ class Logs(PartitionHistory):
         super().__init__(transactions=True)
         self.commit(
             ("TopicRecord", {"name": "__transaction_state", "topic_id": "s"}),
-            ("PartitionRecord", {
-                "topic_id": "s", "partition": 0, "replicas": [1, 2, 3], "isr": [1, 2], "leader": 1, "leader_epoch": 0,
-                "partition_epoch": 0}))
+            (
+                "PartitionRecord",
+                {
+                    "topic_id": "s",
+                    "partition": 0,
+                    "replicas": [1, 2, 3],
+                    "isr": [1, 2],
+                    "leader": 1,
+                    "leader_epoch": 0,
+                    "partition_epoch": 0,
+                },
+            ),
+        )
         self.topic_ids, self.lengths = {KEY: "orders@1f", STATES: "s"}, {KEY: 0, STATES: 0}
         for key in self.topic_ids:
             self.lead(key, 1, 0, [1, 2])
@@ -38,20 +48,40 @@ class Logs(PartitionHistory):
 
     def append(self, key: str, record: str, nodes: tuple[int, ...], **more: object) -> None:
         for node in nodes:
-            self.observe("log-append", node, key, {
-                "topic_id": self.topic_ids[key], "base_offset": self.lengths[key], "records": [record],
-                "role": "leader" if node == 1 else "follower", **more}, leader_epoch=0)
+            self.observe(
+                "log-append",
+                node,
+                key,
+                {
+                    "topic_id": self.topic_ids[key],
+                    "base_offset": self.lengths[key],
+                    "records": [record],
+                    "role": "leader" if node == 1 else "follower",
+                    **more,
+                },
+                leader_epoch=0,
+            )
         self.lengths[key] += 1
 
     def replicate(self, key: str) -> None:
-        self.observe("high-watermark", 1, key, {
-            "topic_id": self.topic_ids[key], "high_watermark": self.lengths[key], "role": "leader"}, leader_epoch=0)
+        self.observe(
+            "high-watermark",
+            1,
+            key,
+            {"topic_id": self.topic_ids[key], "high_watermark": self.lengths[key], "role": "leader"},
+            leader_epoch=0,
+        )
 
     def state(self, transactional_id: str, nodes: tuple[int, ...] = (1, 2, 3)) -> None:
         self.append(STATES, f"{transactional_id}={len(self.events)}", nodes)
-        self.observe("txn-state-written", 1, transactional_id, {
-            "state": "Ongoing", "why": "add", "partition": STATES, "record_offset": self.lengths[STATES] - 1},
-            producer_id=PRODUCERS[transactional_id], producer_epoch=0)
+        self.observe(
+            "txn-state-written",
+            1,
+            transactional_id,
+            {"state": "Ongoing", "why": "add", "partition": STATES, "record_offset": self.lengths[STATES] - 1},
+            producer_id=PRODUCERS[transactional_id],
+            producer_epoch=0,
+        )
         self.replicate(STATES)
 
     def record(self, transactional_id: str, nodes: tuple[int, ...] = (1, 2, 3)) -> None:
@@ -69,8 +99,14 @@ class Logs(PartitionHistory):
 
     def transaction(self, transactional_id: str, answer: str = "ok", error: str | None = None) -> Event:
         self.add("invoke", "txn", process=1, key=transactional_id, value={})
-        return self.add(answer, "txn", process=1, key=transactional_id, error=error,
-                        value={"producer": "p", "sends": [[KEY, "r", 0]]})
+        return self.add(
+            answer,
+            "txn",
+            process=1,
+            key=transactional_id,
+            error=error,
+            value={"producer": "p", "sends": [[KEY, "r", 0]]},
+        )
 
     def shared_state(self) -> SharedState:
         state = SharedState(self.header, Policy(self.header))

@@ -24,10 +24,19 @@ def history() -> TransactionHistory:
     return made
 
 
-@pytest.mark.parametrize(("outcome", "in_a", "in_b", "broken"), [
-    ("ok", True, True, []), ("ok", True, False, ["TxnAtomicity"]), ("ok", False, False, ["TxnAtomicity"]),
-    ("info", True, True, []), ("info", False, False, []), ("info", False, True, ["TxnAtomicity"]),
-    ("fail", False, False, []), ("fail", True, False, ["NoAbortedRead"])])
+@pytest.mark.parametrize(
+    ("outcome", "in_a", "in_b", "broken"),
+    [
+        ("ok", True, True, []),
+        ("ok", True, False, ["TxnAtomicity"]),
+        ("ok", False, False, ["TxnAtomicity"]),
+        ("info", True, True, []),
+        ("info", False, False, []),
+        ("info", False, True, ["TxnAtomicity"]),
+        ("fail", False, False, []),
+        ("fail", True, False, ["NoAbortedRead"]),
+    ],
+)
 def test_a_transaction_is_read_whole_or_not_at_all(history, outcome, in_a, in_b, broken):
     history.txn(outcome, X, Y)
     history.final_read("a-0", {0: "x"} if in_a else {})
@@ -74,8 +83,10 @@ def test_a_poll_skips_only_aborted_records(history, middle, broken):
         assert not result_of(REAL, history.events, ClientGuarantees).violations
 
 
-@pytest.mark.parametrize(("read", "broken"), [
-    ({0: "x", 1: "z", 2: "z"}, ["duplicate"]), ({0: "z", 1: "x"}, ["ProducerOrder"]), ({0: "x", 1: "z"}, [])])
+@pytest.mark.parametrize(
+    ("read", "broken"),
+    [({0: "x", 1: "z", 2: "z"}, ["duplicate"]), ({0: "z", 1: "x"}, ["ProducerOrder"]), ({0: "x", 1: "z"}, [])],
+)
 def test_the_records_of_a_producer_are_read_once_and_in_order(history, read, broken):
     history.txn("ok", X, ("a-0", "z", 1))
     history.final_read("a-0", read)
@@ -118,17 +129,29 @@ def pipeline(*outcomes: str, committed: int, inputs: int = 1, **consumer: str) -
     """Return a history in which each transaction transforms offset 0 of the input."""
     history = TransactionHistory()
     for place, outcome in enumerate(outcomes):
-        history.end(history.begin(group="g", transform=True, **consumer), outcome, ("out-0", f"o{place}", place),
-                    inputs={f"o{place}": ["in-0", 0]}, offsets={"in-0": 1}, polls=[{"in-0": [[0, "i0"]]}])
+        history.end(
+            history.begin(group="g", transform=True, **consumer),
+            outcome,
+            ("out-0", f"o{place}", place),
+            inputs={f"o{place}": ["in-0", 0]},
+            offsets={"in-0": 1},
+            polls=[{"in-0": [[0, "i0"]]}],
+        )
     history.final_read("in-0", {offset: f"i{offset}" for offset in range(inputs)})
     history.final_read("out-0", {place: f"o{place}" for place, outcome in enumerate(outcomes) if outcome != "fail"})
     history.call("final-offsets", "g", {}, {"offsets": {"in-0": committed}})
     return history
 
 
-@pytest.mark.parametrize(("history", "words"), [
-    (pipeline("fail", "ok", committed=1, inputs=2), None), (pipeline("info", "ok", committed=1), "more than once"),
-    (pipeline("ok", committed=2, inputs=2), "no committed output"), (pipeline("ok", committed=-1), "again")])
+@pytest.mark.parametrize(
+    ("history", "words"),
+    [
+        (pipeline("fail", "ok", committed=1, inputs=2), None),
+        (pipeline("info", "ok", committed=1), "more than once"),
+        (pipeline("ok", committed=2, inputs=2), "no committed output"),
+        (pipeline("ok", committed=-1), "again"),
+    ],
+)
 def test_each_input_below_the_committed_offset_has_one_output(history, words):
     result = result_of(REAL, history.events, ExactlyOnce)
     assert [words in each.message for each in result.violations] == [True] * bool(words)
@@ -150,8 +173,9 @@ def test_the_output_for_an_aborted_input_is_expected_at_read_uncommitted():
     assert broken_rules({**REAL, "excuses": False}, history.events, ExactlyOnce) == ["ExactlyOnceTransform"]
 
 
-@pytest.mark.parametrize(("outcome", "sends", "broken"), [("ok", [X], ["ProducerFencing"]), ("info", [X], []),
-                                                          ("ok", [], [])])
+@pytest.mark.parametrize(
+    ("outcome", "sends", "broken"), [("ok", [X], ["ProducerFencing"]), ("info", [X], []), ("ok", [], [])]
+)
 def test_a_replaced_producer_commits_nothing(history, outcome, sends, broken):
     begun = history.begin()
     history.init("b")
@@ -169,8 +193,10 @@ def test_an_id_works_again_after_the_faults(history, commits, broken):
     assert broken_rules(REAL, history.events, TransactionProgress) == broken
 
 
-@pytest.mark.parametrize(("wait_us", "is_replaced", "broken"), [
-    (0, False, []), (0, True, ["NoHangingTransaction"]), (30_000_000, False, ["NoHangingTransaction"])])
+@pytest.mark.parametrize(
+    ("wait_us", "is_replaced", "broken"),
+    [(0, False, []), (0, True, ["NoHangingTransaction"]), (30_000_000, False, ["NoHangingTransaction"])],
+)
 def test_a_transaction_blocks_reads_only_until_its_timeout_or_a_successor(history, wait_us, is_replaced, broken):
     history.txn("fail", ("a-0", "x", 4), end=None)
     history.heal()

@@ -25,16 +25,25 @@ class ClientHistory:
         self._note(OK, process, f, key, value, None, {"session": 10 + process, **epochs})
 
     def ok(self, process: int, f: str, key: str | None = "/a", value: int | None = None, **epochs: int) -> None:
-        self.invoke(process, f, key, value, **{
-            name: epochs.pop(name) for name in ("expected_version",) if name in epochs})
+        self.invoke(
+            process, f, key, value, **{name: epochs.pop(name) for name in ("expected_version",) if name in epochs}
+        )
         self.answer(process, f, key, value, **epochs)
 
     def refuse(self, process: int, f: str, error: str, key: str = "/a", **epochs: int) -> None:
         self.invoke(process, f, key)
         self._note(FAIL, process, f, key, None, error, {"session": 10 + process, **epochs})
 
-    def _note(self, type_: str, process: int, f: str, key: str | None, value: int | None, error: str | None,
-              epochs: dict[str, int]) -> None:
+    def _note(
+        self,
+        type_: str,
+        process: int,
+        f: str,
+        key: str | None,
+        value: int | None,
+        error: str | None,
+        epochs: dict[str, int],
+    ) -> None:
         self.recorder.client(10 * len(self.recorder.events), type_, f, process, key, value, error, epochs)
 
     def rules(self) -> list[str]:
@@ -99,8 +108,9 @@ def test_a_lost_update_is_found_by_a_session_that_reads_after_its_own_write():
     assert history.rules() == ["SessionOrder"]
 
 
-@pytest.mark.parametrize(("found", "own_write", "rules"), [
-    (2, True, []), (1, True, ["NoAckedUpdateLost", "SessionOrder"]), (1, False, [])])
+@pytest.mark.parametrize(
+    ("found", "own_write", "rules"), [(2, True, []), (1, True, ["NoAckedUpdateLost", "SessionOrder"]), (1, False, [])]
+)
 def test_acknowledged_updates_survive_the_faults(found, own_write, rules):
     """A session that has not written since the faults may read stale data."""
     history = ClientHistory()
@@ -166,8 +176,9 @@ def test_a_server_that_does_not_come_back_is_named():
         if f == "node-started":
             history.recorder.fault(1_000, "heal", None, {})
     history.recorder.fault(2_000, "quiet-end", None, {})
-    messages = [violation.message for result in run_checkers(HEADER, history.recorder.events)
-                for violation in result.violations]
+    messages = [
+        violation.message for result in run_checkers(HEADER, history.recorder.events) for violation in result.violations
+    ]
     assert messages
     assert all(message.endswith("ZooKeeper server 203 exited by itself at 0.002 s.") for message in messages)
 

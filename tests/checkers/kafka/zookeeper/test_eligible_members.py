@@ -31,10 +31,15 @@ def shuts_down(written: WrittenHistory, broker: int, broker_epoch: int) -> None:
     written.observe("controlled-shutdown", 1, {"broker": broker}, controller_epoch=1, broker_epoch=broker_epoch)
 
 
-@pytest.mark.parametrize(("isr", "changes", "rules"), [
-    ([1, 2, 3], {}, ["IneligibleReplicaRefused"]), ([1, 2], {}, []),
-    ([1, 2, 3], {"error": "INELIGIBLE_REPLICA"}, []), ([1, 2, 3], {"unchanged": True}, []),
-])
+@pytest.mark.parametrize(
+    ("isr", "changes", "rules"),
+    [
+        ([1, 2, 3], {}, ["IneligibleReplicaRefused"]),
+        ([1, 2], {}, []),
+        ([1, 2, 3], {"error": "INELIGIBLE_REPLICA"}, []),
+        ([1, 2, 3], {"unchanged": True}, []),
+    ],
+)
 def test_a_broker_that_shuts_down_joins_no_isr(isr, changes, rules):
     written = history()
     shuts_down(written, 3, 30)
@@ -61,11 +66,30 @@ def test_a_broker_that_is_gone_joins_no_isr():
 
 def test_a_controller_that_skips_the_check_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(IsrEvents, "is_ineligible_member", lambda self, broker_id: False)
-    shutdown = {"kind": "shutdown", "at_us": 415_000, "duration_us": 10_000,
-                "target": {"role": "leader", "partition": "clicks-0"}}
-    creation = {"at_us": 400_000, "client": 0, "f": "create-topic", "key": "clicks", "partitions": 2,
-                "replication_factor": 3, "configs": {}, "retry": True}
-    spec = RunSpec(seed=5, mode="zk", shape=Shape(clients=1, zookeepers=1), duration_us=1_000_000, steady=True,
-                   faults=[shutdown], workload=[creation])
+    shutdown = {
+        "kind": "shutdown",
+        "at_us": 415_000,
+        "duration_us": 10_000,
+        "target": {"role": "leader", "partition": "clicks-0"},
+    }
+    creation = {
+        "at_us": 400_000,
+        "client": 0,
+        "f": "create-topic",
+        "key": "clicks",
+        "partitions": 2,
+        "replication_factor": 3,
+        "configs": {},
+        "retry": True,
+    }
+    spec = RunSpec(
+        seed=5,
+        mode="zk",
+        shape=Shape(clients=1, zookeepers=1),
+        duration_us=1_000_000,
+        steady=True,
+        faults=[shutdown],
+        workload=[creation],
+    )
     results = run(spec, until_failure=True).results
     assert [violation.rule for one in results for violation in one.violations] == ["IneligibleReplicaRefused"]

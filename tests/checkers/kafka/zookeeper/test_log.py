@@ -1,6 +1,5 @@
 """The rules about ZooKeeper's log, each with a violating history and a valid one."""
 
-
 import pytest
 from written_zookeeper_history import E1, E2, ZooKeeperHistory
 
@@ -29,8 +28,10 @@ def test_followers_of_two_leaders_in_one_epoch():
     assert history.rules() == ["ZkOneLeaderPerEpoch"]
 
 
-@pytest.mark.parametrize(("state", "how", "rules"), [
-    ("following", {}, ["ZkMonotonicEpoch"]), ("looking", {}, []), ("following", {"wiped": True}, [])])
+@pytest.mark.parametrize(
+    ("state", "how", "rules"),
+    [("following", {}, ["ZkMonotonicEpoch"]), ("looking", {}, []), ("following", {"wiped": True}, [])],
+)
 def test_an_epoch_in_which_a_server_followed_survives_a_power_loss(
     state: str, how: dict[str, bool], rules: list[str]
 ) -> None:

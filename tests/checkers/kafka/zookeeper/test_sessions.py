@@ -1,6 +1,5 @@
 """The rules about ZooKeeper's sessions and watches, each with a violating history and a valid one."""
 
-
 from written_zookeeper_history import E1, E2, ZooKeeperHistory
 
 # --- sessions ---------------------------------------------------------------------------------------------------------

@@ -18,15 +18,23 @@ CHANGES: dict[str, tuple[str, str, dict[str, Any]]] = {
 
 
 @pytest.mark.parametrize("name", CHANGES)
-@pytest.mark.parametrize(("zxid", "shown", "error", "is_broken"), [
-    (5, 5, None, False), (4, 1, None, False), (5, 1, None, True), (9, 7, None, False), (9, 1, "NONODE", False)])
+@pytest.mark.parametrize(
+    ("zxid", "shown", "error", "is_broken"),
+    [(5, 5, None, False), (4, 1, None, False), (5, 1, None, True), (9, 7, None, False), (9, 1, "NONODE", False)],
+)
 def test_only_an_older_response_may_lack_a_change(
     name: str, zxid: int, shown: int, error: str | None, is_broken: bool
 ) -> None:
     field, f, change = CHANGES[name]
     history = WrittenHistory(mode="zk")
-    history.observe(f, 201, {"zxid": 5, **change} if error is None else {
-        "zxid": 5, "operation": "Delete", "path": "/a/b", "what": "created"}, error=error)
+    history.observe(
+        f,
+        201,
+        {"zxid": 5, **change}
+        if error is None
+        else {"zxid": 5, "operation": "Delete", "path": "/a/b", "what": "created"},
+        error=error,
+    )
     stat = {"mzxid": 1, "pzxid": 1, field: shown}
     history.observe("zk-answered", 1, {"operation": "GetData", "path": "/a", "zxid": zxid, **stat})
     assert broken_rules(history.header, history.recorder.events, ZooKeeperStats) == ["ZkStatCurrent"] * is_broken

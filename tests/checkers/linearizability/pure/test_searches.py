@@ -34,7 +34,10 @@ from fencepost.checkers.linearizability.search.explanation import build_countere
 from fencepost.checkers.linearizability.search.interface import Progress, Search
 
 SEARCHES: dict[str, Callable[[Part], Search]] = {
-    "depth-first": DepthFirst, "lookahead_search": LookaheadSearch, "possible-states": PossibleStates}
+    "depth-first": DepthFirst,
+    "lookahead_search": LookaheadSearch,
+    "possible-states": PossibleStates,
+}
 
 
 def run(search: Search) -> Progress:
@@ -102,11 +105,18 @@ def test_counterexamples_hold() -> None:
             check_order(order, model)
             assert not [one for one in before if not any(one is other for other in order)]
             assert counterexample.operation not in order or order.count(counterexample.operation) < operations.count(
-                counterexample.operation)
+                counterexample.operation
+            )
             assert isinstance(model.step(frontier.state, counterexample.operation), Inconsistent)
-        assert brute_force([one for one in operations if one.ret is not None and one.ret < end] + [
-            one._replace(ret=None, result=None) for one in operations
-            if one.call <= end and (one.ret is None or one.ret >= end)], model)
+        assert brute_force(
+            [one for one in operations if one.ret is not None and one.ret < end]
+            + [
+                one._replace(ret=None, result=None)
+                for one in operations
+                if one.call <= end and (one.ret is None or one.ret >= end)
+            ],
+            model,
+        )
     assert seen > 100
 
 
@@ -165,7 +175,8 @@ def test_lookahead_that_overlooks_a_supply_is_noticed(monkeypatch: pytest.Monkey
     for _ in range(3_000):
         operations = random_register_history(rng)
         if run(LookaheadSearch(only_part(operations, CASES[0][0]))) is Progress.GAVE_UP and brute_force(
-                operations, CASES[0][0]):
+            operations, CASES[0][0]
+        ):
             return
     pytest.fail("nothing was noticed")
 

@@ -46,10 +46,14 @@ def portfolio_of(*parts: ScriptedPart, budget: WorkBudget, crowds: Sequence[int]
     """All parts have the same number of searches. The first search runs only from `min_concurrency` on."""
     count = len(parts[0].searches)
     strategies = tuple(
-        SearchStrategy(lambda part, number=number: part.searches[number], 1,  # type: ignore[misc]
-                only_refutes=parts[0].has_refuter and number == count - 1,
-                min_concurrency=crowds[number] if number < len(crowds) else 0)
-        for number in range(count))
+        SearchStrategy(
+            lambda part, number=number: part.searches[number],
+            1,  # type: ignore[misc]
+            only_refutes=parts[0].has_refuter and number == count - 1,
+            min_concurrency=crowds[number] if number < len(crowds) else 0,
+        )
+        for number in range(count)
+    )
     engine = SearchEngine("scripted", lambda *_: [], lambda *_: Progress.RUNNING, 250, strategies)
     return Portfolio(parts, engine, budget)
 
@@ -89,8 +93,11 @@ def test_an_invalid_part_is_found_however_hard_the_others_are() -> None:
 
 
 def test_once_a_part_is_invalid_the_others_get_about_as_much_work_again() -> None:
-    hard, bad, easy = (Scripted(10**9, Progress.ACCEPTED), Scripted(5_000, Progress.REJECTED),
-                       Scripted(6_000, Progress.ACCEPTED))
+    hard, bad, easy = (
+        Scripted(10**9, Progress.ACCEPTED),
+        Scripted(5_000, Progress.REJECTED),
+        Scripted(6_000, Progress.ACCEPTED),
+    )
     parts = [ScriptedPart(key, search) for key, search in zip("hbe", (hard, bad, easy), strict=True)]
     portfolio = portfolio_of(*parts, budget=WorkBudget(10**9))
     with pytest.raises(Exhausted, match="after the first violation"):

@@ -29,15 +29,25 @@ def test_edn_comes_back_as_it_was() -> None:
     assert written(elements, "edn") == elements
 
 
-@pytest.mark.parametrize(("json", "edn"), [
-    ('{"type":"ok","f":"txn","value":[["w","x",2],["r","x",null]]}',
-     '{:type :ok, :f :txn, :value [[:w "x" 2] [:r "x" nil]]}'),
-    ('{"type":"ok","f":"transfer","value":{"from":0,"to":1}}', "{:type :ok, :f :transfer, :value {:from 0, :to 1}}"),
-    ('{"type":"ok","f":"read","value":{"0":10,"1":9}}', "{:type :ok, :f :read, :value {0 10, 1 9}}"),
-    ('{"type":"ok","f":"read all","value":":a b","Rack ID":7}',
-     '{:type :ok, :f "read all", :value ":a b", "Rack ID" 7}'),
-    ('{"type":"info","f":"read","error":":timeout"}', "{:type :info, :f :read, :value nil, :error :timeout}"),
-])
+@pytest.mark.parametrize(
+    ("json", "edn"),
+    [
+        (
+            '{"type":"ok","f":"txn","value":[["w","x",2],["r","x",null]]}',
+            '{:type :ok, :f :txn, :value [[:w "x" 2] [:r "x" nil]]}',
+        ),
+        (
+            '{"type":"ok","f":"transfer","value":{"from":0,"to":1}}',
+            "{:type :ok, :f :transfer, :value {:from 0, :to 1}}",
+        ),
+        ('{"type":"ok","f":"read","value":{"0":10,"1":9}}', "{:type :ok, :f :read, :value {0 10, 1 9}}"),
+        (
+            '{"type":"ok","f":"read all","value":":a b","Rack ID":7}',
+            '{:type :ok, :f "read all", :value ":a b", "Rack ID" 7}',
+        ),
+        ('{"type":"info","f":"read","error":":timeout"}', "{:type :info, :f :read, :value nil, :error :timeout}"),
+    ],
+)
 def test_json_strings_become_keywords_by_position(json: str, edn: str) -> None:
     assert written(json, "edn") == edn.replace("{", "{:index 0, ", 1) + "\n"
 
@@ -46,24 +56,35 @@ def test_whole_operations_become_events_in_order() -> None:
     text = """{"ClientId": 0, "Call": 6, "Return": 9, "Input": {"op": "read"}, "Output": 1}
 {"ClientId": 0, "Call": 1, "Return": 6, "Input": {"op": "write", "value": 1}, "Output": {}}
 """
-    assert [line.partition(":type ")[2].partition(", :process-name")[0].rstrip("}") for line in
-            written(text, "edn").splitlines()] == [
-        ":invoke, :process 0, :f :write, :value 1", ":invoke, :process 1, :f :read, :value nil",
-        ":ok, :process 0, :f :write, :value 1", ":ok, :process 1, :f :read, :value 1"]
+    assert [
+        line.partition(":type ")[2].partition(", :process-name")[0].rstrip("}")
+        for line in written(text, "edn").splitlines()
+    ] == [
+        ":invoke, :process 0, :f :write, :value 1",
+        ":invoke, :process 1, :f :read, :value nil",
+        ":ok, :process 0, :f :write, :value 1",
+        ":ok, :process 1, :f :read, :value 1",
+    ]
 
 
 def test_a_process_is_a_number_and_ends_with_info() -> None:
     steps = (("a", "invoke", 1), ("b", "invoke", 2), ("a", "info", "null"), ("a", "invoke", 3), ("b", "ok", "null"))
-    text = "".join(f'{{"process":"{process}","type":"{type_}","f":"write","value":{value}}}\n'
-                   for process, type_, value in steps)
+    text = "".join(
+        f'{{"process":"{process}","type":"{type_}","f":"write","value":{value}}}\n' for process, type_, value in steps
+    )
     ops = as_in_jepsen(in_order(read_operations(io.BytesIO(text.encode()))))
     assert [(op.process, op.value, op.extra) for op in ops] == [
-        (0, 1, {"process-name": "a"}), (1, 2, {"process-name": "b"}), (0, 1, {"process-name": "a"}),
-        (2, 3, {"process-name": "a"}), (1, 2, {"process-name": "b"})]
+        (0, 1, {"process-name": "a"}),
+        (1, 2, {"process-name": "b"}),
+        (0, 1, {"process-name": "a"}),
+        (2, 3, {"process-name": "a"}),
+        (1, 2, {"process-name": "b"}),
+    ]
 
 
-def test_skipped_input_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
-                                      capsys: pytest.CaptureFixture[str]) -> None:
+def test_skipped_input_is_reported(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     path = tmp_path / "jepsen.log"
     path.write_text("INFO  jepsen.core - up\nINFO  jepsen.util - 0\t:invoke\t:read\tnil\n")
     fencepost: Command = in_process(monkeypatch, capsys)

@@ -68,7 +68,8 @@ def test_a_replay_line_replays_its_own_test(tmp_path: Path, workers: list[str]) 
     for _ in range(1 if workers else 2):
         (tmp_path / "printed.jsonl").unlink(missing_ok=True)
         done = run_pytest(
-            tmp_path, ALIKE, "-q", "--import-mode=importlib", *workers, "test_kafka.py", "other/test_kafka.py")
+            tmp_path, ALIKE, "-q", "--import-mode=importlib", *workers, "test_kafka.py", "other/test_kafka.py"
+        )
         assert done.returncode == 0, done.stdout
         printed = [json.loads(line) for line in (tmp_path / "printed.jsonl").read_text().splitlines()]
         assert len(printed) == 11
@@ -104,15 +105,18 @@ def test_two_failures_of_one_test_are_kept_beside_each_other(tmp_path: Path, exa
     assert done.returncode == 1, done.stdout
     printed = set(re.findall(r"Error: '?(odd|even): fencepost replay ([\w./-]+)", done.stdout))
     assert len(printed) == 2, done.stdout
-    operations = {
-        which: len(read_json(tmp_path / directory / "spec.json")["workload"]) for which, directory in printed}
+    operations = {which: len(read_json(tmp_path / directory / "spec.json")["workload"]) for which, directory in printed}
     assert operations["odd"] == operations["even"] + 1
 
 
-@pytest.mark.parametrize(("test", "name"), [
-    ("tests/test_orders.py::TestOrders::test_one[seed0]", "test_orders-TestOrders-test_one-seed0"),
-    ("test_orders.py::test_one[../../etc-seed0] run 2", "test_orders-test_one-..-..-etc-seed0-run-2"),
-    ("test_orders.py::test_\u00e4[seed0]", "test_orders-test_-seed0"), ("", "test"),
-])
+@pytest.mark.parametrize(
+    ("test", "name"),
+    [
+        ("tests/test_orders.py::TestOrders::test_one[seed0]", "test_orders-TestOrders-test_one-seed0"),
+        ("test_orders.py::test_one[../../etc-seed0] run 2", "test_orders-test_one-..-..-etc-seed0-run-2"),
+        ("test_orders.py::test_\u00e4[seed0]", "test_orders-test_-seed0"),
+        ("", "test"),
+    ],
+)
 def test_a_directory_is_named_after_its_test(test: str, name: str) -> None:
     assert _name(test) == name

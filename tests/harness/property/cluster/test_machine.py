@@ -18,8 +18,14 @@ from fencepost.strategies import Fault
 from fencepost.testing import ClusterMachine
 
 FEW = settings(
-    max_examples=3, stateful_step_count=8, derandomize=True, deadline=None, suppress_health_check=list(HealthCheck),
-    database=None, phases=[Phase.generate])
+    max_examples=3,
+    stateful_step_count=8,
+    derandomize=True,
+    deadline=None,
+    suppress_health_check=list(HealthCheck),
+    database=None,
+    phases=[Phase.generate],
+)
 LEADER = {"role": "leader", "partition": "orders-0"}
 
 
@@ -67,8 +73,8 @@ def test_the_checked_history_is_the_one_that_rules_saw() -> None:
     cluster_run = machine._run()
     assert cluster_run.verdict == "valid"
     assert len(before) < len(after) < len(cluster_run.events)
-    assert after[:len(before)] == before
-    assert cluster_run.events[:len(after)] == after
+    assert after[: len(before)] == before
+    assert cluster_run.events[: len(after)] == after
 
 
 def test_the_cluster_can_be_looked_at() -> None:
@@ -144,12 +150,15 @@ def test_a_rejected_example_is_not_checked(store: Path) -> None:
     assert not store.exists()
 
 
-@pytest.mark.parametrize(("attributes", "said"), [
-    ({"mode": "raft"}, "Wrong: mode='raft': must be kraft or zk"),
-    ({"brokers": 0}, "Wrong: brokers=0: must be a whole number from 1"),
-    ({"seed": -1}, "Wrong: seeds=(-1,): must be"),
-    ({"bug": "KAFKA-1"}, "there is no such bug"),
-])
+@pytest.mark.parametrize(
+    ("attributes", "said"),
+    [
+        ({"mode": "raft"}, "Wrong: mode='raft': must be kraft or zk"),
+        ({"brokers": 0}, "Wrong: brokers=0: must be a whole number from 1"),
+        ({"seed": -1}, "Wrong: seeds=(-1,): must be"),
+        ({"bug": "KAFKA-1"}, "there is no such bug"),
+    ],
+)
 def test_an_invalid_attribute_gives_a_one_line_error(attributes: dict[str, Any], said: str) -> None:
     with pytest.raises(InputError) as caught:
         type("Wrong", (ClusterMachine,), attributes)()
@@ -173,7 +182,8 @@ def test_the_command_line_chooses_seed_and_store(tmp_path: Path) -> None:
         "class Bounced(ClusterMachine):\n    bug = 'KAFKA-18106'\n\n\n"
         "def test_bounced():\n    machine = Bounced()\n"
         f"    machine.inject(Fault('kill', 450_000, at_us=0, target={LEADER!r}))\n"
-        "    machine.wait(1_000)\n    machine.teardown()\n")
+        "    machine.wait(1_000)\n    machine.teardown()\n"
+    )
     done = run_pytest(tmp_path, source, "--fencepost-seed", "3", "--fencepost-store", "here")
     assert done.returncode == 1
     assert "run      kraft, seed 3, with KAFKA-18106" in done.stdout

@@ -63,6 +63,7 @@ def seen(system: System, plan: Any, **limits: float) -> list[tuple[str, bool, An
 
 # --- plans of rounds -------------------------------------------------------------------------------------------------
 
+
 def test_rounds_come_one_after_the_other() -> None:
     recording = exercise(Register(), [[Call(0, "write", 1)], [(1, "read")]])
     write, read = recording.operations
@@ -84,15 +85,16 @@ def test_the_calls_of_a_round_are_concurrent() -> None:
     assert all(other.call <= first.ret for other in others)
 
 
-@pytest.mark.parametrize(("raised", "recorded"), [
-    (Refused("no"), []),
-    (Unclear("who knows"), [("write", True, None)]),
-    (TimeoutError("too slow"), [("write", True, None)]),
-    (LookupError("declared"), [("write", True, None)]),
-])
-def test_the_exception_determines_the_outcome(
-    raised: Exception, recorded: list[tuple[str, bool, Any]]
-) -> None:
+@pytest.mark.parametrize(
+    ("raised", "recorded"),
+    [
+        (Refused("no"), []),
+        (Unclear("who knows"), [("write", True, None)]),
+        (TimeoutError("too slow"), [("write", True, None)]),
+        (LookupError("declared"), [("write", True, None)]),
+    ],
+)
+def test_the_exception_determines_the_outcome(raised: Exception, recorded: list[tuple[str, bool, Any]]) -> None:
     class Declared(Register):
         unclear = (OSError, LookupError)
 
@@ -100,8 +102,9 @@ def test_the_exception_determines_the_outcome(
     assert seen(Declared(), Interleaving([Call(0, "write", raised)])) == recorded
 
 
-@pytest.mark.parametrize("plan", [
-    [[Call(0, "write", ValueError("a mistake"))]], Interleaving([Call(0, "write", ValueError("a mistake"))])])
+@pytest.mark.parametrize(
+    "plan", [[[Call(0, "write", ValueError("a mistake"))]], Interleaving([Call(0, "write", ValueError("a mistake"))])]
+)
 def test_an_unexpected_error_is_raised_and_the_system_stopped(plan: Any) -> None:
     register = Register()
     with pytest.raises(ValueError, match="a mistake"):
@@ -121,7 +124,10 @@ def test_a_timed_out_call_is_indeterminate_and_ends_its_client() -> None:
 
     plan = [[Call(0, "hang"), Call(1, "write", 1)], [Call(0, "read"), Call(1, "read")]]
     assert sorted(seen(Stuck(), plan, timeout_s=3)) == [
-        ("hang", True, None), ("read", False, 1), ("write", False, None)]
+        ("hang", True, None),
+        ("read", False, 1),
+        ("write", False, None),
+    ]
 
 
 def test_a_client_does_one_thing_at_a_time() -> None:
@@ -174,6 +180,7 @@ def test_an_unknown_model_gives_a_one_line_error() -> None:
 
 # --- interleavings ---------------------------------------------------------------------------------------------------
 
+
 class Steps(System):
     """Records the order of turns. `walk(n)` yields n times."""
 
@@ -201,14 +208,17 @@ class Steps(System):
 WALKS = [Call(0, "walk", 3), Call(1, "walk", 1), Call(2, "walk", 1)]
 
 
-@pytest.mark.parametrize(("turns", "order"), [
-    ([], "00001122"),
-    ([[1]], "01122000"),
-    ([[0, 1]], "00112200"),
-    ([[0, 2]], "00221100"),
-    ([[1], [0, 1]], "01100022"),
-    ([[1], [2]], "01000221"),
-])
+@pytest.mark.parametrize(
+    ("turns", "order"),
+    [
+        ([], "00001122"),
+        ([[1]], "01122000"),
+        ([[0, 1]], "00112200"),
+        ([[0, 2]], "00221100"),
+        ([[1], [0, 1]], "01100022"),
+        ([[1], [2]], "01000221"),
+    ],
+)
 def test_turns_select_the_next_call(turns: list[list[int]], order: str) -> None:
     steps = Steps()
     exercise(steps, Interleaving(WALKS, turns))
@@ -222,7 +232,10 @@ def test_the_same_interleaving_gives_the_same_history() -> None:
 
 def test_a_spinning_call_lets_other_calls_run() -> None:
     assert seen(Steps(), Interleaving([Call(0, "wait"), Call(1, "wait"), Call(2, "walk", 1)])) == [
-        ("wait", False, "open"), ("wait", False, "open"), ("walk", False, "22")]
+        ("wait", False, "open"),
+        ("wait", False, "open"),
+        ("walk", False, "22"),
+    ]
 
 
 def test_a_call_that_never_returns_is_indeterminate() -> None:
@@ -244,10 +257,15 @@ def test_generators_also_run_in_threads() -> None:
 
 # --- drawn plans -----------------------------------------------------------------------------------------------------
 
+
 def test_plans_shrink_to_calls_one_after_the_other() -> None:
     drawn = plans({"write": st.integers(0, 9), "read": st.none()})
-    found = find(drawn, lambda plan: sum(call.f == "read" for calls in plan for call in calls) >= 2, settings=CALM,
-                 random=Random(0))
+    found = find(
+        drawn,
+        lambda plan: sum(call.f == "read" for calls in plan for call in calls) >= 2,
+        settings=CALM,
+        random=Random(0),
+    )
     assert repr(found) == "[[Call(0, 'read')], [Call(0, 'read')]]"
 
 
@@ -295,12 +313,15 @@ class Scripted(ProcessSystem):
         return super().invoke(client, f, argument)
 
 
-@pytest.mark.parametrize(("argument", "recorded"), [
-    ({"result": ["a", ["b"]]}, [("read", False, ("a", ("b",)))]),
-    ({"refused": "no leader"}, []),
-    ({"unclear": "timed out"}, [("read", True, None)]),
-    ("end", [("read", True, None)]),
-])
+@pytest.mark.parametrize(
+    ("argument", "recorded"),
+    [
+        ({"result": ["a", ["b"]]}, [("read", False, ("a", ("b",)))]),
+        ({"refused": "no leader"}, []),
+        ({"unclear": "timed out"}, [("read", True, None)]),
+        ("end", [("read", True, None)]),
+    ],
+)
 def test_answers_of_a_process(argument: Any, recorded: list[tuple[str, bool, Any]]) -> None:
     system = Scripted()
     assert seen(system, [[Call(0, "read", argument)]]) == recorded
@@ -329,6 +350,7 @@ def test_a_missing_command_is_an_error() -> None:
 
 # --- the worked example ----------------------------------------------------------------------------------------------
 
+
 @pytest.fixture
 def example(tmp_path: Path) -> Path:
     """A folder with the example, without its tests."""
@@ -338,7 +360,10 @@ def example(tmp_path: Path) -> Path:
 
 
 def run_example(
-    folder: Path, *arguments: str, examples: str = "3_000", phases: tuple[str, ...] = ("generate", "shrink"),
+    folder: Path,
+    *arguments: str,
+    examples: str = "3_000",
+    phases: tuple[str, ...] = ("generate", "shrink"),
 ) -> tuple[int, str]:
     """examples: how many are tried in turns; the example's own number is for finding its bug."""
     source = (EXAMPLE / "test_store.py").read_text()

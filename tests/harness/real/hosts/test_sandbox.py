@@ -20,7 +20,8 @@ _PATIENCE_S = 120
 
 
 def test_links_are_cut_in_one_direction(tmp_path: Path) -> None:
-    assert run("""
+    assert run(
+        """
 with Sandbox() as sandbox:
     one, other, third = hosts = [sandbox.add_host(node) for node in (1, 2, 1001)]
     for host in hosts:
@@ -40,15 +41,17 @@ with Sandbox() as sandbox:
     links.lose(1, 2, -1000)
     time.sleep(0.1)
     print(asked(one, other))
-""", tmp_path).splitlines() == [
-        "10.0.0.1 10.0.3.233", "None 10.0.0.1 10.0.3.233", "10.0.0.1", "None", "10.0.0.1"]
+""",
+        tmp_path,
+    ).splitlines() == ["10.0.0.1 10.0.3.233", "None 10.0.0.1 10.0.3.233", "10.0.0.1", "None", "10.0.0.1"]
 
 
 def test_links_are_slow_in_one_direction(tmp_path: Path) -> None:
     """Only the lower bound is checked, because a busy machine adds latency."""
     if (why := packet_delay.why_not()) is not None:
         pytest.skip(why)
-    assert run("""
+    assert run(
+        """
 def takes(host, other):
     begin = time.monotonic()
     assert asked(host, other)
@@ -68,14 +71,18 @@ with Sandbox() as sandbox:
     print(asked(one, other))
     links.heal([])
     print(min(takes(one, other) for _ in range(20)) < 0.1)
-""", tmp_path).splitlines() == ["True True", "True", "None", "True"]
+""",
+        tmp_path,
+    ).splitlines() == ["True True", "True", "None", "True"]
 
 
 def test_held_data_arrives_when_the_link_is_released(tmp_path: Path) -> None:
     """By then the sender has closed the connection and used a new one."""
     if (why := packet_delay.why_not()) is not None:
         pytest.skip(why)
-    assert run("""
+    assert (
+        run(
+            """
 READER = [sys.executable, "-c", '''
 import socket, threading
 def read(connection):
@@ -110,11 +117,16 @@ with Sandbox() as sandbox:
         await_logged("first")
     one.start_thread(send).join()
     print(*(word for word in other.log.read_text().split() if word != "end"))
-""", tmp_path) == "open second first\n"
+""",
+            tmp_path,
+        )
+        == "open second first\n"
+    )
 
 
 def test_connections_are_reset(tmp_path: Path) -> None:
-    output = run("""
+    output = run(
+        """
 from fencepost.harness.real.network import resets
 with Sandbox() as sandbox:
     one, other = [sandbox.add_host(node) for node in (1, 2)]
@@ -135,14 +147,17 @@ with Sandbox() as sandbox:
     if not resets.why_not():
         resets.reset(sandbox.network.endpoints[1], sandbox.network.endpoints[2])
         thread.join()
-""", tmp_path)
+""",
+        tmp_path,
+    )
     if output.startswith("connections cannot be reset"):
         pytest.skip(output)
     assert output == "broken\n"
 
 
 def test_a_disk_is_filled_hidden_and_repaired(tmp_path: Path) -> None:
-    assert run("""
+    assert run(
+        """
 def writes(host):
     try:
         (host.folder / "new").write_bytes(bytes(1_000_000))
@@ -161,11 +176,14 @@ with Sandbox() as sandbox:
     print(sorted(os.listdir(host.folder)))
     host.disk.repair()
     print(sorted(os.listdir(host.folder)))
-""", tmp_path).splitlines() == ["No space left on device kept", "True", "[]", "['new', 'old']"]
+""",
+        tmp_path,
+    ).splitlines() == ["No space left on device kept", "True", "[]", "['new', 'old']"]
 
 
 def test_a_wiped_disk_has_only_the_initial_files(tmp_path: Path) -> None:
-    assert run("""
+    assert run(
+        """
 with Sandbox() as sandbox:
     host = sandbox.add_host(1)
     (host.folder / "settings").write_text("mine")
@@ -177,16 +195,20 @@ with Sandbox() as sandbox:
     print(sorted(os.listdir(host.folder)))
     host.disk.wipe()
     print(os.listdir(host.folder), (host.folder / "settings").read_text())
-""", tmp_path).splitlines() == ["['first', 'second', 'settings']", "['settings'] mine"]
+""",
+        tmp_path,
+    ).splitlines() == ["['first', 'second', 'settings']", "['settings'] mine"]
 
 
 needs_library = pytest.mark.skipif(
-    library() is None, reason="there was no C compiler when Fencepost was installed, so preload is missing")
+    library() is None, reason="there was no C compiler when Fencepost was installed, so preload is missing"
+)
 
 
 @needs_library
 def test_a_power_loss_drops_unsynced_writes(tmp_path: Path) -> None:
-    assert run("""
+    assert run(
+        """
 PROGRAM = '''
 import os, time
 kept, lost = open("log", "ab", 0), open("new", "wb", 0)
@@ -208,13 +230,15 @@ with Sandbox() as sandbox:
         print([(host.folder / name).read_text() for name in ("log", "new")])
         for name in ("done", "new"):
             (host.folder / name).unlink()
-""", tmp_path).splitlines() == [
-        "['before synced not synced ', 'never synced']", "['before synced not synced synced ', '']"]
+""",
+        tmp_path,
+    ).splitlines() == ["['before synced not synced ', 'never synced']", "['before synced not synced synced ', '']"]
 
 
 @needs_library
 def test_a_server_has_a_wrong_clock_a_slow_disk_and_failing_writes(tmp_path: Path) -> None:
-    assert run("""
+    assert run(
+        """
 PROGRAM = '''
 import os, time
 with open("file", "ab", 0) as file:
@@ -245,7 +269,9 @@ with Sandbox() as sandbox:
     host.preload.clock_us, host.preload.fsync_us, host.preload.error = -7_200_000_000, 3_000_000, 5
     host.preload.apply()
     print(*next_report(host))
-""", tmp_path).splitlines() == ["0 False written", "-2 True Input/output error"]
+""",
+        tmp_path,
+    ).splitlines() == ["0 False written", "-2 True Input/output error"]
 
 
 #: No answer while paused; resume() is true, then false; it runs; after the kill it does not.
@@ -253,7 +279,8 @@ _PAUSED = ("None", "True", "False", "True", "False")
 
 
 def test_a_server_is_paused_and_killed_and_its_log_goes_on(tmp_path: Path) -> None:
-    assert run("""
+    assert run(
+        """
 with Sandbox() as sandbox:
     host, client = sandbox.add_host(1), sandbox.add_host(2)
     for _ in range(2):
@@ -264,16 +291,21 @@ with Sandbox() as sandbox:
         print(host.resume(), host.resume(), host.is_running)
         host.kill()
         print(host.is_running, host.log_tail())
-""", tmp_path).split() == [*_PAUSED, "serves", *_PAUSED, "serves", "serves"]
+""",
+        tmp_path,
+    ).split() == [*_PAUSED, "serves", *_PAUSED, "serves", "serves"]
 
 
 def test_a_server_that_exits_is_reported(tmp_path: Path) -> None:
-    with start("""
+    with start(
+        """
 with Sandbox() as sandbox:
     host = sandbox.add_host(1)
     host.start(["sh", "-c", "echo no such thing; exit 3"])
     await_all([host], lambda host: False)
-""", tmp_path) as process:
+""",
+        tmp_path,
+    ) as process:
         _, err = process.communicate()
     assert process.returncode == 1
     assert "server 1 has exited" in err

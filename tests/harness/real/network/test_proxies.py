@@ -43,7 +43,9 @@ with Sandbox() as sandbox:
 
 
 def test_a_cut_stops_one_direction_until_it_is_healed(tmp_path: Path) -> None:
-    assert run(_TWO_HOSTS + """
+    assert run(
+        _TWO_HOSTS
+        + """
     links.cut(2, 1)
     say("old", "first")
     print(heard(old))
@@ -52,26 +54,36 @@ def test_a_cut_stops_one_direction_until_it_is_healed(tmp_path: Path) -> None:
     print(heard(old, 0.5))
     links.heal(())
     print(heard(old))
-""", tmp_path).split() == ["first", "TimeoutError", "second"]
+""",
+        tmp_path,
+    ).split() == ["first", "TimeoutError", "second"]
     assert not list(tmp_path.iterdir())
 
 
 def test_held_data_arrives_after_its_retry(tmp_path: Path) -> None:
-    assert run(_TWO_HOSTS + """
+    assert run(
+        _TWO_HOSTS
+        + """
     links.hold(1, 2)
     say("old", "first"), say("old", "bye"), say("new", "again")
     print(heard(ear.accept()[0]), heard(old, 0.3))
     links.hold(1, 2, -1)
     print(heard(old))
-""", tmp_path).split() == ["again", "TimeoutError", "first"]
+""",
+        tmp_path,
+    ).split() == ["again", "TimeoutError", "first"]
 
 
 def test_a_link_is_slowed_down_and_reset(tmp_path: Path) -> None:
-    assert run(_TWO_HOSTS + """
+    assert run(
+        _TWO_HOSTS
+        + """
     links.slow_down(1, 2, 300_000)
     began = time.monotonic()
     say("old", "late")
     print(heard(old), time.monotonic() - began >= 0.29)
     sandbox.link_control.reset((2, 1))
     print(heard(old))
-""", tmp_path).split() == ["late", "True", "ConnectionResetError"]
+""",
+        tmp_path,
+    ).split() == ["late", "True", "ConnectionResetError"]

@@ -10,9 +10,13 @@ from fencepost.histories.errors import InputError
 from fencepost.model.configuration.shape import Shape
 
 _OWN = {
-    "delegation.token.secret.key": "marked-1", "rsm.config.storage.aws.secret.access.key": "marked-2",
+    "delegation.token.secret.key": "marked-1",
+    "rsm.config.storage.aws.secret.access.key": "marked-2",
     "confluent.metrics.reporter.sasl.jaas.config": 'M required username="alice" password="marked-3";',
-    "plugin.url": "https://marked-4@host", "plugin.enable": "true", "min.insync.replicas": "1"}
+    "plugin.url": "https://marked-4@host",
+    "plugin.enable": "true",
+    "min.insync.replicas": "1",
+}
 
 
 def test_neither_header_nor_logs_hold_the_secrets_of_a_servers_file(tmp_path: Path) -> None:

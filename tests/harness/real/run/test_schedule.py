@@ -15,8 +15,14 @@ from fencepost.nemesis.core.fields import FaultError
 
 def test_every_generated_fault_has_a_fixed_time_before_the_heal() -> None:
     timing = FaultTiming(
-        begin_us=0, end_us=15_000_000, fetch_timeout_us=2_000_000, session_timeout_us=4_000_000,
-        replica_lag_us=6_000_000, client_session_us=6_000_000, partitions=("orders-0",))
+        begin_us=0,
+        end_us=15_000_000,
+        fetch_timeout_us=2_000_000,
+        session_timeout_us=4_000_000,
+        replica_lag_us=6_000_000,
+        client_session_us=6_000_000,
+        partitions=("orders-0",),
+    )
     for seed in range(50):
         faults = random_schedule(seed, timing, ("kill", "isolate"))
         assert faults
@@ -29,8 +35,9 @@ def test_general_episodes_are_refused_before_the_cluster_is_used() -> None:
         kinds_for(no_cluster, "general", "kraft")
 
 
-@pytest.mark.parametrize("moment", [
-    {"at_point": {"point": "sent:VoteRequest"}}, {"at": "1s", "until": {"point": "raft.became-leader"}}])
+@pytest.mark.parametrize(
+    "moment", [{"at_point": {"point": "sent:VoteRequest"}}, {"at": "1s", "until": {"point": "raft.became-leader"}}]
+)
 def test_a_schedule_that_waits_for_an_event_is_refused(moment: dict[str, Any], tmp_path: Path) -> None:
     path = tmp_path / "schedule.json"
     path.write_text(json.dumps([{"kind": "kill", "duration": "1s", "target": "broker", **moment}]))

@@ -52,9 +52,13 @@ pytestmark = pytest.mark.skipif(_reason is not None, reason=_reason or "")
 def _start(folder: Path, *arguments: str) -> subprocess.Popen[str]:
     (folder / "temporary").mkdir(exist_ok=True)
     return subprocess.Popen(
-        [sys.executable, "-m", "fencepost", "real", "zookeeper", "--json", *arguments], cwd=folder, text=True,
-        stdout=subprocess.PIPE, stderr=subprocess.PIPE, env={
-            **os.environ, "PYTHONPATH": os.pathsep.join(sys.path), "TMPDIR": str(folder / "temporary")})
+        [sys.executable, "-m", "fencepost", "real", "zookeeper", "--json", *arguments],
+        cwd=folder,
+        text=True,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path), "TMPDIR": str(folder / "temporary")},
+    )
 
 
 def _traces(folder: Path) -> tuple[str, list[str], list[Path]]:
@@ -78,8 +82,9 @@ def real_run(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, dict[str, 
     (folder / "schedule.json").write_text(json.dumps(_SCHEDULE))
     (folder / "zoo.cfg").write_text(f"tickTime=400\ndataLogDir={folder}/log\nserver.1=elsewhere:2888:3888\n")
     before = _traces(folder)
-    with _start(folder, "--duration", "7s", "--schedule", "schedule.json", "--zookeeper-properties", "zoo.cfg"
-                ) as process:
+    with _start(
+        folder, "--duration", "7s", "--schedule", "schedule.json", "--zookeeper-properties", "zoo.cfg"
+    ) as process:
         try:
             out, err = process.communicate(timeout=_LIMIT_S)
         finally:
@@ -91,19 +96,19 @@ def real_run(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, dict[str, 
 
 
 def test_a_sound_ensemble_keeps_every_rule_and_faults_that_did_not_happen_make_the_run_unknown(
-    real_run: tuple[Path, dict[str, Any]]
+    real_run: tuple[Path, dict[str, Any]],
 ) -> None:
     _, report = real_run
     assert report["verdict"] == "unknown"
     assert {checker["checker"]: checker["verdict"] for checker in report["checkers"]} == dict.fromkeys(
         ("znode-losses", "znode-writes", "session-order", "znode-locks", "service-after-heal", "evidence"), "valid"
     ) | {"asked-faults": "unknown"}
-    assert report["coverage"]["faults"] == {
-        "expire-session": 1, "isolate": 1, "kill": 1, "power-loss": 1}
+    assert report["coverage"]["faults"] == {"expire-session": 1, "isolate": 1, "kill": 1, "power-loss": 1}
     assert report["coverage"]["operations"]["close ok"] >= 1
     assert [(skip["kind"], skip["why"]) for skip in report["skipped"]] == [
         ("torn-tail", "only the simulation can inject this fault"),
-        ("pause", "no node fits the target")]
+        ("pause", "no node fits the target"),
+    ]
 
 
 def test_the_run_is_stored_with_the_servers_logs(real_run: tuple[Path, dict[str, Any]]) -> None:
@@ -118,11 +123,16 @@ def test_one_impossible_read_is_found(real_run: tuple[Path, dict[str, Any]]) -> 
     """The real history is edited so that its last read returns a znode's initial version."""
     folder, report = real_run
     history = read_history(folder / report["run_directory"] / "history.jsonl")
-    last = max(event.index for event in history.events
-               if event.type == OK and event.f == "read" and (event.epochs or {})["version"] > 0)
+    last = max(
+        event.index
+        for event in history.events
+        if event.type == OK and event.f == "read" and (event.epochs or {})["version"] > 0
+    )
     lie = history.events[last]
-    events = [event if event.index != last else lie._replace(value=0, epochs={**(lie.epochs or {}), "version": 0})
-              for event in history.events]
+    events = [
+        event if event.index != last else lie._replace(value=0, epochs={**(lie.epochs or {}), "version": 0})
+        for event in history.events
+    ]
     rules = {rule for result in run_checkers(history.header, events) for rule in result.counts}
     assert "SessionOrder" in rules
 

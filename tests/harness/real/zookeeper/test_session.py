@@ -19,6 +19,7 @@ OWN, OTHER = (1, b"own"), (2, b"other")
 
 def give(monkeypatch: pytest.MonkeyPatch, given: list[Any], error: type[Exception] = ConnectionLoss) -> None:
     """Each client gets the next of these sessions, and loses its connection at once. Writes end with the error."""
+
     class Kazoo:
         handler = sessions._Threads
 

@@ -18,7 +18,8 @@ def test_what_a_majority_has_logged_is_committed(tmp_path: Path) -> None:
     entries = [
         entry(1, CREATE, b"/config/topics/orders", b'{"config": {"retention.ms": "5"}}'),
         entry(2, CREATE, b"/brokers/topics/orders", b'{"topic_id": "AAAAAAAAAAAAAAAAAAAABw"}'),
-        entry(3, DELETE, b"/brokers/topics/orders")]
+        entry(3, DELETE, b"/brokers/topics/orders"),
+    ]
     folders = [tmp_path / name for name in "abc"]
     for folder, logged in zip(folders, (entries, [*entries[:2], entries[2][:-9]], entries[:1]), strict=True):
         (folder / "version-2").mkdir(parents=True)

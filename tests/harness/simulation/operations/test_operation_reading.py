@@ -17,17 +17,74 @@ from fencepost.nemesis.core.fields import FIELDS
 
 #: Each field allows at least one of these.
 PLAUSIBLE: tuple[Any, ...] = (
-    "orders", False, 1, "orders-0", ["orders"], ["orders-0"], [["orders", 0, 1]], [["flush"]], [1], [[1]], {},
-    "classic", "leave", "close", "load", "commit", "read_committed", "retention.ms", "user:a", "topic:orders",
-    "User:*", "ALL", "ALLOW", "preferred", "producer_byte_rate")
+    "orders",
+    False,
+    1,
+    "orders-0",
+    ["orders"],
+    ["orders-0"],
+    [["orders", 0, 1]],
+    [["flush"]],
+    [1],
+    [[1]],
+    {},
+    "classic",
+    "leave",
+    "close",
+    "load",
+    "commit",
+    "read_committed",
+    "retention.ms",
+    "user:a",
+    "topic:orders",
+    "User:*",
+    "ALL",
+    "ALLOW",
+    "preferred",
+    "producer_byte_rate",
+)
 #: No field allows any of these.
-NEVER: tuple[Any, ...] = (b"1", 10**30, -10**30, [None], [[None]], {"a": None}, {1: 1}, {1}, object(), 1j)
+NEVER: tuple[Any, ...] = (b"1", 10**30, -(10**30), [None], [[None]], {"a": None}, {1: 1}, {1}, object(), 1j)
 #: Some fields allow these, but only in the type that they store.
 DOUBTFUL: tuple[Any, ...] = (
-    None, True, 0, -1, -2, 2, 1.0, 1.5, float("nan"), "", "3", "1s", "-1", "all", "a b", "\x00", "\ud800", "x" * 40_000,
-    [], [""], [[]], [-1], [True], [["send"]], [["pause", "x"]], ["orders", 0], *PLAUSIBLE)
-PRODUCE = {"at": "1.5s", "client": 0, "f": "produce", "topic": "orders", "partition": 0, "count": 1, "acks": "all",
-           "idempotent": False}
+    None,
+    True,
+    0,
+    -1,
+    -2,
+    2,
+    1.0,
+    1.5,
+    float("nan"),
+    "",
+    "3",
+    "1s",
+    "-1",
+    "all",
+    "a b",
+    "\x00",
+    "\ud800",
+    "x" * 40_000,
+    [],
+    [""],
+    [[]],
+    [-1],
+    [True],
+    [["send"]],
+    [["pause", "x"]],
+    ["orders", 0],
+    *PLAUSIBLE,
+)
+PRODUCE = {
+    "at": "1.5s",
+    "client": 0,
+    "f": "produce",
+    "topic": "orders",
+    "partition": 0,
+    "count": 1,
+    "acks": "all",
+    "idempotent": False,
+}
 TRIGGER = {"point": "broker.appended", "count": 1, "from_us": 0, "delay_us": 0, "on": {"role": "broker"}}
 
 
@@ -44,9 +101,15 @@ def example(f: str, name: str = "") -> dict[str, Any]:
     kind = KINDS[f]
     names = ["at_us", "client", *(field.name for field in kind.needs), *[name] * (name in kind.fields)]
     names += ["group", "topics"] * (f == "txn")
-    return {"f": f, **{
-        one: "range" if one == "assignor" else next(value for value in PLAUSIBLE if is_read(kind.fields[one], value))
-        for one in names}}
+    return {
+        "f": f,
+        **{
+            one: "range"
+            if one == "assignor"
+            else next(value for value in PLAUSIBLE if is_read(kind.fields[one], value))
+            for one in names
+        },
+    }
 
 
 def test_every_simulated_operation_is_declared():
@@ -75,17 +138,26 @@ def test_a_wrong_value_of_an_operation_is_refused_with_its_field(f):
 @pytest.mark.parametrize("name", fault_kinds.KINDS)
 def test_a_wrong_value_of_a_fault_is_refused_with_its_field(name):
     kind, rng = fault_kinds.KINDS[name], random.Random(name)
-    good = {"kind": name, "duration_us": 1000, **{field: FIELDS[field].examples[0] for field in kind.needs},
-            **({"target": {"role": "broker"}} if kind.has_target else {})}
+    good = {
+        "kind": name,
+        "duration_us": 1000,
+        **{field: FIELDS[field].examples[0] for field in kind.needs},
+        **({"target": {"role": "broker"}} if kind.has_target else {}),
+    }
     good |= {"at_point": {"point": "sent:FetchRequest"}} if kind.trigger_refusal(None) else {"at_us": 1_000_000}
     in_stored_form(RunSpec(1, faults=[good]), "here")
     trigger = "until" if kind.lasts else "at_point"
     timeless = {field: value for field, value in good.items() if kind.lasts or field != "at_us"}
     changes = [
-        *((field, lambda value, field=field: {**good, field: value})
-          for field in (*good, *kind.may, "name", "draws", "asked", "beyond", "until")),
-        *((field, lambda value, field=field: {**timeless, trigger: {**TRIGGER, field: value}})
-          for field in (*TRIGGER, "by", "after"))]
+        *(
+            (field, lambda value, field=field: {**good, field: value})
+            for field in (*good, *kind.may, "name", "draws", "asked", "beyond", "until")
+        ),
+        *(
+            (field, lambda value, field=field: {**timeless, trigger: {**TRIGGER, field: value}})
+            for field in (*TRIGGER, "by", "after")
+        ),
+    ]
     for field, changed in changes:
         for value in NEVER:
             with pytest.raises(InputError, match=f"^here: fault 0: .*{field.removesuffix('_us')}"):
@@ -108,26 +180,45 @@ def test_no_value_that_is_accepted_crashes_a_run(mode):
                 except InputError:
                     continue
     chosen = rng.sample(sorted(workload, key=repr), 150)
-    workload = [{**example("create-topic"), "client": 0, "retry": True}, *(
-        {**one, "at_us": 1_000_000 + place * 1000, "client": place % 30} for place, one in enumerate(chosen))]
+    workload = [
+        {**example("create-topic"), "client": 0, "retry": True},
+        *({**one, "at_us": 1_000_000 + place * 1000, "client": place % 30} for place, one in enumerate(chosen)),
+    ]
     result = run(RunSpec(1, mode, shape=Shape(1, 3, 30), duration_us=2_000_000, faults=[], workload=workload))
     assert result.crash is None, result.crash.details
     assert [one.gaps for one in result.results if one.crashed] == []
 
 
-@pytest.mark.parametrize(("written", "stored"), [
-    ({}, {"at_us": 1_500_000, "acks": -1}), ({"acks": "1"}, {"acks": 1}), ({"acks": "-1"}, {"acks": -1}),
-    ({"idempotent": "false"}, {"idempotent": False}), ({"linger": "5ms"}, {"linger_us": 5000})])
+@pytest.mark.parametrize(
+    ("written", "stored"),
+    [
+        ({}, {"at_us": 1_500_000, "acks": -1}),
+        ({"acks": "1"}, {"acks": 1}),
+        ({"acks": "-1"}, {"acks": -1}),
+        ({"idempotent": "false"}, {"idempotent": False}),
+        ({"linger": "5ms"}, {"linger_us": 5000}),
+    ],
+)
 def test_values_are_read_as_kafka_spells_them(written, stored):
     assert stored.items() <= read_operation({**PRODUCE, **written}, "here").items()
 
 
-@pytest.mark.parametrize(("written", "words"), [
-    ({"acks": 2}, "acks is 2; it must be all"), ({"acks": True}, "acks is True"), ({"count": 0}, "count is 0"),
-    ({"count": "3"}, "without quotes"), ({"at": "-1s"}, "at_us is -1000000"), ({"retry": True}, "mean retries"),
-    ({"topic": "__consumer_offsets"}, "topic is __consumer_offsets, but Kafka lets no producer"),
-    ({"acks": 1, "idempotent": True}, "needs acks=all"), ({"every": "1s"}, "every needs times"),
-    ({"f": "describe-group"}, "f is 'describe-group'"), ({"client": 2}, "from 0 to 1")])
+@pytest.mark.parametrize(
+    ("written", "words"),
+    [
+        ({"acks": 2}, "acks is 2; it must be all"),
+        ({"acks": True}, "acks is True"),
+        ({"count": 0}, "count is 0"),
+        ({"count": "3"}, "without quotes"),
+        ({"at": "-1s"}, "at_us is -1000000"),
+        ({"retry": True}, "mean retries"),
+        ({"topic": "__consumer_offsets"}, "topic is __consumer_offsets, but Kafka lets no producer"),
+        ({"acks": 1, "idempotent": True}, "needs acks=all"),
+        ({"every": "1s"}, "every needs times"),
+        ({"f": "describe-group"}, "f is 'describe-group'"),
+        ({"client": 2}, "from 0 to 1"),
+    ],
+)
 def test_a_refusal_says_what_to_write(written, words):
     with pytest.raises(InputError, match=f"here: operation 0: .*{words}"):
         read_written([{**PRODUCE, **written}], "here", 2)

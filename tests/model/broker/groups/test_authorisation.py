@@ -27,8 +27,13 @@ class GuardedCluster(LiveCluster):
 
     def rule(self, permission: str, operation: str, resource: str, principal: str = EVE) -> None:
         kind, _, name = resource.partition(":")
-        arguments = {"principal": principal, "operation": operation, "permission": permission, "resource_type": kind,
-                     "resource_name": name}
+        arguments = {
+            "principal": principal,
+            "operation": operation,
+            "permission": permission,
+            "resource_type": kind,
+            "resource_name": name,
+        }
         assert self.ask(1, AdminRequest("create-acl", arguments)).error is None
         self.run(200 * MS)
 
@@ -57,15 +62,18 @@ def test_every_group_request_needs_permission_for_the_group(live: GuardedCluster
     for request in requests:
         assert live.ask(live.coordinator, request).error == errors.GROUP_AUTHORIZATION_FAILED
     assert live.ask(1, group.FindCoordinatorRequest("billing", EVE)).error is None, "needs only DESCRIBE"
-    assert live.ask(1, group.FindCoordinatorRequest("billing", "User:mallory")).error == \
-        errors.GROUP_AUTHORIZATION_FAILED
+    assert (
+        live.ask(1, group.FindCoordinatorRequest("billing", "User:mallory")).error == errors.GROUP_AUTHORIZATION_FAILED
+    )
 
 
 def test_a_commit_is_accepted_for_existing_readable_topics(live: GuardedCluster) -> None:
     live.rule("ALLOW", "WRITE", "topic:clicks")
     answer = live.commit((*OFFSETS, (("gone", 0), 7, -1)))
     assert (answer.error, answer.refused) == (
-        None, {"clicks": errors.TOPIC_AUTHORIZATION_FAILED, "gone": errors.UNKNOWN_TOPIC_OR_PARTITION})
+        None,
+        {"clicks": errors.TOPIC_AUTHORIZATION_FAILED, "gone": errors.UNKNOWN_TOPIC_OR_PARTITION},
+    )
     assert live.committed() == {("orders", 0): 5, ("clicks", 0): -1}
 
 

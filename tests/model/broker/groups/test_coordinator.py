@@ -53,7 +53,8 @@ class Groups:
         answer = self.join(instance_id=instance_id)
         assert answer.error is None
         sync = SyncGroupRequest(
-            GROUP, answer.member_id, instance_id, answer.generation, ((answer.member_id, (ORDERS,)),))
+            GROUP, answer.member_id, instance_id, answer.generation, ((answer.member_id, (ORDERS,)),)
+        )
         assert self.ask(sync).assignment == (ORDERS,)
         return answer.member_id, answer.generation
 
@@ -95,7 +96,10 @@ def test_commits_are_refused_from_another_generation_member_or_instance(groups: 
     assert groups.commit(5, "nobody", generation, "static-1").error == errors.FENCED_INSTANCE_ID
     assert groups.committed() == -1
     assert [event.error for event in groups.live.events("offset-commit-refused")] == [
-        errors.ILLEGAL_GENERATION, errors.UNKNOWN_MEMBER_ID, errors.FENCED_INSTANCE_ID]
+        errors.ILLEGAL_GENERATION,
+        errors.UNKNOWN_MEMBER_ID,
+        errors.FENCED_INSTANCE_ID,
+    ]
 
 
 def test_without_the_fencing_a_zombie_overwrites_the_position() -> None:
@@ -135,8 +139,12 @@ def test_a_rebalance_notifies_the_members_and_waits_for_them(groups: Groups) -> 
     first, generation = groups.joined()
     live = groups.live
     live.hand.request(
-        groups.coordinator, "second", JoinGroupRequest(GROUP, "", None, SECOND, SECOND, ("orders",)), 9 * SECOND,
-        live.hand.on_answer)
+        groups.coordinator,
+        "second",
+        JoinGroupRequest(GROUP, "", None, SECOND, SECOND, ("orders",)),
+        9 * SECOND,
+        live.hand.on_answer,
+    )
     live.run(50 * MS)
     beat = groups.ask(GroupHeartbeatRequest(GROUP, first, None, generation))
     assert beat.error == errors.REBALANCE_IN_PROGRESS

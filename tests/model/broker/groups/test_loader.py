@@ -24,9 +24,17 @@ def is_served(broker: GroupBroker) -> bool:
     return broker.fetch_offset(stable=False).error is None
 
 
-@pytest.mark.parametrize(("group", "expected"), [
-    ("", 0), ("a", 97), ("hello", 99162322), ("billing", -109829509), ("polygenelubricants", -2147483648),
-    ("\N{GRINNING FACE}", 0xD83D * 31 + 0xDE00)])
+@pytest.mark.parametrize(
+    ("group", "expected"),
+    [
+        ("", 0),
+        ("a", 97),
+        ("hello", 99162322),
+        ("billing", -109829509),
+        ("polygenelubricants", -2147483648),
+        ("\N{GRINNING FACE}", 0xD83D * 31 + 0xDE00),
+    ],
+)
 def test_a_groups_partition_is_javas_hash_of_its_id(group: str, expected: int) -> None:
     assert java_hash(group) == expected
     assert group_partition(group, 50) == (expected & 0x7FFFFFFF) % 50
@@ -168,8 +176,12 @@ def test_an_election_after_a_gap_reloads_while_the_resignation_is_still_queued()
     broker.log.commit()
     assert broker.committed() == 8
     assert [event.f for event in broker.simulation.recorder.events if event.f.startswith("coordinator-")] == [
-        "coordinator-loading", "coordinator-loaded", "coordinator-unloaded", "coordinator-loading",
-        "coordinator-loaded"]
+        "coordinator-loading",
+        "coordinator-loaded",
+        "coordinator-unloaded",
+        "coordinator-loading",
+        "coordinator-loaded",
+    ]
 
 
 def test_an_election_in_the_next_epoch_keeps_groups_and_writes() -> None:
@@ -226,8 +238,9 @@ def test_the_coordinator_is_found_in_the_image() -> None:
     assert answer.error == errors.COORDINATOR_NOT_AVAILABLE
     broker.image.apply(TopicRecord(OFFSETS_TOPIC, "offsets@1"), 1)
     for partition, leader in ((0, 7), (1, -1)):
-        broker.image.apply(PartitionRecord(
-            "offsets@1", partition, (7,), (7,), (), (), leader, 0, 0, "RECOVERED", (), ()), 2)
+        broker.image.apply(
+            PartitionRecord("offsets@1", partition, (7,), (7,), (), (), leader, 0, 0, "RECOVERED", (), ()), 2
+        )
     group_of = {group_partition(name, 2): name for name in ("a", "b", "c")}
     for partition, expected in ((0, (None, 7)), (1, (errors.COORDINATOR_NOT_AVAILABLE, -1))):
         answer = Answer()

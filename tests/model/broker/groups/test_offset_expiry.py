@@ -29,7 +29,8 @@ def test_without_a_group_each_commit_has_its_own_retention(broker):
     broker.run(5 * SECOND)
     assert (broker.committed(), broker.committed(CLICKS)) == (-1, 6)
     assert [event.value for event in broker.seen("offset-expired")] == [
-        {"of": "orders-0", "partition": "__consumer_offsets-0", "record_offset": 2}]
+        {"of": "orders-0", "partition": "__consumer_offsets-0", "record_offset": 2}
+    ]
 
 
 def test_a_group_keeps_the_offsets_of_the_topics_that_it_reads(broker):
@@ -71,8 +72,18 @@ def test_a_commit_that_waits_for_its_replicas_stays(broker):
 
 
 def run_with_a_short_retention(mode):
-    return run(with_steady_workload(RunSpec(1, mode, SHORTENED, duration_us=4 * SECOND, faults=[], properties={
-        "offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "3000"})))
+    return run(
+        with_steady_workload(
+            RunSpec(
+                1,
+                mode,
+                SHORTENED,
+                duration_us=4 * SECOND,
+                faults=[],
+                properties={"offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "3000"},
+            )
+        )
+    )
 
 
 @pytest.mark.parametrize("mode", ["kraft", "zk"])

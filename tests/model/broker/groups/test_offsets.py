@@ -22,8 +22,13 @@ def test_a_commit_is_answered_when_it_is_committed() -> None:
     assert (answer.error, answer.only.record_offset, answer.only.coordinator_epoch) == (None, 1, 1)
     accepted = broker.seen("offset-commit-accepted")[0]
     assert accepted.value == {
-        "member": members[0], "instance": "i1", "current_member_of_instance": members[0], "offsets": {"orders-0": 5},
-        "record_offsets": {"orders-0": 1}, "partition": "__consumer_offsets-0"}
+        "member": members[0],
+        "instance": "i1",
+        "current_member_of_instance": members[0],
+        "offsets": {"orders-0": 5},
+        "record_offsets": {"orders-0": 1},
+        "partition": "__consumer_offsets-0",
+    }
     assert accepted.epochs == {"generation": 1, "current_generation": 1, "coordinator_epoch": 1}
     assert broker.log.records[1].key == OffsetKey("g", ORDERS)
 
@@ -40,9 +45,13 @@ def test_consumers_outside_any_group_commit_to_an_empty_group_only() -> None:
 def test_an_unknown_group_has_no_generation() -> None:
     broker = loaded_broker()
     assert broker.commit_offset(5, "m", 3).error == errors.ILLEGAL_GENERATION
-    assert [(event.error, event.value, event.epochs) for event in refusals(broker)] == [(
-        errors.ILLEGAL_GENERATION, {"member": "m", "instance": None},
-        {"generation": 3, "current_generation": -1, "coordinator_epoch": 1})]
+    assert [(event.error, event.value, event.epochs) for event in refusals(broker)] == [
+        (
+            errors.ILLEGAL_GENERATION,
+            {"member": "m", "instance": None},
+            {"generation": 3, "current_generation": -1, "coordinator_epoch": 1},
+        )
+    ]
 
 
 def test_commits_are_validated_by_instance_then_member_then_generation() -> None:
@@ -55,8 +64,12 @@ def test_commits_are_validated_by_instance_then_member_then_generation() -> None
     assert broker.commit_offset(5, members[1], -1).error == errors.ILLEGAL_GENERATION
     assert broker.log.records[1:] == []
     assert [event.error for event in refusals(broker)] == [
-        errors.FENCED_INSTANCE_ID, errors.UNKNOWN_MEMBER_ID, errors.UNKNOWN_MEMBER_ID, errors.ILLEGAL_GENERATION,
-        errors.ILLEGAL_GENERATION]
+        errors.FENCED_INSTANCE_ID,
+        errors.UNKNOWN_MEMBER_ID,
+        errors.UNKNOWN_MEMBER_ID,
+        errors.ILLEGAL_GENERATION,
+        errors.ILLEGAL_GENERATION,
+    ]
     assert not broker.commit_offset(5, members[1], 1).sent, "the good one is on its way"
 
 
@@ -210,7 +223,8 @@ def test_several_offsets_in_one_commit_share_an_answer() -> None:
     broker = loaded_broker()
     answer = Answer()
     broker.coordinator.handle_offset_commit(
-        OffsetCommitRequest("g", -1, "", None, ((ORDERS, 5, 0), (CLICKS, 6, 0))), answer)
+        OffsetCommitRequest("g", -1, "", None, ((ORDERS, 5, 0), (CLICKS, 6, 0))), answer
+    )
     broker.log.commit()
     assert answer.only.record_offset == 1
     assert broker.seen("offset-commit-accepted")[0].value["record_offsets"] == {"orders-0": 0, "clicks-1": 1}

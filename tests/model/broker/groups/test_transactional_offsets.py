@@ -14,7 +14,8 @@ HOME = "__consumer_offsets-0"
 
 def send_offset(live: TransactionalCluster, producer: Producer, offset: int, **member: Any) -> str | None:
     request = TxnOffsetCommitRequest(
-        ID, *producer, GROUP, ((ORDERS, offset, -1),), transaction_version=live.version, **member)
+        ID, *producer, GROUP, ((ORDERS, offset, -1),), transaction_version=live.version, **member
+    )
     error: str | None = live.ask_patiently(request, HOME).error
     return error
 

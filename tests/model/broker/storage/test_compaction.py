@@ -38,8 +38,14 @@ def test_a_tombstone_stays_for_the_retention_after_its_first_compaction() -> Non
 
 def test_an_aborted_record_replaces_nothing_and_its_marker_goes_later() -> None:
     log = log_of(
-        transactional(0, 7, 1, keys="a"), marker(1, 7, True), transactional(2, 7, 2, keys="a"), marker(3, 7, False),
-        marker(4, 7, False), batch(5, 1, keys="b"), batch(6, 1, keys="c"))
+        transactional(0, 7, 1, keys="a"),
+        marker(1, 7, True),
+        transactional(2, 7, 2, keys="a"),
+        marker(3, 7, False),
+        marker(4, 7, False),
+        batch(5, 1, keys="b"),
+        batch(6, 1, keys="c"),
+    )
     assert compacted(log) == {0: [0], 1: [1], 3: [3], 4: [4], 5: [5]}
     assert (log.transactions.aborted, log.transactions.open) == ([], {})
     assert compacted(log, RETENTION_US) == {0: [0], 1: [1], 4: [], 5: [5]}, "the last marker holds the epochs"

@@ -15,8 +15,17 @@ from fencepost.model.protocol.records import MAX_SEQUENCE, RecordBatch
 THREE_BATCHES = (batch(0, *"abc"), batch(3, *"de"), batch(5, *"fghi"))
 #: Producer 1 aborts offsets 0 and 3. Producer 2 commits offset 1, and aborts offset 6. Producer 3 has offset 7 open.
 TRANSACTIONS = (
-    transactional(0, 1, "a"), transactional(1, 2, "b"), batch(2, "c"), transactional(3, 1, "d"), marker(4, 2, True),
-    marker(5, 1, False), transactional(6, 2, "e"), transactional(7, 3, "f"), marker(8, 2, False), marker(9, 2, False))
+    transactional(0, 1, "a"),
+    transactional(1, 2, "b"),
+    batch(2, "c"),
+    transactional(3, 1, "d"),
+    marker(4, 2, True),
+    marker(5, 1, False),
+    transactional(6, 2, "e"),
+    transactional(7, 3, "f"),
+    marker(8, 2, False),
+    marker(9, 2, False),
+)
 
 
 def log_of(*batches: RecordBatch) -> ReplicaLog:
@@ -33,9 +42,18 @@ def file_of(*batches: RecordBatch) -> BatchFile:
     return file
 
 
-@pytest.mark.parametrize(("from_offset", "records", "end_offset", "bases"), [
-    (0, 9, 9, [0, 3, 5]), (0, 8, 9, [0, 3]), (0, 1, 9, [0]), (4, 6, 9, [3, 5]), (0, 9, 8, [0, 3]), (9, 9, 9, []),
-    (0, 0, 9, [])])
+@pytest.mark.parametrize(
+    ("from_offset", "records", "end_offset", "bases"),
+    [
+        (0, 9, 9, [0, 3, 5]),
+        (0, 8, 9, [0, 3]),
+        (0, 1, 9, [0]),
+        (4, 6, 9, [3, 5]),
+        (0, 9, 8, [0, 3]),
+        (9, 9, 9, []),
+        (0, 0, 9, []),
+    ],
+)
 def test_a_read_returns_whole_batches(from_offset: int, records: int, end_offset: int, bases: list[int]) -> None:
     found = log_of(*THREE_BATCHES).read(from_offset, records * BYTES_PER_RECORD, end_offset)
     assert [each.base_offset for each in found] == bases
@@ -80,8 +98,10 @@ def test_a_marker_frees_its_records_only_below_the_high_watermark(high_watermark
     assert log_of(*TRANSACTIONS).transactions.last_stable_offset(high_watermark) == stable
 
 
-@pytest.mark.parametrize(("from_offset", "end_offset", "aborted"), [
-    (0, 1, ((1, 0),)), (5, 7, ((1, 0), (2, 6))), (2, 6, ((1, 0),)), (6, 7, ((2, 6),)), (9, 10, ())])
+@pytest.mark.parametrize(
+    ("from_offset", "end_offset", "aborted"),
+    [(0, 1, ((1, 0),)), (5, 7, ((1, 0), (2, 6))), (2, 6, ((1, 0),)), (6, 7, ((2, 6),)), (9, 10, ())],
+)
 def test_the_aborted_transactions_of_a_range(from_offset: int, end_offset: int, aborted: object) -> None:
     assert log_of(*TRANSACTIONS).transactions.aborted_between(from_offset, end_offset) == aborted
 

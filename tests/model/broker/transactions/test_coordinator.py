@@ -21,7 +21,10 @@ def test_bad_requests_are_refused() -> None:
     assert found.coordinator_id == live.coordinator()
     requests = (init(""), init(held=(5, -1)), init(timeout_us=0), init(timeout_us=91 * SECOND))
     assert [live.ask(found.coordinator_id, request).error for request in requests] == [
-        errors.INVALID_REQUEST, errors.INVALID_REQUEST, *[errors.INVALID_TRANSACTION_TIMEOUT] * 2]
+        errors.INVALID_REQUEST,
+        errors.INVALID_REQUEST,
+        *[errors.INVALID_TRANSACTION_TIMEOUT] * 2,
+    ]
     assert live.ask(found.coordinator_id % 3 + 1, init()).error == errors.NOT_COORDINATOR
     assert live.add((7, 0)).error == errors.INVALID_PRODUCER_ID_MAPPING
 
@@ -60,8 +63,10 @@ def test_partitions_are_added_all_or_none_and_verified() -> None:
     live = TransactionalCluster(1)
     producer = live.init()
     assert live.add(producer, ORDERS, ("orders", 9), ("__consumer_offsets", 0)).refused == {
-        ORDERS: errors.OPERATION_NOT_ATTEMPTED, ("orders", 9): errors.UNKNOWN_TOPIC_OR_PARTITION,
-        ("__consumer_offsets", 0): errors.TOPIC_AUTHORIZATION_FAILED}
+        ORDERS: errors.OPERATION_NOT_ATTEMPTED,
+        ("orders", 9): errors.UNKNOWN_TOPIC_OR_PARTITION,
+        ("__consumer_offsets", 0): errors.TOPIC_AUTHORIZATION_FAILED,
+    }
     assert live.add(producer).error is live.add(producer).error is None
     verified = live.ask_patiently(AddPartitionsToTxnRequest(ID, *producer, (ORDERS, ("orders", 1)), True, True))
     assert verified.refused == {("orders", 1): errors.TRANSACTION_ABORTABLE}
@@ -70,12 +75,20 @@ def test_partitions_are_added_all_or_none_and_verified() -> None:
 
 def test_every_request_needs_the_right_to_its_transactional_id() -> None:
     live = TransactionalCluster()
-    acl = {"principal": "User:x", "operation": "ALL", "permission": "DENY", "resource_type": "transactional-id",
-           "resource_name": ID}
+    acl = {
+        "principal": "User:x",
+        "operation": "ALL",
+        "permission": "DENY",
+        "resource_type": "transactional-id",
+        "resource_name": ID,
+    }
     assert live.ask(1, AdminRequest("create-acl", acl)).error is None
     live.run(SECOND // 5)
     requests = (
-        FindCoordinatorRequest(ID, "User:x", True), InitProducerIdRequest("User:x", ID, SECOND),
-        AddPartitionsToTxnRequest(ID, 0, 0, (ORDERS,), principal="User:x"), EndTxnRequest(ID, 0, 0, True, 2, "User:x"),
-        ProduceRequest(*ORDERS, ("a",), -1, SECOND, "User:x", 0, 0, 0, transactional_id=ID))
+        FindCoordinatorRequest(ID, "User:x", True),
+        InitProducerIdRequest("User:x", ID, SECOND),
+        AddPartitionsToTxnRequest(ID, 0, 0, (ORDERS,), principal="User:x"),
+        EndTxnRequest(ID, 0, 0, True, 2, "User:x"),
+        ProduceRequest(*ORDERS, ("a",), -1, SECOND, "User:x", 0, 0, 0, transactional_id=ID),
+    )
     assert {live.ask(1, request).error for request in requests} == {errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED}

@@ -13,7 +13,10 @@ def test_version_1_keeps_the_epoch_so_a_late_end_hits_the_next_transaction() -> 
     assert live.end(producer, False).error == errors.INVALID_TXN_STATE
     live.write(producer)
     assert [live.end(producer, commit).error for commit in (False, False, True)] == [
-        None, None, errors.INVALID_TXN_STATE]
+        None,
+        None,
+        errors.INVALID_TXN_STATE,
+    ]
     live.write(producer, "b", 1)
     assert live.end(producer, False).error is None
     assert live.markers() == [(False, 0), (False, 0)]
@@ -66,7 +69,8 @@ def test_a_decision_in_the_last_epoch_gives_a_new_producer_id(times_out: bool) -
 
 def test_an_idle_id_expires_and_an_open_one_does_not() -> None:
     live = TransactionalCluster(
-        transactional_id_expiration_ms="500", transaction_remove_expired_transaction_cleanup_interval_ms="100")
+        transactional_id_expiration_ms="500", transaction_remove_expired_transaction_cleanup_interval_ms="100"
+    )
     producer = live.init()
     live.write(producer)
     live.run(SECOND)

@@ -13,18 +13,23 @@ from fencepost.harness.real.kafka.connection.tls import TlsContext
 from fencepost.model.protocol import errors
 
 _NAMES = {
-    **KAFKA_NAMES, "_FENCED": errors.PRODUCER_FENCED, "_AUTHENTICATION": "SASL_AUTHENTICATION_FAILED",
-    "_UNSUPPORTED_FEATURE": errors.UNSUPPORTED_VERSION, "MSG_SIZE_TOO_LARGE": "MESSAGE_TOO_LARGE",
+    **KAFKA_NAMES,
+    "_FENCED": errors.PRODUCER_FENCED,
+    "_AUTHENTICATION": "SASL_AUTHENTICATION_FAILED",
+    "_UNSUPPORTED_FEATURE": errors.UNSUPPORTED_VERSION,
+    "MSG_SIZE_TOO_LARGE": "MESSAGE_TOO_LARGE",
     **dict.fromkeys(("_TIMED_OUT", "_MSG_TIMED_OUT", "_TIMED_OUT_QUEUE"), errors.TIMED_OUT),
     **dict.fromkeys(("_TRANSPORT", "_ALL_BROKERS_DOWN"), errors.DISCONNECTED),
-    **dict.fromkeys(("UNKNOWN_TOPIC_OR_PART", "_UNKNOWN_TOPIC", "_UNKNOWN_PARTITION"),
-                    errors.UNKNOWN_TOPIC_OR_PARTITION)}
+    **dict.fromkeys(
+        ("UNKNOWN_TOPIC_OR_PART", "_UNKNOWN_TOPIC", "_UNKNOWN_PARTITION"), errors.UNKNOWN_TOPIC_OR_PARTITION
+    ),
+}
 _BROKER_CODES = range(1, 128)
 #: The producer's settings that have the same name and meaning in Java, and one with another name.
 _PRODUCER_NAMES = {
-    **{name: name for name in (
-        "linger.ms", "batch.size", "compression.type", "max.in.flight.requests.per.connection")},
-    "max.request.size": "message.max.bytes"}
+    **{name: name for name in ("linger.ms", "batch.size", "compression.type", "max.in.flight.requests.per.connection")},
+    "max.request.size": "message.max.bytes",
+}
 #: The library's smallest batch.size is 1, and its smallest message.max.bytes is 1000.
 _LEAST = {"batch.size": 1, "message.max.bytes": 1_000}
 #: Without a logger, the library prints every broken connection to the terminal.
@@ -47,35 +52,54 @@ def error_name(failure: KafkaException | KafkaError) -> str:
 def common_settings(connector: Connector) -> dict[str, Any]:
     """Return the settings of every client: addresses, security and backoffs."""
     return {
-        "bootstrap.servers": ",".join(connector.bootstrap), "client.id": "fencepost", "logger": _QUIET, "log_level": 0,
-        "allow.auto.create.topics": False, "enable.metrics.push": False, "reconnect.backoff.max.ms": 1_000,
-        "topic.metadata.refresh.interval.ms": 5_000, "socket.connection.setup.timeout.ms": max(
-            1_000, connector.clients.request_timeout_us // 1_000),
+        "bootstrap.servers": ",".join(connector.bootstrap),
+        "client.id": "fencepost",
+        "logger": _QUIET,
+        "log_level": 0,
+        "allow.auto.create.topics": False,
+        "enable.metrics.push": False,
+        "reconnect.backoff.max.ms": 1_000,
+        "topic.metadata.refresh.interval.ms": 5_000,
+        "socket.connection.setup.timeout.ms": max(1_000, connector.clients.request_timeout_us // 1_000),
         "socket.timeout.ms": connector.clients.request_timeout_us // 1_000 + _RESEND_AFTER_MS,
-        **_security_settings(connector.security)}
+        **_security_settings(connector.security),
+    }
 
 
 def producer_settings(connector: Connector, transactional_id: str) -> dict[str, Any]:
     """Return the settings of a transactional producer."""
     producers = connector.producers
     timeout_ms = producers.transaction_timeout_us // 1_000
-    own = {theirs: connector.own_producer[name] for name, theirs in _PRODUCER_NAMES.items()
-           if name in connector.own_producer}
+    own = {
+        theirs: connector.own_producer[name]
+        for name, theirs in _PRODUCER_NAMES.items()
+        if name in connector.own_producer
+    }
     return {
-        **common_settings(connector), "transactional.id": transactional_id, "transaction.timeout.ms": timeout_ms,
-        "linger.ms": 0, "request.timeout.ms": producers.request_timeout_us // 1_000,
+        **common_settings(connector),
+        "transactional.id": transactional_id,
+        "transaction.timeout.ms": timeout_ms,
+        "linger.ms": 0,
+        "request.timeout.ms": producers.request_timeout_us // 1_000,
         # The library refuses timeouts above that of the transaction.
         "message.timeout.ms": min(producers.delivery_timeout_us // 1_000, timeout_ms),
         "socket.timeout.ms": min(producers.request_timeout_us // 1_000 + _RESEND_AFTER_MS, timeout_ms - 100, 300_000),
-        **own, **{name: max(int(own[name]), least) for name, least in _LEAST.items() if name in own}}
+        **own,
+        **{name: max(int(own[name]), least) for name, least in _LEAST.items() if name in own},
+    }
 
 
 def consumer_settings(connector: Connector, group: str, isolation_level: str) -> dict[str, Any]:
     """Return the settings of a consumer. It stores no offset for auto-commit by itself."""
     return {
-        **common_settings(connector), **librdkafka_consumer_settings(connector.own_consumer, connector.clients),
-        "group.id": group, "isolation.level": isolation_level, "auto.offset.reset": "earliest",
-        "enable.auto.offset.store": False, "fetch.error.backoff.ms": 100}
+        **common_settings(connector),
+        **librdkafka_consumer_settings(connector.own_consumer, connector.clients),
+        "group.id": group,
+        "isolation.level": isolation_level,
+        "auto.offset.reset": "earliest",
+        "enable.auto.offset.store": False,
+        "fetch.error.backoff.ms": 100,
+    }
 
 
 def _security_settings(security: dict[str, Any]) -> dict[str, Any]:
@@ -85,14 +109,20 @@ def _security_settings(security: dict[str, Any]) -> dict[str, Any]:
         user = security["sasl_plain_username"]
         if security["sasl_mechanism"] != "PLAIN":
             user = user.replace("=2C", ",").replace("=3D", "=")  # this library escapes the name itself
-        settings |= {"sasl.mechanism": security["sasl_mechanism"], "sasl.username": user,
-                     "sasl.password": security["sasl_plain_password"]}
+        settings |= {
+            "sasl.mechanism": security["sasl_mechanism"],
+            "sasl.username": user,
+            "sasl.password": security["sasl_plain_password"],
+        }
     context: TlsContext | None = security.get("ssl_context")
     if context is not None:
         given = {
             "ssl.endpoint.identification.algorithm": "https" if context.check_hostname else "none",
-            "ssl.ca.pem": context.trusted, "ssl.key.pem": context.key, "ssl.certificate.pem": context.chain,
+            "ssl.ca.pem": context.trusted,
+            "ssl.key.pem": context.key,
+            "ssl.certificate.pem": context.chain,
             "ssl.key.password": context.key_password,
-            "ssl.ca.location": None if context.trusted else ssl.get_default_verify_paths().cafile or "probe"}
+            "ssl.ca.location": None if context.trusted else ssl.get_default_verify_paths().cafile or "probe",
+        }
         settings |= {name: value for name, value in given.items() if value}
     return settings

@@ -58,10 +58,19 @@ class Member:
             self.close()
         if self.consumer is None:
             settings = consumer_settings(
-                self._connector, identity[0], operation.get("isolation_level") or self._connector.isolation_level)
-            self.consumer, self._had_errors = Consumer({
-                **settings, "error_cb": self._note_error, "on_commit": self._note_error,
-                **({"group.instance.id": identity[1]} if identity[1] else {})}), False
+                self._connector, identity[0], operation.get("isolation_level") or self._connector.isolation_level
+            )
+            self.consumer, self._had_errors = (
+                Consumer(
+                    {
+                        **settings,
+                        "error_cb": self._note_error,
+                        "on_commit": self._note_error,
+                        **({"group.instance.id": identity[1]} if identity[1] else {}),
+                    }
+                ),
+                False,
+            )
             self._created += 1
             self._identity, self.name = identity, f"{self._node}.{self._created}"
         return self.consumer
@@ -70,8 +79,12 @@ class Member:
         consumer = self.open(operation)
         if not self._is_subscribed:
             callback: Callable[[str], Any] = partial(partial, self._rebalanced, operation["group"])
-            consumer.subscribe(list(operation["topics"]), on_assign=callback("assigned"),
-                               on_revoke=callback("revoked"), on_lost=callback("lost"))
+            consumer.subscribe(
+                list(operation["topics"]),
+                on_assign=callback("assigned"),
+                on_revoke=callback("revoked"),
+                on_lost=callback("lost"),
+            )
             self._is_subscribed = True
         return consumer
 
@@ -83,9 +96,15 @@ class Member:
             # The current poll must not return what it has collected for a partition that is given up.
             self._polled.pop(partition, None)
             self._positions.pop(partition, None)
-        self._recorder.observe(0, "consumer-rebalanced", self._node, group, {
-            "consumer": self.name, "member": consumer.memberid() or "", "how": how, "partitions": names, **committed},
-            None, None)
+        self._recorder.observe(
+            0,
+            "consumer-rebalanced",
+            self._node,
+            group,
+            {"consumer": self.name, "member": consumer.memberid() or "", "how": how, "partitions": names, **committed},
+            None,
+            None,
+        )
 
     def _commit_before_revoking(self, consumer: Any, partitions: list[str]) -> bool:
         """With auto-commit, commit the positions and wait, as Java does. Return whether the commit is surely the last.
@@ -165,8 +184,11 @@ class Member:
         """Return the `offsets`, `member` and `generation` of a commit, or None if there is nothing to commit."""
         if not self._positions or self._identity != (operation["group"], operation.get("instance")):
             return None
-        return {"offsets": dict(self._positions), "member": self.consumer.memberid() or "",
-                "generation": _NO_GENERATION}
+        return {
+            "offsets": dict(self._positions),
+            "member": self.consumer.memberid() or "",
+            "generation": _NO_GENERATION,
+        }
 
     def commit(self, _operation: dict[str, Any], asked: dict[str, Any]) -> Answer:
         """Commit the positions. Every failure is indeterminate, because the library retries."""

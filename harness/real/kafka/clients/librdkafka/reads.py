@@ -32,9 +32,19 @@ def read(connector: Connector, operation: dict[str, Any]) -> dict[str, Any]:
 
 def _reader(connector: Connector, group: str, isolation_level: str) -> Any:
     """Return a consumer that never joins or commits. The library demands a group anyway."""
-    return closing(Consumer({
-        **common_settings(connector), "group.id": group, "isolation.level": isolation_level, "fetch.wait.max.ms": 100,
-        "enable.auto.commit": False, "enable.partition.eof": True, "auto.offset.reset": "error"}))
+    return closing(
+        Consumer(
+            {
+                **common_settings(connector),
+                "group.id": group,
+                "isolation.level": isolation_level,
+                "fetch.wait.max.ms": 100,
+                "enable.auto.commit": False,
+                "enable.partition.eof": True,
+                "auto.offset.reset": "error",
+            }
+        )
+    )
 
 
 def offset_range(connector: Connector, topic: str, index: int, isolation_level: str) -> tuple[int, int]:
@@ -42,7 +52,8 @@ def offset_range(connector: Connector, topic: str, index: int, isolation_level: 
     try:
         with _reader(connector, _UNUSED_GROUP, isolation_level) as reader:
             found = reader.get_watermark_offsets(
-                TopicPartition(topic, index), connector.clients.request_timeout_us / 1_000_000)
+                TopicPartition(topic, index), connector.clients.request_timeout_us / 1_000_000
+            )
     except KafkaException as failure:
         raise RequestFailed(error_name(failure)) from None
     if found is None:
@@ -88,7 +99,10 @@ def _stable_offsets(connector: Connector, operation: dict[str, Any], timeout_s: 
 def _describe_group(connector: Connector, operation: dict[str, Any], _timeout_s: float) -> dict[str, Any]:
     client = AdminClient(common_settings(connector))
     (answer,) = client.describe_consumer_groups(
-        [operation["key"]], request_timeout=connector.clients.request_timeout_us / 1_000_000).values()
+        [operation["key"]], request_timeout=connector.clients.request_timeout_us / 1_000_000
+    ).values()
     members = answer.result().members
-    return {"members": {member.member_id: sorted(map(name, member.assignment.topic_partitions)) for member in members},
-            "static": sorted(member.member_id for member in members if member.group_instance_id)}
+    return {
+        "members": {member.member_id: sorted(map(name, member.assignment.topic_partitions)) for member in members},
+        "static": sorted(member.member_id for member in members if member.group_instance_id),
+    }

@@ -110,8 +110,12 @@ class Transaction:
         offsets = {partition: found[-1][0] + 1 for poll in self._did["polls"] for partition, found in poll.items()}
         if offsets and self.error is None:
             self._did["offsets"] = offsets
-            self._call(self._owner.producer.send_offsets_to_transaction, with_offsets(offsets), self._membership,
-                       self._owner.timeout_s)
+            self._call(
+                self._owner.producer.send_offsets_to_transaction,
+                with_offsets(offsets),
+                self._membership,
+                self._owner.timeout_s,
+            )
 
     def end(self, how: str) -> str | None:
         """Commit, abort or crash, and record the completion. Return the error, or None if it has committed.
@@ -173,9 +177,13 @@ class Transactions:
                 return error
         transaction = Transaction(self, operation)
         steps: dict[str, Callable[..., Any]] = {
-            "send": transaction.send, "poll": transaction.poll, "transform": transaction.transform,
-            "flush": transaction.flush, "offsets": transaction.send_offsets,
-            "pause": lambda pause_us: self._stopping.wait(pause_us / 1_000_000)}
+            "send": transaction.send,
+            "poll": transaction.poll,
+            "transform": transaction.transform,
+            "flush": transaction.flush,
+            "offsets": transaction.send_offsets,
+            "pause": lambda pause_us: self._stopping.wait(pause_us / 1_000_000),
+        }
         for step, *arguments in operation["steps"]:
             steps[step](*arguments)
         return transaction.end(operation["end"])
@@ -188,8 +196,9 @@ class Transactions:
         value = {"producer": self.name, "timeout_us": self._connector.producers.transaction_timeout_us}
         self.process.write(INVOKE, "init-transactions", transactional_id, value)
         try:
-            self.producer.init_transactions(max(
-                self.timeout_s, self._connector.clients.default_api_timeout_us / 1_000_000))
+            self.producer.init_transactions(
+                max(self.timeout_s, self._connector.clients.default_api_timeout_us / 1_000_000)
+            )
         except KafkaException as failure:
             error, is_fatal = error_name(failure), failure.args[0].fatal()
         else:

@@ -60,7 +60,8 @@ def application() -> Application:
     clock = WallClock()
     clients = ClientConfig(default_api_timeout_us=5_000_000)
     return Application(
-        1, 3, Connector(["nowhere:1"], {}, clients, clients, {}), clock, WallRecorder(clock), threading.Event())
+        1, 3, Connector(["nowhere:1"], {}, clients, clients, {}), clock, WallRecorder(clock), threading.Event()
+    )
 
 
 def _written(application: Application) -> list[tuple[str, int | None, str | None]]:
@@ -69,13 +70,23 @@ def _written(application: Application) -> list[tuple[str, int | None, str | None
 
 def test_a_produce_is_ok_refused_or_in_doubt_and_doubt_retires_the_process(application: Application) -> None:
     application._producer_operations = Answering(  # type: ignore[assignment]
-        {"base_offset": 7}, RequestFailed("TOPIC_AUTHORIZATION_FAILED"), RequestFailed("NOT_LEADER_OR_FOLLOWER"),
-        RequestFailed("TIMED_OUT", never_sent=True))
+        {"base_offset": 7},
+        RequestFailed("TOPIC_AUTHORIZATION_FAILED"),
+        RequestFailed("NOT_LEADER_OR_FOLLOWER"),
+        RequestFailed("TIMED_OUT", never_sent=True),
+    )
     assert [application.do(_PRODUCE) for _ in range(4)] == [
-        None, "TOPIC_AUTHORIZATION_FAILED", "NOT_LEADER_OR_FOLLOWER", "TIMED_OUT"]
+        None,
+        "TOPIC_AUTHORIZATION_FAILED",
+        "NOT_LEADER_OR_FOLLOWER",
+        "TIMED_OUT",
+    ]
     assert [written for written in _written(application) if written[0] != "invoke"] == [
-        ("ok", 1, None), ("fail", 1, "TOPIC_AUTHORIZATION_FAILED"), ("info", 1, "NOT_LEADER_OR_FOLLOWER"),
-        ("fail", 4, "NEVER_SENT")]
+        ("ok", 1, None),
+        ("fail", 1, "TOPIC_AUTHORIZATION_FAILED"),
+        ("info", 1, "NOT_LEADER_OR_FOLLOWER"),
+        ("fail", 4, "NEVER_SENT"),
+    ]
 
 
 def test_a_producer_with_a_record_under_way_is_ended_without_an_error(application: Application) -> None:
@@ -99,10 +110,15 @@ class Member:
             self._callback(offsets, self._answer)
 
 
-@pytest.mark.parametrize(("answer", "written"), [
-    (None, ("ok", 1, None)), (NotCoordinatorError(), ("info", 1, "NOT_COORDINATOR")),
-    (CommitFailedError(IllegalGenerationError()), ("fail", 1, "ILLEGAL_GENERATION")),
-    (CommitFailedError("not part of an active group"), ("fail", 1, "UNKNOWN_MEMBER_ID"))])
+@pytest.mark.parametrize(
+    ("answer", "written"),
+    [
+        (None, ("ok", 1, None)),
+        (NotCoordinatorError(), ("info", 1, "NOT_COORDINATOR")),
+        (CommitFailedError(IllegalGenerationError()), ("fail", 1, "ILLEGAL_GENERATION")),
+        (CommitFailedError("not part of an active group"), ("fail", 1, "UNKNOWN_MEMBER_ID")),
+    ],
+)
 def test_a_commit_has_succeeded_once_its_own_answer_says_so(
     application: Application, answer: BaseException | None, written: tuple[str, int, str | None]
 ) -> None:
@@ -126,8 +142,9 @@ def test_a_commit_that_is_denied_for_one_topic_may_have_committed_the_others(
     assert _written(application)[-1] == (type_, 1, "TOPIC_AUTHORIZATION_FAILED")
 
 
-@pytest.mark.parametrize(("failure", "raised"), [
-    (UnsupportedCodecError, UnsupportedCodecError), (CorruptRecordError, RequestFailed)])
+@pytest.mark.parametrize(
+    ("failure", "raised"), [(UnsupportedCodecError, UnsupportedCodecError), (CorruptRecordError, RequestFailed)]
+)
 def test_a_consumer_that_cannot_decode_a_batch_is_not_polled_again(
     application: Application, failure: type, raised: type
 ) -> None:
@@ -144,14 +161,17 @@ def test_a_retried_write_that_finds_its_work_done_is_indeterminate(application: 
     assert _written(application)[-1] == ("info", 1, "TOPIC_ALREADY_EXISTS")
 
 
-@pytest.mark.parametrize(("refused", "written"), [
-    ("INVALID_REPLICATION_FACTOR", ("ok", 1, None)), ("REQUEST_TIMED_OUT", ("info", 1, "REQUEST_TIMED_OUT"))])
+@pytest.mark.parametrize(
+    ("refused", "written"),
+    [("INVALID_REPLICATION_FACTOR", ("ok", 1, None)), ("REQUEST_TIMED_OUT", ("info", 1, "REQUEST_TIMED_OUT"))],
+)
 def test_topic_creation_waits_for_missing_brokers_without_a_time_limit(
     refused: str, written: tuple[str, int, str | None]
 ) -> None:
     clock, clients = WallClock(), ClientConfig(default_api_timeout_us=0)
     application = Application(
-        1, 3, Connector(["nowhere:1"], {}, clients, clients, {}), clock, WallRecorder(clock), threading.Event())
+        1, 3, Connector(["nowhere:1"], {}, clients, clients, {}), clock, WallRecorder(clock), threading.Event()
+    )
     application._admin = Answering(RequestFailed(refused), {"topic_id": "t"})  # type: ignore[assignment]
     application.do({"at_us": 0, "f": "create-topic", "key": "orders", "partitions": 1, "retry": True})
     assert _written(application)[-1] == written
@@ -172,9 +192,13 @@ def test_clients_do_no_administration_if_the_schedule_has_admin_faults() -> None
     config = config_of(RunSpec(seed=0, shape=shape))
 
     def done(*faults: dict[str, Any]) -> set[str]:
-        return {operation["f"] for seed in range(4) for own in WorkloadPlan(
-            _spec(seed, *faults), shape, config, {}, 0).operations() for operation in own
-            if 5_000_000 <= operation["at_us"] < 20_000_000}
+        return {
+            operation["f"]
+            for seed in range(4)
+            for own in WorkloadPlan(_spec(seed, *faults), shape, config, {}, 0).operations()
+            for operation in own
+            if 5_000_000 <= operation["at_us"] < 20_000_000
+        }
 
     move = {"kind": "reassign-partition", "at_us": 0, "duration_us": 0, "partition": "orders-0"}
     assert {"reassign", "elect-leader", "create-topic", "produce"} < done() == done(move)
@@ -184,8 +208,10 @@ def test_clients_do_no_administration_if_the_schedule_has_admin_faults() -> None
 def test_the_load_is_generated_from_the_seed_for_each_client() -> None:
     shape = Shape(clients=3)
     config = config_of(RunSpec(seed=0, shape=shape))
-    works = [WorkloadPlan(_spec(seed), shape, config, {}, per_second).operations()
-             for seed, per_second in ((1, 30), (1, 30), (2, 30), (1, 0))]
+    works = [
+        WorkloadPlan(_spec(seed), shape, config, {}, per_second).operations()
+        for seed, per_second in ((1, 30), (1, 30), (2, 30), (1, 0))
+    ]
     assert works[0] == works[1] != works[2]
     assert sum(map(len, works[0])) - sum(map(len, works[3])) == pytest.approx(30 * 15, abs=3)
     assert all(operation["client"] == client for client, own in enumerate(works[0]) for operation in own)
@@ -193,26 +219,42 @@ def test_the_load_is_generated_from_the_seed_for_each_client() -> None:
 
 def _seen(index: int, leader: int, epoch: int, told_by: int, isr: list[int]) -> Event:
     value = {"topic_id": "t", "isr": isr, "replicas": [1, 2], "told_by": told_by}
-    return Event(index, index * 1_000_000, "observe", "leader-seen", None, leader, "orders-0", value, None,
-                 {"leader_epoch": epoch})
+    return Event(
+        index,
+        index * 1_000_000,
+        "observe",
+        "leader-seen",
+        None,
+        leader,
+        "orders-0",
+        value,
+        None,
+        {"leader_epoch": epoch},
+    )
 
 
 def test_a_leader_that_several_brokers_report_appears_once() -> None:
     events = [_seen(0, 1, 0, 1, [1, 2]), _seen(1, 1, 0, 2, [1, 2]), _seen(2, 2, 1, 2, [2]), _seen(3, 1, 0, 1, [1, 2])]
     (lane,) = partition_lanes(events, 5_000_000)
     assert lane["roles"] == [
-        [0, 2_000_000, "follows", 0, 2], [0, 2_000_000, "leads", 0, 1], [2_000_000, 5_000_000, "follows", 1, 1],
-        [2_000_000, 5_000_000, "leads", 1, 2]]
+        [0, 2_000_000, "follows", 0, 2],
+        [0, 2_000_000, "leads", 0, 1],
+        [2_000_000, 5_000_000, "follows", 1, 1],
+        [2_000_000, 5_000_000, "leads", 1, 2],
+    ]
     assert lane["isr"] == [[0, [1, 2]], [2_000_000, [2]]]
     assert because({"brokers": [1, 2]}, events, 4_000_000, 2, "orders-0", [2]) == [
         "broker 1 was reported as the leader of orders-0 (leader epoch 0, ISR [1, 2]) by broker 1 at 0.000 s",
-        "broker 2 was reported as the leader of orders-0 (leader epoch 1, ISR [2]) by broker 2 at 2.000 s"]
+        "broker 2 was reported as the leader of orders-0 (leader epoch 1, ISR [2]) by broker 2 at 2.000 s",
+    ]
 
 
 def test_figures_count_the_outcomes_of_the_writes() -> None:
     events = [Event(index, 0, type_, "produce", 0) for index, type_ in enumerate(("invoke", "ok", "invoke", "info"))]
     assert figures({"release": "4.1.0"}, events) == {
-        "release": ["Kafka 4.1.0"], "written": ["1 of 2 records acknowledged; 1 indeterminate"]}
+        "release": ["Kafka 4.1.0"],
+        "written": ["1 of 2 records acknowledged; 1 indeterminate"],
+    }
 
 
 @pytest.mark.parametrize(("rate", "message"), [(20, ""), (100, "only 10.0 writes and reads a second, of --rate 100")])

@@ -17,16 +17,20 @@ from fencepost.model.configuration.properties_file import parse_properties
 from fencepost.model.configuration.shape import Shape
 
 
-@pytest.mark.parametrize(("arguments", "words"), [
-    ("--consumer-property fetch.min.bytes=5", "real consumers do not support it"),
-    ("--consumer-property isolation.level=committed", "read_committed or read_uncommitted"),
-    ("--consumer-property group.protocol=consumer --consumer-property session.timeout.ms=9000", "brokers decide"),
-    ("--consumer-property partition.assignment.strategy=StickyAssignor", "CooperativeStickyAssignor alone"),
-    ("--consumer-property group.remote.assignor=range", "needs group.protocol=consumer"),
-    ("--workload transactions --consumer-property enable.auto.commit=TRUE", "cannot be used with transactions"),
-    ("--workload transactions --clients 2", "at least 3"),
-    ("--scenario late-join --brokers 5", "--brokers: cannot be used with --scenario"),
-    ("--control", "use it with --scenario")])
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [
+        ("--consumer-property fetch.min.bytes=5", "real consumers do not support it"),
+        ("--consumer-property isolation.level=committed", "read_committed or read_uncommitted"),
+        ("--consumer-property group.protocol=consumer --consumer-property session.timeout.ms=9000", "brokers decide"),
+        ("--consumer-property partition.assignment.strategy=StickyAssignor", "CooperativeStickyAssignor alone"),
+        ("--consumer-property group.remote.assignor=range", "needs group.protocol=consumer"),
+        ("--workload transactions --consumer-property enable.auto.commit=TRUE", "cannot be used with transactions"),
+        ("--workload transactions --clients 2", "at least 3"),
+        ("--scenario late-join --brokers 5", "--brokers: cannot be used with --scenario"),
+        ("--control", "use it with --scenario"),
+    ],
+)
 def test_an_option_without_an_effect_is_refused(arguments: str, words: str) -> None:
     with pytest.raises(InputError, match=words):
         CliRunner().invoke(kafka, arguments.split(), catch_exceptions=False)
@@ -40,8 +44,12 @@ def test_the_option_names_every_scenario() -> None:
 def test_properties_reach_the_library() -> None:
     text = "group.protocol=CONSUMER\nenable.auto.commit=true\nisolation.level=read_committed"
     own, config = choose_clients(False, 6, {}, parse_properties(text, "f")).consumer, ClientConfig()
-    security = {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "SCRAM-SHA-256",
-                "sasl_plain_username": "a=3D2C=2Cb", "sasl_plain_password": "p"}
+    security = {
+        "security_protocol": "SASL_PLAINTEXT",
+        "sasl_mechanism": "SCRAM-SHA-256",
+        "sasl_plain_username": "a=3D2C=2Cb",
+        "sasl_plain_password": "p",
+    }
     connector = Connector(["nowhere:1"], security, config, config, {"compression.type": "lz4"}, own)
     settings = consumer_settings(connector, "g", connector.isolation_level)
     assert [settings[name] for name in own] == ["consumer", True, "read_committed"]
@@ -53,9 +61,15 @@ def test_transactions_on_an_existing_cluster_use_only_names_with_the_prefix() ->
     spec, choice = RealRunSpec("kafka", "kraft", "", 1, 60_000_000, []), choose_clients(True, 6, {}, [])
     clients = WorkloadPlan(spec, Shape(), config_of(RunSpec(seed=0)), {}, 100, "own-", choice=choice).operations()
     operations = [operation for own in clients for operation in own]
-    names = {name for one in operations for name in (
-        *(one[field] for field in ("key", "topic", "group") if field in one), *one.get("topics", ()),
-        *(step[1] for step in one.get("steps", ()) if step[0] in ("send", "transform")))}
+    names = {
+        name
+        for one in operations
+        for name in (
+            *(one[field] for field in ("key", "topic", "group") if field in one),
+            *one.get("topics", ()),
+            *(step[1] for step in one.get("steps", ()) if step[0] in ("send", "transform")),
+        )
+    }
     assert all(name.startswith("own-") for name in names)
     assert {one["end"] for one in operations if one["f"] == "txn"} == {"commit", "abort", "crash"}
     assert any(one["f"] == "init-transactions" for one in clients[0])

@@ -14,8 +14,16 @@ from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.histories.event import Event
 from fencepost.model.configuration.modelled import ClientConfig
 
-_WORK = {"f": "txn", "key": "id", "group": "g", "topics": ["in"], "isolation_level": "read_committed",
-         "transform": True, "steps": [["transform", "out"], ["offsets"]], "end": "commit"}
+_WORK = {
+    "f": "txn",
+    "key": "id",
+    "group": "g",
+    "topics": ["in"],
+    "isolation_level": "read_committed",
+    "transform": True,
+    "steps": [["transform", "out"], ["offsets"]],
+    "end": "commit",
+}
 _POLL = {"f": "poll", "group": "g", "topics": ["in"], "instance": None}
 _TIMEOUT = KafkaException(KafkaError(KafkaError._TIMED_OUT, "", retriable=True))
 _STALE = KafkaException(KafkaError(KafkaError.ILLEGAL_GENERATION, "", txn_requires_abort=True))
@@ -39,8 +47,22 @@ class Library:
         while self.inputs and isinstance(self.inputs[0], str):
             self.consumer.subscribe.call_args.kwargs[self.inputs.pop(0)](self.consumer, [TopicPartition("in", 0)])
         offset = self.inputs.pop(0) if self.inputs else None
-        return None if offset is None else Mock(**{f"{name}.return_value": value for name, value in (
-            ("error", None), ("topic", "in"), ("partition", 0), ("offset", offset), ("value", b"x"))})
+        return (
+            None
+            if offset is None
+            else Mock(
+                **{
+                    f"{name}.return_value": value
+                    for name, value in (
+                        ("error", None),
+                        ("topic", "in"),
+                        ("partition", 0),
+                        ("offset", offset),
+                        ("value", b"x"),
+                    )
+                }
+            )
+        )
 
     def run(self, operation: dict[str, Any]) -> Event:
         self.application.do(operation)
@@ -53,11 +75,15 @@ def test_a_transform_records_its_inputs_outputs_and_offsets(monkeypatch: pytest.
     assert done.value["inputs"] == {"p1-0": ["in-0", 4], "p1-1": ["in-0", 5]}
 
 
-@pytest.mark.parametrize(("call", "failure", "outcome", "is_replaced"), [
-    ("commit_transaction", _TIMEOUT, ("info", "TIMED_OUT", "commit"), True),
-    ("commit_transaction", _FENCED, ("info", "PRODUCER_FENCED", "commit"), True),
-    ("send_offsets_to_transaction", _STALE, ("fail", "ILLEGAL_GENERATION", "abort"), False),
-    ("send_offsets_to_transaction", _TIMEOUT, ("fail", "TIMED_OUT", None), True)])
+@pytest.mark.parametrize(
+    ("call", "failure", "outcome", "is_replaced"),
+    [
+        ("commit_transaction", _TIMEOUT, ("info", "TIMED_OUT", "commit"), True),
+        ("commit_transaction", _FENCED, ("info", "PRODUCER_FENCED", "commit"), True),
+        ("send_offsets_to_transaction", _STALE, ("fail", "ILLEGAL_GENERATION", "abort"), False),
+        ("send_offsets_to_transaction", _TIMEOUT, ("fail", "TIMED_OUT", None), True),
+    ],
+)
 def test_only_a_transaction_without_a_commit_fails_and_a_timeout_ends_the_producer(
     monkeypatch: pytest.MonkeyPatch, call: str, failure: KafkaException, outcome: tuple[Any, ...], is_replaced: bool
 ) -> None:
@@ -88,7 +114,9 @@ def test_a_poll_returns_nothing_of_a_partition_that_it_has_revoked(monkeypatch: 
     library = Library(monkeypatch, 4, "on_revoke")
     assert library.run(_POLL).value["records"] == {}
     assert [(event.index, event.value["how"]) for event in library.recorder.events if event.node == 1002] == [
-        (1, "assigned"), (2, "revoked")]
+        (1, "assigned"),
+        (2, "revoked"),
+    ]
 
 
 def test_auto_commit_gets_a_position_only_in_the_next_poll(monkeypatch: pytest.MonkeyPatch) -> None:

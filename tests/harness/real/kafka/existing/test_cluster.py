@@ -44,8 +44,11 @@ def command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str],
 
 
 def _schedule(*faults: tuple[str, int], duration: str = "100ms") -> tuple[str, str]:
-    Path("schedule.json").write_text(json.dumps([
-        {"kind": kind, "at": "600ms", "duration": duration, "target": f"node {node}"} for kind, node in faults]))
+    Path("schedule.json").write_text(
+        json.dumps(
+            [{"kind": kind, "at": "600ms", "duration": duration, "target": f"node {node}"} for kind, node in faults]
+        )
+    )
     return "--schedule", "schedule.json"
 
 
@@ -65,7 +68,8 @@ def test_a_broker_without_acls_is_valid_and_no_secret_or_foreign_name_is_stored(
     command: Command, kafka: FakeKafka
 ) -> None:
     code, out, err = command(
-        *_RUN, *_schedule(("kill", 1)), "--kill", f"TOKEN={_TOKEN} touch down-{{node}}", "--start", "rm down-{node}")
+        *_RUN, *_schedule(("kill", 1)), "--kill", f"TOKEN={_TOKEN} touch down-{{node}}", "--start", "rm down-{node}"
+    )
     assert (code, err, list(kafka.settings)) == (0, "", [FOREIGN])
     assert "kafka-compatible, seed 1" in out
     assert "1 fault (kill)" in out
@@ -76,8 +80,13 @@ def test_a_broker_without_acls_is_valid_and_no_secret_or_foreign_name_is_stored(
 
 def test_the_verdict_stands_if_neither_clean_up_nor_store_work(command: Command, kafka: FakeKafka) -> None:
     kafka.denied.add("delete")
-    code, out, err = command(*_RUN, f"--start=mv store gone; touch store #{_TOKEN} {{node}}",
-                             "--kill", f"true {_TOKEN} {{node}}", *_schedule(("kill", 1)))
+    code, out, err = command(
+        *_RUN,
+        f"--start=mv store gone; touch store #{_TOKEN} {{node}}",
+        "--kill",
+        f"true {_TOKEN} {{node}}",
+        *_schedule(("kill", 1)),
+    )
     assert (code, "VALID" in out.split()) == (0, True)
     assert "not removed from the cluster (TOPIC_AUTHORIZATION_FAILED): topic fencepost-" in err
     assert "--kill YOUR_COMMAND" in out
@@ -86,11 +95,22 @@ def test_the_verdict_stands_if_neither_clean_up_nor_store_work(command: Command,
 
 def test_a_fault_whose_command_fails_or_whose_node_is_missing_is_not_reached(command: Command) -> None:
     report, gaps, err = _unknown(
-        command, *_schedule(("kill", 1), ("pause", 7)), "--kill", f"echo bad --token {_TOKEN} {{node}}; exit 3",
-        "--start", "true {node}", "--pause", "true {node}", "--resume", "true {node}")
+        command,
+        *_schedule(("kill", 1), ("pause", 7)),
+        "--kill",
+        f"echo bad --token {_TOKEN} {{node}}; exit 3",
+        "--start",
+        "true {node}",
+        "--pause",
+        "true {node}",
+        "--resume",
+        "true {node}",
+    )
     assert report["coverage"]["faults"] == {}
     assert [skip["why"] for skip in report["skipped"]] == [
-        "the cluster has no node 7", "--kill for broker 1 exited with code 3"]
+        "the cluster has no node 7",
+        "--kill for broker 1 exited with code 3",
+    ]
     assert "a fault of the schedule was not injected" in gaps
     assert "exited with code 3: bad --token [hidden] 1" in err
     assert _TOKEN not in _stored()
@@ -101,8 +121,14 @@ def test_a_kind_that_was_named_and_never_injected_is_unknown(command: Command) -
 
 
 def test_one_failing_undo_command_keeps_no_other_broker_down(command: Command, kafka: FakeKafka) -> None:
-    report, gaps, _ = _unknown(command, *_schedule(("pause", 1), ("pause", 2)), "--pause", "touch paused-{node}",
-                             "--resume", "test {node} = 2 && rm paused-{node}")
+    report, gaps, _ = _unknown(
+        command,
+        *_schedule(("pause", 1), ("pause", 2)),
+        "--pause",
+        "touch paused-{node}",
+        "--resume",
+        "test {node} = 2 && rm paused-{node}",
+    )
     assert [file.name for file in Path().glob("paused-*")] == ["paused-1"]
     assert "--resume for broker 1 exited with code 1" in gaps
     assert report["left_behind"] == ["broker 1 may still be paused, because --resume failed"]
@@ -131,8 +157,10 @@ def test_a_codec_is_installed_and_a_missing_one_is_refused_at_once(
     monkeypatch.setattr(codec, f"has_{name}", lambda: False)
     Path("own.properties").write_text(f"compression.type={name}\n")
     Path("server.properties").write_text(f"compression.type={name}\nnum.partitions=2\n")
-    refusals = [command(*_RUN, "--producer-properties", "own.properties"),
-                command("real", "kafka", "--kafka-home", "none", "--server-properties", "server.properties")]
+    refusals = [
+        command(*_RUN, "--producer-properties", "own.properties"),
+        command("real", "kafka", "--kafka-home", "none", "--server-properties", "server.properties"),
+    ]
     kafka.defaults["compression.type"] = name
     for code, _, err in (*refusals, command(*_RUN)):
         assert (code, f"compression.type={name} needs the package {package}," in err) == (254, True), err
@@ -181,9 +209,24 @@ def test_a_signal_resumes_brokers_and_removes_topics_and_a_second_one_does_not_p
     monkeypatch.chdir(tmp_path)
     send = f"kill -{how.value} $PPID"
     done = subprocess.run(
-        [sys.executable, "-c", _PROGRAM, *_RUN[:-1], "1m", *_schedule(("pause", 1), duration="50s"), "--json",
-         "--pause", f"touch paused-{{node}}; {send}", "--resume", f"{send}; rm paused-{{node}}"],
-        capture_output=True, text=True, timeout=300, env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)})
+        [
+            sys.executable,
+            "-c",
+            _PROGRAM,
+            *_RUN[:-1],
+            "1m",
+            *_schedule(("pause", 1), duration="50s"),
+            "--json",
+            "--pause",
+            f"touch paused-{{node}}; {send}",
+            "--resume",
+            f"{send}; rm paused-{{node}}",
+        ],
+        capture_output=True,
+        text=True,
+        timeout=300,
+        env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
+    )
     assert (done.returncode, done.stderr.splitlines()[-2:]) == (2, ["fencepost: interrupted", str([FOREIGN])])
     assert "it was interrupted" in json.loads(done.stdout)["evidence"]["gaps"][0]
     assert list(tmp_path.glob("paused-*")) == []
@@ -223,7 +266,10 @@ def test_a_fault_of_administration_counts_once_it_is_answered_ok(kafka: FakeKafk
         operators.do(operation)
     assert reached.wait(300)
     assert [event.error for event in recorder.events if event.type == "fault"] == [
-        None, "the request ended with INVALID_REQUEST", "the request was not answered before the run ended"]
+        None,
+        "the request ended with INVALID_REQUEST",
+        "the request was not answered before the run ended",
+    ]
     assert operators.stop() == []
     released.set()
 
@@ -237,12 +283,15 @@ def test_a_setting_is_deleted_and_a_failed_describe_is_not_an_empty_answer(kafka
         administering.run({"f": "describe-config", "key": "none"})
 
 
-@pytest.mark.parametrize(("error", "stays"), [
-    (library.ClusterAuthorizationFailedError, True), (library.SecurityDisabledError, False), (library.NoError, False)])
+@pytest.mark.parametrize(
+    ("error", "stays"),
+    [(library.ClusterAuthorizationFailedError, True), (library.SecurityDisabledError, False), (library.NoError, False)],
+)
 def test_acls_that_stay_are_listed(kafka: FakeKafka, error: type, stays: bool) -> None:
     kafka.delete_acls = lambda filters: [(each, [], error) for each in filters]  # type: ignore[method-assign,assignment,misc]
-    assert ("(CLUSTER_AUTHORIZATION_FAILED): ACLs of topic own-" in str(cleanup.clean_up(_CONNECTOR, "own-", True))
-            ) == stays
+    assert (
+        "(CLUSTER_AUTHORIZATION_FAILED): ACLs of topic own-" in str(cleanup.clean_up(_CONNECTOR, "own-", True))
+    ) == stays
     assert cleanup.clean_up(_CONNECTOR, "own-", False) == []
 
 
@@ -251,5 +300,6 @@ def test_a_clean_up_that_hangs_ends(kafka: FakeKafka, monkeypatch: pytest.Monkey
     monkeypatch.setattr(kafka, "list_topics", released.wait)
     monkeypatch.setattr(cleanup, "CLEANUP_LIMIT_S", 0.1)
     assert cleanup.clean_up(_CONNECTOR, "own-", False) == [
-        "not removed from the cluster (no broker answers): topics of own-*, groups of own-*"]
+        "not removed from the cluster (no broker answers): topics of own-*, groups of own-*"
+    ]
     released.set()

@@ -19,12 +19,15 @@ def test_a_command_runs_with_the_brokers_id(tmp_path: Path) -> None:
     assert (commands.cannot("pause"), commands.cannot("kill")) == (None, "it needs --kill and --start")
 
 
-@pytest.mark.parametrize(("given", "message"), [
-    ({"kill": "docker kill kafka-{node}"}, "--kill: needs --start too"),
-    ({"start": "docker start kafka"}, "must contain {node} for the broker's id"),
-    ({"start": "rm -r /data/${node}"}, "must contain {node} for the broker's id"),
-    ({"start": "docker start 'kafka-{node}"}, "a quotation mark is not closed"),
-])
+@pytest.mark.parametrize(
+    ("given", "message"),
+    [
+        ({"kill": "docker kill kafka-{node}"}, "--kill: needs --start too"),
+        ({"start": "docker start kafka"}, "must contain {node} for the broker's id"),
+        ({"start": "rm -r /data/${node}"}, "must contain {node} for the broker's id"),
+        ({"start": "docker start 'kafka-{node}"}, "a quotation mark is not closed"),
+    ],
+)
 def test_a_command_that_cannot_work_is_refused_at_once(given: dict[str, str], message: str) -> None:
     with pytest.raises(InputError, match=message):
         Commands(given)

@@ -25,7 +25,8 @@ _CUT_OFF = [{"kind": "cut-roles", "at": "7s", "duration": "15s", "target": "lead
 #: A leader that followers do not reach shrinks the ISR to itself, and dies.
 _LAST_IN_SYNC = [
     {"kind": "cut-roles", "at": "7s", "duration": "16s", "target": "leader orders-0", "others": "brokers"},
-    {"kind": "kill", "at": "20s", "duration": "6s", "target": "previous"}]
+    {"kind": "kill", "at": "20s", "duration": "6s", "target": "previous"},
+]
 
 
 def _missing() -> str | None:
@@ -55,8 +56,14 @@ def _run(folder: Path, *arguments: str) -> dict[str, Any]:
     """Run the command, check that it leaves nothing behind, and return the JSON report."""
     (folder / "temporary").mkdir()
     command = [sys.executable, "-m", "fencepost", "real", "kafka", "--json", *arguments]
-    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=_PATIENCE_S, env={
-        **os.environ, "PYTHONPATH": os.pathsep.join(sys.path), "TMPDIR": str(folder / "temporary")})
+    done = subprocess.run(
+        command,
+        cwd=folder,
+        capture_output=True,
+        text=True,
+        timeout=_PATIENCE_S,
+        env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path), "TMPDIR": str(folder / "temporary")},
+    )
     assert done.returncode in (0, 1), (done.stdout[-2000:], done.stderr)
     assert list((folder / "temporary").iterdir()) == []
     report: dict[str, Any] = json.loads(done.stdout)
@@ -68,15 +75,19 @@ def _run(folder: Path, *arguments: str) -> dict[str, Any]:
 def test_acks_1_loses_what_only_a_deposed_leader_had(tmp_path: Path) -> None:
     (tmp_path / "producer.properties").write_text("acks=1\n")
     report = _run_schedule(
-        tmp_path, _CUT_OFF, "--combined", "--rate", "300", "--producer-properties", "producer.properties")
+        tmp_path, _CUT_OFF, "--combined", "--rate", "300", "--producer-properties", "producer.properties"
+    )
     assert {violation["rule"] for violation in report["violations"]} == {"NoAckedRecordLost"}
     lost = report["violations"][0]
     assert lost["message"].startswith("The setting acks=1 permits this loss.")
     assert any("was cut off from" in line for line in lost["because"])
     assert (tmp_path / report["run_directory"] / "report.html").is_file()
     verdicts = {checker["checker"]: checker["verdict"] for checker in report["checkers"]}
-    assert verdicts == {**dict.fromkeys(verdicts, "valid"), "client-guarantees": "invalid",
-                        **dict.fromkeys(("described-owners", "delivery"), "not-applicable")}
+    assert verdicts == {
+        **dict.fromkeys(verdicts, "valid"),
+        "client-guarantees": "invalid",
+        **dict.fromkeys(("described-owners", "delivery"), "not-applicable"),
+    }
     assert {"raft-elections", "told-leaders", "stale-requests", "client-metadata", "services"} < set(verdicts)
 
 
@@ -89,8 +100,9 @@ def test_acks_all_loses_nothing_when_the_leader_is_cut_off(tmp_path: Path) -> No
 @pytest.mark.conformance
 def test_an_unclean_election_loses_acknowledged_records(tmp_path: Path) -> None:
     (tmp_path / "server.properties").write_text("unclean.leader.election.enable=true\nmin.insync.replicas=1\n")
-    report = _run_schedule(tmp_path, _LAST_IN_SYNC, "--controllers", "1", "--server-properties", "server.properties",
-                  duration="28s")
+    report = _run_schedule(
+        tmp_path, _LAST_IN_SYNC, "--controllers", "1", "--server-properties", "server.properties", duration="28s"
+    )
     lost = [violation["message"] for violation in report["violations"] if violation["rule"] == "NoAckedRecordLost"]
     assert lost
     assert lost[0].startswith("The setting unclean.leader.election.enable=true permits this loss.")
@@ -102,17 +114,26 @@ def test_a_sound_cluster_is_valid_under_kills_partitions_and_pauses(tmp_path: Pa
     schedule = [
         {"kind": "kill", "at": "6s", "duration": "3s", "target": "leader orders-0"},
         {"kind": "isolate", "at": "12s", "duration": "5s", "target": "active-controller"},
-        {"kind": "pause", "at": "20s", "duration": "5s", "target": "leader orders-0"}]
+        {"kind": "pause", "at": "20s", "duration": "5s", "target": "leader orders-0"},
+    ]
     assert _run_schedule(tmp_path, schedule, *arguments, duration="27s")["violations"] == []
 
 
 @pytest.mark.conformance
-@pytest.mark.parametrize(("schedule", "arguments", "rule", "message"), [
-    ("changed-minimum", (), "EventuallyWriteAcked", "No acks=all produce to orders-0 succeeded"),
-    ("changed-reassignment", ("--brokers", "4"), "EventuallyWriteAcked", "No acks=all produce to orders-0 succeeded"),
-    ("late-deletion", (), "AcknowledgedMetadataWrite", "no client is known to have deleted it since"),
-    ("late-metadata", ("--brokers", "4"), "MetadataGoesForward", "It has gone back to stale metadata"),
-])
+@pytest.mark.parametrize(
+    ("schedule", "arguments", "rule", "message"),
+    [
+        ("changed-minimum", (), "EventuallyWriteAcked", "No acks=all produce to orders-0 succeeded"),
+        (
+            "changed-reassignment",
+            ("--brokers", "4"),
+            "EventuallyWriteAcked",
+            "No acks=all produce to orders-0 succeeded",
+        ),
+        ("late-deletion", (), "AcknowledgedMetadataWrite", "no client is known to have deleted it since"),
+        ("late-metadata", ("--brokers", "4"), "MetadataGoesForward", "It has gone back to stale metadata"),
+    ],
+)
 def test_an_example_shows_a_flaw_of_a_release(
     tmp_path: Path, schedule: str, arguments: tuple[str, ...], rule: str, message: str
 ) -> None:
@@ -123,9 +144,14 @@ def test_an_example_shows_a_flaw_of_a_release(
 
 @pytest.mark.conformance
 @pytest.mark.parametrize("is_control", [False, True])
-@pytest.mark.parametrize(("scenario", "rule"), [
-    ("late-end-txn", "TxnAtomicity"), ("unreplicated-decision", "TxnAtomicity"),
-    ("late-join", "NoDoubleClientAssignment")])
+@pytest.mark.parametrize(
+    ("scenario", "rule"),
+    [
+        ("late-end-txn", "TxnAtomicity"),
+        ("unreplicated-decision", "TxnAtomicity"),
+        ("late-join", "NoDoubleClientAssignment"),
+    ],
+)
 def test_a_scenario_shows_its_flaw_and_its_control_does_not(
     tmp_path: Path, scenario: str, rule: str, is_control: bool
 ) -> None:
@@ -134,10 +160,16 @@ def test_a_scenario_shows_its_flaw_and_its_control_does_not(
 
 
 @pytest.mark.conformance
-@pytest.mark.parametrize(("arguments", "operations"), [
-    (("--workload", "transactions"), {"txn ok", "txn fail"}),
-    (("--consumer-property", "group.protocol=consumer", "--consumer-property", "enable.auto.commit=true"),
-     {"poll ok", "describe-group ok"})])
+@pytest.mark.parametrize(
+    ("arguments", "operations"),
+    [
+        (("--workload", "transactions"), {"txn ok", "txn fail"}),
+        (
+            ("--consumer-property", "group.protocol=consumer", "--consumer-property", "enable.auto.commit=true"),
+            {"poll ok", "describe-group ok"},
+        ),
+    ],
+)
 def test_the_clients_of_librdkafka_are_valid_when_a_leader_is_cut_off(
     tmp_path: Path, arguments: tuple[str, ...], operations: set[str]
 ) -> None:

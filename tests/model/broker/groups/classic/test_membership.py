@@ -24,8 +24,10 @@ def test_members_that_join_together_share_the_first_generation() -> None:
     assert second.only.members == ()
     generation = broker.seen("group-generation")[0]
     assert generation.value == {
-        "members": {first.only.member_id: None, second.only.member_id: None}, "leader": first.only.member_id,
-        "replaced": []}
+        "members": {first.only.member_id: None, second.only.member_id: None},
+        "leader": first.only.member_id,
+        "replaced": [],
+    }
     assert generation.epochs == {"generation": 1, "coordinator_epoch": 1}
 
 
@@ -61,7 +63,8 @@ def test_the_assignment_is_handed_out_when_it_is_committed() -> None:
     assert leading.only.assignment == (("orders", 0),)
     assert waiting.only.assignment == (("orders", 1),)
     assert broker.seen("group-assignment")[0].value == {
-        "assignment": {members[0]: ["orders-0"], members[1]: ["orders-1"]}}
+        "assignment": {members[0]: ["orders-0"], members[1]: ["orders-1"]}
+    }
     written = broker.log.records[-1]
     assert written.key == GroupKey("g")
     assert isinstance(written.value, GroupValue)
@@ -249,7 +252,8 @@ def test_a_static_member_that_comes_back_takes_its_place_without_a_rebalance() -
     assert broker.sync(new, 1, instance="i1").only.assignment == (("orders", 0),)
     assert broker.heartbeat(members[1], 1, "i2").error is None
     assert [event.value for event in broker.seen("group-member-removed")] == [
-        {"member": members[0], "instance": "i1", "why": "replaced"}]
+        {"member": members[0], "instance": "i1", "why": "replaced"}
+    ]
     broker.log.follow(2)
     broker.run(2_000_000)
     broker.serve(3)
@@ -310,8 +314,10 @@ def test_a_fenced_static_member_cannot_leave_for_its_successor() -> None:
     assert not [event for event in broker.seen("group-member-removed") if event.value["why"] == "left"]
 
 
-@pytest.mark.parametrize(("guard", "expected"), [
-    (lambda *_: None, errors.UNKNOWN_SERVER_ERROR), (lambda *_: errors.UNKNOWN_MEMBER_ID, errors.UNKNOWN_MEMBER_ID)])
+@pytest.mark.parametrize(
+    ("guard", "expected"),
+    [(lambda *_: None, errors.UNKNOWN_SERVER_ERROR), (lambda *_: errors.UNKNOWN_MEMBER_ID, errors.UNKNOWN_MEMBER_ID)],
+)
 def test_a_coordinator_that_does_not_fence_a_static_member_leaves_evidence(
     guard: Callable[..., str | None], expected: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -331,8 +337,15 @@ def test_describe_lists_the_loaded_groups() -> None:
     broker = loaded_broker()
     members = broker.form_group(None)
     broker.commit_offset(5, members[0], 1)
-    assert broker.coordinator.describe() == {"g": {
-        "state": "Stable", "generation": 1, "members": members, "coordinator_epoch": 1, "offsets": {"orders-0": 5}}}
+    assert broker.coordinator.describe() == {
+        "g": {
+            "state": "Stable",
+            "generation": 1,
+            "members": members,
+            "coordinator_epoch": 1,
+            "offsets": {"orders-0": 5},
+        }
+    }
 
 
 def test_a_member_that_waited_for_a_silent_leader_gets_a_new_session() -> None:

@@ -9,9 +9,19 @@ from fencepost.model.protocol.group import JoinGroupRequest, OffsetCommitRequest
 
 def join(broker: GroupBroker, *protocols: str, member_id: str = "", **fields) -> Answer:
     answer = Answer()
-    broker.coordinator.handle_join_group(JoinGroupRequest(
-        "g", member_id, None, SESSION_US, REBALANCE_US, (), protocols=tuple((one, one.encode()) for one in protocols),
-        **fields), answer)
+    broker.coordinator.handle_join_group(
+        JoinGroupRequest(
+            "g",
+            member_id,
+            None,
+            SESSION_US,
+            REBALANCE_US,
+            (),
+            protocols=tuple((one, one.encode()) for one in protocols),
+            **fields,
+        ),
+        answer,
+    )
     return answer
 
 
@@ -24,8 +34,9 @@ def test_members_vote_on_a_common_protocol_and_get_their_own_bytes():
     leader = first.only
     assert (leader.protocol_name, [data for _, _, data in leader.member_metadata]) == ("b", [b"b"] * 3)
     synced, described = Answer(), Answer()
-    broker.coordinator.handle_sync_group(SyncGroupRequest(
-        "g", leader.member_id, None, 1, opaque_assignments=((leader.member_id, b"mine"),)), synced)
+    broker.coordinator.handle_sync_group(
+        SyncGroupRequest("g", leader.member_id, None, 1, opaque_assignments=((leader.member_id, b"mine"),)), synced
+    )
     broker.log.commit()
     broker.coordinator.handle_describe_group(DescribeGroupRequest("g"), described)
     assert synced.only.opaque_assignment == described.only.members[0].opaque_assignment == b"mine"
@@ -45,7 +56,8 @@ def test_all_offsets_are_fetched_with_their_texts():
     broker, fetched = loaded_broker(), Answer()
     broker.log.commits_at_once = True
     broker.coordinator.handle_offset_commit(
-        OffsetCommitRequest("g", -1, "", None, ((ORDERS, 3, -1), (CLICKS, 4, -1)), metadata={ORDERS: "text"}), Answer())
+        OffsetCommitRequest("g", -1, "", None, ((ORDERS, 3, -1), (CLICKS, 4, -1)), metadata={ORDERS: "text"}), Answer()
+    )
     broker.commit_offset(9, group="other")
     broker.coordinator.handle_offset_fetch(OffsetFetchRequest("g", None), fetched)
     assert (fetched.only.offsets, fetched.only.metadata) == (((CLICKS, 4), (ORDERS, 3)), ("", "text"))

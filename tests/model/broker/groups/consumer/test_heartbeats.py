@@ -25,7 +25,8 @@ def beat(broker: GroupBroker, member: str, epoch: int, **fields) -> Answer:
     if epoch == 0:
         fields = {"rebalance_timeout_us": REBALANCE_US, "topics": ("orders",), "owned": (), **fields}
     broker.coordinator.handle_consumer_group_heartbeat(
-        ConsumerGroupHeartbeatRequest("g", member, epoch, **fields), answer)
+        ConsumerGroupHeartbeatRequest("g", member, epoch, **fields), answer
+    )
     return answer
 
 
@@ -98,14 +99,26 @@ def test_a_late_request_is_refused_also_after_a_failover():
     assert beat(broker, "a", 0).only.member_epoch == 3  # A real client has no sequence number.
 
 
-@pytest.mark.parametrize(("epoch", "index", "owned_only", "error"), [
-    (3, 0, True, None), (2, 0, True, None), (2, 1, False, errors.STALE_MEMBER_EPOCH), (3, 1, False, None),
-    (3, 1, True, errors.STALE_MEMBER_EPOCH), (4, 0, False, errors.STALE_MEMBER_EPOCH)])
+@pytest.mark.parametrize(
+    ("epoch", "index", "owned_only", "error"),
+    [
+        (3, 0, True, None),
+        (2, 0, True, None),
+        (2, 1, False, errors.STALE_MEMBER_EPOCH),
+        (3, 1, False, None),
+        (3, 1, True, errors.STALE_MEMBER_EPOCH),
+        (4, 0, False, errors.STALE_MEMBER_EPOCH),
+    ],
+)
 def test_a_commit_is_fenced_by_the_epoch_of_each_partition(epoch, index, owned_only, error):
     broker, answer = revoking(), Answer()
     beat(broker, "a", 2, owned=(FIRST,))
-    broker.coordinator.handle_offset_commit(OffsetCommitRequest(
-        "g", epoch, "a", None, ((("orders", index), 7, -1),), knows_member_epochs=True, owned_only=owned_only), answer)
+    broker.coordinator.handle_offset_commit(
+        OffsetCommitRequest(
+            "g", epoch, "a", None, ((("orders", index), 7, -1),), knows_member_epochs=True, owned_only=owned_only
+        ),
+        answer,
+    )
     assert answer.error == error
 
 
@@ -123,9 +136,14 @@ def test_the_target_is_computed_once_in_the_assignment_interval():
     assert beat(broker, "b", 2).only.member_epoch == 3
 
 
-@pytest.mark.parametrize(("settings", "error"), [
-    ({}, None), ({"group_consumer_migration_policy": "downgrade"}, errors.GROUP_ID_NOT_FOUND),
-    ({"group_consumer_max_size": 1}, errors.GROUP_MAX_SIZE_REACHED)])
+@pytest.mark.parametrize(
+    ("settings", "error"),
+    [
+        ({}, None),
+        ({"group_consumer_migration_policy": "downgrade"}, errors.GROUP_ID_NOT_FOUND),
+        ({"group_consumer_max_size": 1}, errors.GROUP_MAX_SIZE_REACHED),
+    ],
+)
 def test_a_classic_group_is_upgraded_if_the_settings_allow(settings, error):
     broker = started(**settings)
     (classic,) = broker.form_group(None)
