@@ -7,14 +7,15 @@ SOAK_EXAMPLES ?= 20000
 # The tests start hundreds of programs; without bytecode each would recompile its imports.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help campaign test test-latest conformance lint soak bench docs lock clean
+.PHONY: help campaign test test-latest conformance lint format soak bench docs lock clean
 
 help:
 	@echo "make campaign   install into $(VENV) and run the default campaign ($(SEEDS) seeds, under a minute)"
 	@echo "make test       run the linters and the tests, with one short run each of real Kafka and ZooKeeper"
 	@echo "make test-latest  run all tests with the newest dependencies, then with the oldest allowed"
 	@echo "make conformance  run the other tests that need a JVM: 500 request sequences, all scenarios, runs of real clusters"
-	@echo "make lint       run ruff and mypy --strict; check import layers, determinism and generated pages"
+	@echo "make lint       check formatting, ruff's rules, strict types, import layers, determinism and generated pages"
+	@echo "make format     format all code with ruff"
 	@echo "make soak       run the long tests, check $(SOAK_EXAMPLES) small histories with every engine, then run $(SOAK_SEEDS) new seeds of each mode (5 s, 30 s, 120 s)"
 	@echo "make bench      measure the cost of runs, and compare the history checker with other checkers"
 	@echo "make docs       write the generated pages of docs/reference"
@@ -31,11 +32,16 @@ conformance: $(VENV)/.installed-dev
 	FENCEPOST_CONFORMANCE=500 $(BIN)/python -m pytest -q -rs -m conformance
 
 lint: $(VENV)/.installed-dev
+	$(BIN)/ruff format --check .
 	$(BIN)/ruff check .
 	$(BIN)/mypy -p fencepost
 	$(BIN)/lint-imports
 	$(BIN)/python tests/support/determinism_lint.py model nemesis checkers
 	$(BIN)/python -m docs.generate --check docs/reference
+
+format: $(VENV)/.installed-dev
+	$(BIN)/ruff check --quiet --fix-only .
+	$(BIN)/ruff format .
 
 soak: $(VENV)/.installed-dev
 	FENCEPOST_SOAK_EXAMPLES=$(SOAK_EXAMPLES) $(BIN)/python -m pytest -q tests/checkers/linearizability/test_agreement.py \

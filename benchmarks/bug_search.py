@@ -27,7 +27,7 @@ FIRST_SEEDS = (0, 10_000, 20_000, 30_000, 40_000)
 
 
 def median_search(bug: KnownBug, most_runs: int, most_cpu_seconds: float) -> dict[str, Any]:
-    """Return the median search's mode, rule, runs and cpu_seconds. At a limit, rule is None and both are lower bounds."""
+    """Return the median search's mode, rule, runs and cpu_seconds. At a limit, rule is None and both are minima."""
     with ExitStack() as stack:
         order = _order(bug, Path(stack.enter_context(tempfile.TemporaryDirectory())))
         context = multiprocessing.get_context("spawn")

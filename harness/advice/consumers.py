@@ -33,8 +33,8 @@ def consumer_lines(advice: Advice, auto_offset_reset: str | None) -> list[tuple[
             "log",
             "Retention can delete records that a group has not read."
             + (
-                f" A loss of records ({_from(truncating)}) truncates the log, possibly below the group's position. The Java "
-                "consumer since 2.3 then continues where the logs diverge, if it can detect that."
+                f" A loss of records ({_from(truncating)}) truncates the log, possibly below the group's position. "
+                "The Java consumer since 2.3 then continues where the logs diverge, if it can detect that."
                 if truncating
                 else ""
             ),

@@ -338,7 +338,7 @@ class _Run:
             self._driver.sleep(end_us - self._driver.now_us)
 
     def _write_pair(self) -> None:
-        """Write two records at once, and return just after the acknowledgement. The first uses up the pending fetches."""
+        """Write two records at once, and return at the acknowledgement. The first uses up the pending fetches."""
         driver, copies = self._driver, self._copies
         idle = [client for client in (_FIRST, _SECOND) if driver.is_idle(client)]
         wanted = len(copies.acknowledged) + min(len(idle), 1 if self._producer.acks == "all" else 2)

@@ -48,8 +48,9 @@ def _transactions(stalls: Stalls, release: Release) -> list[tuple[str, str]]:
             (
                 "hanging",
                 (
-                    f"With {why}, a delayed batch can open a transaction that no coordinator knows. No timeout ends it: it "
-                    "blocks these consumers until the same producer's next transaction there, or an operator aborts it."
+                    f"With {why}, a delayed batch can open a transaction that no coordinator knows. "
+                    "No timeout ends it: it blocks these consumers until the same producer's next transaction there, "
+                    "or an operator aborts it."
                 ),
             )
         )
@@ -71,9 +72,11 @@ def _rebalances(stalls: Stalls) -> list[tuple[str, str]]:
         (
             "groups",
             (
-                f"A partition is not read for {_time(times_us[JOIN])} when a member joins, {_time(times_us[LEAVE])} when its "
-                f"owner leaves, and {_time(times_us[CRASH])} when its owner crashes ({session}={settings[session]}). A member "
-                f"that does not poll during a rebalance {others} (max.poll.interval.ms={settings['max.poll.interval.ms']})."
+                f"A partition is not read for {_time(times_us[JOIN])} when a member joins, "
+                f"{_time(times_us[LEAVE])} when its owner leaves, "
+                f"and {_time(times_us[CRASH])} when its owner crashes ({session}={settings[session]}). "
+                f"A member that does not poll during a rebalance {others} "
+                f"(max.poll.interval.ms={settings['max.poll.interval.ms']})."
             ),
         )
     ]

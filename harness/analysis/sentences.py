@@ -67,7 +67,8 @@ _SENTENCES = {
     "broker-state": "{who} is {state}",
     "stale-request": "{who} received {request} with stale epochs ({epochs})",
     "leader-seen": "{who} was reported as the leader of {key} (leader epoch {leader_epoch}, ISR {isr}) by {told_by}",
-    "leader-start": "{who} became the leader of {key} (leader epoch {leader_epoch}, ISR {isr}, start offset {epoch_start_offset})",
+    "leader-start": "{who} became the leader of {key} (leader epoch {leader_epoch}, ISR {isr}, "
+    "start offset {epoch_start_offset})",
     "follower-start": "{who} became a follower of {leader} for {key} in leader epoch {leader_epoch}",
     "replica-stopped": "{who} stopped its replica of {key}",
     "log-opened": "{who} opened its log of {key} (end offset {end_offset})",

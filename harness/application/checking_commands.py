@@ -58,8 +58,8 @@ class CheckingCommands:
                     Gap(
                         GapKind.NOT_CHECKED,
                         (
-                            f"--output-ids printed {count(len(ids), 'line')} before the application had started; let --setup "
-                            "empty the database, and print no header"
+                            f"--output-ids printed {count(len(ids), 'line')} before the application had started; "
+                            "let --setup empty the database, and print no header"
                         ),
                     )
                 )

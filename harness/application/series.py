@@ -182,6 +182,6 @@ class _Series:
             supervisor.failures.append(
                 f"the command had not caught up after {late}; raise --timeout"
                 if plan.until_caught_up
-                else f"the command had not ended after {late}; give a service --until-caught-up or a --duration, or raise "
-                "--timeout"
+                else f"the command had not ended after {late}; give a service --until-caught-up or a --duration, "
+                "or raise --timeout"
             )

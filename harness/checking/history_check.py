@@ -47,8 +47,8 @@ def check_history(
     path: Path | str,
     model: str,
     *,
-    format: str | None = None,
-    per_key: bool | None = None,  # noqa: A002
+    format: str | None = None,  # noqa: A002
+    per_key: bool | None = None,
     initial: Any = None,
     only: Iterable[str] = (),
     fields: Mapping[str, str] | None = None,

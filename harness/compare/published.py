@@ -48,7 +48,7 @@ def extrapolated_us(
     since: str | None,
     partitions: int,
 ) -> float | None:
-    """Extrapolate a figure linearly to a number of partitions, with the slope of `growth_us`. None if that is too far."""
+    """Extrapolate a figure to a number of partitions, with the slope of `growth_us`. None if that is too far."""
     slope_us = growth_us(comparison, what, mode, figure, since)
     fewest, most = comparison.config.partitions[0], comparison.config.partitions[-1]
     if slope_us is None or partitions > MAX_EXTRAPOLATION * most:

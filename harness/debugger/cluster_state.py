@@ -75,8 +75,8 @@ class ClusterState:
         return sorted(
             f"{topic}-{index}"
             for topic in self._tree.children(znodes.TOPICS)
-            for index, _ in self._tree.get(znodes.topic_path(topic)).data.replicas
-        )  # type: ignore[union-attr]
+            for index, _ in self._tree.get(znodes.topic_path(topic)).data.replicas  # type: ignore[union-attr]
+        )
 
     def topic(self, name: str) -> tuple[str, dict[str, str]]:
         """Return the id and the config overrides of an existing topic, from the committed metadata."""

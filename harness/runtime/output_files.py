@@ -56,7 +56,7 @@ def check_output(path: Path, kind: OutputKind, option: str = "") -> None:
 
 
 def require_directory(path: Path, what: str) -> None:
-    """Raise StoreError if the file's directory is missing, for an output that creates none. what: such as "the report"."""
+    """Raise StoreError if the directory is missing, for an output that creates none. what: such as "the report"."""
     if not os.path.exists(path.parent):
         raise StoreError(f"{path}: {what} cannot be written: No such file or directory; create {path.parent} first")
 

@@ -64,9 +64,9 @@ FORMATS: dict[str, Callable[[Lines], Iterator[HistoryOp]]] = {
 
 def read_operations(
     source: Source,
-    format: str | None = None,
+    format: str | None = None,  # noqa: A002
     name: str | None = None,
-    notes: list[str] | None = None,  # noqa: A002
+    notes: list[str] | None = None,
     *,
     reading: ReadContext | None = None,
 ) -> Iterator[HistoryOp]:

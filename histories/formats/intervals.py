@@ -173,7 +173,7 @@ class _Reader:
         return fields
 
     def _plan(self, names: list[str], side: str) -> list[str]:
-        """Return our name for each field. If two fields have one meaning, prefer the user's choice, then our own name."""
+        """Return our name for each field. Of two with one meaning, prefer the user's choice, then our own name."""
         table, mapping = _TABLES[side], self._lines.reading.names
         chosen = {name: mapping.field(name, side, table.get(normalize_name(name))) for name in names}
         targets: dict[str, str] = {}

@@ -172,7 +172,7 @@ class Lines:
         return HistoryError(f"{self.name} line {self.number if number is None else number}: {what}")
 
     def line_error(self, line: str, what: str, number: int | None = None) -> HistoryError:
-        """Return an error that quotes the line. If the line has no newline, report it as truncated instead of `what`."""
+        """Return an error that quotes the line. If it has no newline, report it as truncated instead of `what`."""
         how = what if line.endswith("\n") else "truncated (its writer was killed or the disk was full)"
         return self.error(f"{how}: {line.strip()[:60]!r}", number)
 

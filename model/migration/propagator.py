@@ -151,7 +151,7 @@ class MigrationPropagator:
     # --- what the image says --------------------------------------------------------------------------------------
 
     def _take_brokers(self, image: MetadataImage) -> list[int]:
-        """Update the brokers from the image. Return the ZooKeeper-mode brokers that are newly registered and unfenced."""
+        """Update the brokers from the image. Return the ZooKeeper-mode brokers newly registered and unfenced."""
         context = self._context
         before = {broker_id: context.live_brokers[broker_id] for broker_id in context.on_zookeeper}
         context.live_brokers = {broker.broker_id: broker.broker_epoch for _, broker in sorted(image.brokers.items())}

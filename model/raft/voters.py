@@ -75,7 +75,7 @@ class VoterHistory:
         return self._entries[-2].voters if len(self._entries) > 1 else ()
 
     def note(self, batch: RaftBatch) -> None:
-        """Note the voter set in an appended batch. Raises ValueError if its majorities may not overlap the last set's."""
+        """Note an appended batch's voter set. Raises ValueError if its majorities may not overlap the last set's."""
         record = batch.records[-1]
         if not isinstance(record, VotersRecord):
             return

@@ -153,7 +153,7 @@ class ControlRequests:
         return leader_epoch <= local_epoch
 
     def is_stale_stop(self, leader_epoch: int, local_epoch: int) -> bool:
-        """Whether the replica has a newer leader epoch. A topic deletion or a request without an epoch is never stale."""
+        """Whether the replica has a newer leader epoch. A topic deletion or a request without epoch is never stale."""
         return leader_epoch not in (EPOCH_DURING_DELETE, NO_EPOCH) and leader_epoch < local_epoch
 
     def _rejection(self, request: Any, is_stale: Callable[[int], bool]) -> str | None:

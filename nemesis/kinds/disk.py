@@ -187,7 +187,7 @@ class CorruptedRecord(DiskKind):
         cluster.corrupt_record(node, log, injection.rng.below(1 << 30))
 
     def undo(self, injection: Injection) -> None:
-        """Restart the process. First repair records that have become the last copy, unless the fault may destroy them."""
+        """Restart the process. First repair records that are the last copy, unless the fault may destroy them."""
         if injection.cluster.is_running(injection.target):
             if not injection.fault.destroys:
                 injection.cluster.repair_last_copies(injection.target)

@@ -173,11 +173,13 @@ def test_keys_and_other_fields_come_from_either_line() -> None:
         ),
         (
             [op(1, "invoke", 3), op(2, "ok", 3), op(3, "info", 3)],
-            "h.edn line 3: info of read by process 3, which has nothing open; each completion needs an invoke before it",
+            "h.edn line 3: info of read by process 3, which has nothing open; "
+            "each completion needs an invoke before it",
         ),
         (
             [op(1, "invoke", 3), op(2, "invoke", 3, "write")],
-            "h.edn line 2: process 3 invokes write while its read of line 1 is open; a process does one thing at a time",
+            "h.edn line 2: process 3 invokes write while its read of line 1 is open; "
+            "a process does one thing at a time",
         ),
         (
             [op(1, "invoke", 3), op(2, "ok", 3, "write")],

@@ -19,7 +19,8 @@ from locations import ROOT
         ("alive: set[int] = x\nfor node in alive: pass", "a loop over a set"),
         ("def f(alive: frozenset[int]):\n    return [node for node in alive]", "a comprehension over a set"),
         (
-            "class A:\n    def __init__(self):\n        self.alive = set()\n    def f(self):\n        return list(self.alive)",
+            "class A:\n    def __init__(self):\n        self.alive = set()\n    def f(self):\n        return "
+            "list(self.alive)",
             "list of a set",
         ),
         ("alive = {1}\nfirst = next(iter(alive))", "iter of a set"),

@@ -30,7 +30,8 @@ def evidence_of(history: Observations, spend: Spend) -> Evidence:
     evidence.gap(*history.unwritten())
     evidence.gap(
         *[
-            f"{transaction.words()} completed with other micro-operations than it was invoked with: {transaction.mismatch}"
+            f"{transaction.words()} completed with other micro-operations than it was invoked with: "
+            f"{transaction.mismatch}"
             for transaction in history.possible
             if transaction.mismatch
         ][:1]

@@ -118,7 +118,7 @@ class CausalPast:
                     yield _Query(read, writers[first], writers[end - 1])
 
     def _answers(self, queries: list[_Query], begin: int) -> Iterator[Visible]:
-        """Yield the pairs whose writer is in the block that starts at `begin`, except ancestors of other such writers."""
+        """Yield the pairs whose writer is in the block from `begin`, except ancestors of other such writers."""
         place = self._place
         past = self._past(begin, max(place[query.read.reader] for query in queries))
         masks: dict[Any, int] = {}

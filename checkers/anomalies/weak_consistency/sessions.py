@@ -226,8 +226,8 @@ def _add_write_times(order: OrderConstraints, register: Register) -> None:
                 earlier,
                 value,
                 Reason(
-                    f"process {writer.process} had written {register.words(earlier)} before process {call.process} began "
-                    f"to write {register.words(value)}",
+                    f"process {writer.process} had written {register.words(earlier)} before process {call.process} "
+                    f"began to write {register.words(value)}",
                     (writer, call),
                     False,
                 ),

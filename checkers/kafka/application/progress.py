@@ -185,8 +185,8 @@ class Progress:
             (
                 CONSUMER_PROGRESS,
                 Damage(
-                    f"Group {standing.group.name} {what}. It has {count(standing.left, 'record')} left, the first at offset "
-                    f"{record.offset} of {partition.key}",
+                    f"Group {standing.group.name} {what}. It has {count(standing.left, 'record')} left, "
+                    f"the first at offset {record.offset} of {partition.key}",
                     self._blame(standing),
                     partition.log.event,
                     [*record.send.events, *(event.index for event in membership[-3:])],

@@ -109,7 +109,7 @@ class DuringMigration(DuringFaults):
         return self._managed_us.get(node, 0)
 
     def _stays_leader(self, broker: int) -> bool:
-        """A broker that is left in ZooKeeper mode keeps sending heartbeats until it restarts, so it stays the leader."""
+        """A broker left in ZooKeeper mode keeps sending heartbeats until it restarts, so it stays the leader."""
         is_left = self._is_finalised and self.state.metadata.on_zookeeper.get(broker, False)
         return is_left or super()._stays_leader(broker)
 

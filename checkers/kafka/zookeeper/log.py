@@ -65,7 +65,7 @@ _EPOCH_FILES = ("zookeeper-accepted-epoch", "zookeeper-current-epoch")
 
 
 class _Log:
-    """One server's log. entries: (zxid, digest) of the transactions after `base_zxid`. start: the first one's offset."""
+    """One server's log. entries: (zxid, digest) of transactions after `base_zxid`. start: the first one's offset."""
 
     __slots__ = ("base_zxid", "entries", "start")
 

@@ -119,7 +119,7 @@ class _Strings:
             )
 
     def chains(self) -> Iterator[list[Value]]:
-        """Yield the chains of strings that directly follow each other: one from the initial value, one from each put."""
+        """Yield the chains of consecutive strings: one from the initial value, one from each put."""
         for text, put in chain([(self.initial, None)], self.puts.items()):
             value = None if put is not None and text == self.appended_first else self.values.get(text)
             if value is None:

@@ -115,7 +115,7 @@ def outage_lines(data: dict[str, Any], verbose: bool = False, times: int = 1) ->
 
 
 def worst_words(what: str, outage: dict[str, Any], times: int = 1) -> str:
-    """Describe the result of `outage_data`: "orders-0 had no leader for 0.9 s (kill, broker.session.timeout.ms=900)"."""
+    """Describe `outage_data`: "orders-0 had no leader for 0.9 s (kill, broker.session.timeout.ms=900)"."""
     time = rough_duration((outage["until_us"] - outage["from_us"]) * times)
     why = ", ".join(text for text in (outage["fault"] or NO_FAULT, outage["setting"]) if text)
     to_the_end = "" if outage["ended"] else ", until the run ended"

@@ -136,7 +136,7 @@ def later(fault: Fault, by_us: int) -> Fault:
 def _variants(
     mode: str, kinds: tuple[str, ...], points: tuple[str, ...]
 ) -> list[tuple[str, dict[str, Any], tuple[str, int] | None]]:
-    """List the choices as (kind, fields, failpoint). A quarter of those with a failpoint target the node that hits it."""
+    """List each (kind, fields, failpoint). A quarter of those with a failpoint target the node that hits it."""
     for name in kinds:
         if name not in KINDS:
             raise InputError(f"kinds: {unknown_kind(name, KINDS)}")

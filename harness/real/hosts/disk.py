@@ -45,7 +45,7 @@ class Disk:
             self._hidden.rmdir()
 
     def save_initial_files(self) -> None:
-        """Save the current files (configuration, ids) as the content of a replacement disk. Only the first call counts."""
+        """Save the current files (configuration, ids) for a replacement disk. Only the first call counts."""
         if not self._initial.exists():
             shutil.copytree(self.folder, self._initial)
 

@@ -83,7 +83,7 @@ class RealCluster:
         raise NotImplementedError
 
     def poll_state(self) -> None:
-        """Record what has changed; the observer thread calls this repeatedly. The base class records exited processes."""
+        """Record changes; the observer thread calls this repeatedly. The base class records exited processes."""
         for node_id in list(self._running):
             if not self.host(node_id).is_running:
                 self._ended(node_id, "shutdown")

@@ -1,4 +1,4 @@
-"""Waits with a time limit. Some calls of the client libraries have none, such as a TLS handshake with a paused broker."""
+"""Waits with a time limit. Some calls of client libraries have none, such as a TLS handshake with a paused broker."""
 
 import threading
 import time

@@ -103,7 +103,7 @@ def small_histories(draw: st.DrawFn) -> tuple[Model, list[Operation]]:
 
 
 def outcomes(engine: SearchEngine, part: SearchablePart, work: int) -> Iterator[tuple[Progress, Any]]:
-    """Return each search's decision and failure point. Searches that do not finish within the work limit are omitted."""
+    """Return each search's decision and failure point. Searches that reach the work limit are omitted."""
     for strategy in engine.strategies:
         search = strategy.begin(part)
         progress, left = Progress.RUNNING, work

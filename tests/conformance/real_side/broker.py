@@ -146,7 +146,7 @@ class RealBroker:
         self.controller.new_records()
 
     def _await_metadata(self) -> None:
-        """Wait until the broker has applied all metadata. A second visible change proves that the first is published."""
+        """Wait until the broker has all metadata. A second visible change proves that the first is published."""
         rounds, self._behind = 2 * self._behind, False
         for _ in range(rounds):
             self._barrier += 1

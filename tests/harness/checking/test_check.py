@@ -300,17 +300,20 @@ def test_a_budget_says_which_limit_it_was() -> None:
         (
             GOOD.partition("\n")[2],
             ["--model", "register"],
-            "{path} line 1: ok of write by process 0, which has nothing open; each completion needs an invoke before it",
+            "{path} line 1: ok of write by process 0, which has nothing open; "
+            "each completion needs an invoke before it",
         ),
         (
             GOOD.replace(":ok, :f :write", ":invoke, :f :read"),
             ["--model", "register"],
-            "{path} line 2: process 0 invokes read while its write of line 1 is open; a process does one thing at a time",
+            "{path} line 2: process 0 invokes read while its write of line 1 is open; "
+            "a process does one thing at a time",
         ),
         (
             GOOD,
             ["--model", "mutex"],
-            "{path} line 1: mutex has no operation 'write' (it has acquire, release): choose another --model; or, if it is "
+            "{path} line 1: mutex has no operation 'write' (it has acquire, release): choose another --model; or, "
+            "if it is "
             "one of these, add --function write=NAME; use ignore as that name only if it neither reads nor changes the "
             "object",
         ),
@@ -338,7 +341,8 @@ def test_a_budget_says_which_limit_it_was() -> None:
         (
             GOOD,
             ["--model", "register", "--per-key"],
-            "{path} line 1: with --per-key the value of write should be [key value] where there is no key field, but is 3",
+            "{path} line 1: with --per-key the value of write should be [key value] where there is no key field, "
+            "but is 3",
         ),
         (
             GOOD,
@@ -348,13 +352,15 @@ def test_a_budget_says_which_limit_it_was() -> None:
         (
             GOOD,
             ["--model", "register", "--timeout", "soon"],
-            "Invalid value for '--timeout': 'soon' is not a duration; use a number with a unit, such as 30s, 500ms or 2m "
+            "Invalid value for '--timeout': 'soon' is not a duration; use a number with a unit, such as 30s, "
+            "500ms or 2m "
             "(see `fencepost check --help`)",
         ),
         (
             GOOD,
             ["--model", "register", "--memory", "2 elephants"],
-            "Invalid value for '--memory': '2 elephants' is not a size; use a number with a unit, such as 2GiB or 500MB "
+            "Invalid value for '--memory': '2 elephants' is not a size; use a number with a unit, "
+            "such as 2GiB or 500MB "
             "(see `fencepost check --help`)",
         ),
         (

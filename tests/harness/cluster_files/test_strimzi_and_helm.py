@@ -94,7 +94,8 @@ def test_incomplete_strimzi_resources_are_refused(write, documents, words):
             "this chart ignores defaultReplicationFactor",
         ),
         (
-            "kraft: {enabled: no}\ncontroller: {replicaCount: 0}\nbroker: {replicaCount: 3}\nzookeeper: {enabled: true}\n",
+            "kraft: {enabled: no}\ncontroller: {replicaCount: 0}\nbroker: {replicaCount: 3}\nzookeeper: {enabled: "
+            "true}\n",
             "1 ZooKeeper server, 3 brokers",
             "-/-/-",
             "chart 24 or newer",

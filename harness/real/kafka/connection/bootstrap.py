@@ -50,8 +50,8 @@ def connect(connector: Connector) -> KafkaAdminClient:
             failures = [
                 _Failure(
                     InputError(
-                        f"{address}: the broker accepts the connection, but sends no metadata; it may want a login, or be "
-                        f"starting; {_PROTOCOL}"
+                        f"{address}: the broker accepts the connection, but sends no metadata; it may want a login, "
+                        f"or be starting; {_PROTOCOL}"
                     ),
                     False,
                 )
@@ -71,8 +71,8 @@ def _explained(address: str, error: BaseException) -> _Failure:
     if isinstance(error, library.SaslAuthenticationFailedError):
         return _Failure(
             LoginRefused(
-                f"{address}: the login was refused (SASL_AUTHENTICATION_FAILED); check sasl.mechanism, and the username "
-                "and password in sasl.jaas.config"
+                f"{address}: the login was refused (SASL_AUTHENTICATION_FAILED); check sasl.mechanism, "
+                "and the username and password in sasl.jaas.config"
             ),
             True,
         )

@@ -146,7 +146,7 @@ def send(client: KafkaAdminClient, request: Any, node_id: int | None = None) -> 
 
 
 def api_keys(client: KafkaAdminClient) -> set[int]:
-    """Return the API keys that the brokers support. The library's `api_versions` fails on a key that it does not know."""
+    """Return the API keys that the brokers support. The library's `api_versions` fails on an unknown key."""
     return set(client._manager.broker_version_data.api_versions)
 
 

@@ -225,7 +225,7 @@ def _pkcs12(store: Property, path: str, password: str, *options: str, **password
 
 
 def _tool(store: Property, command: list[str], **passwords: str) -> str:
-    """Run `keytool` or `openssl` and return its output. Passwords go in the environment, because arguments are public."""
+    """Run `keytool` or `openssl` and return its output. Passwords go in the environment, as arguments are public."""
     kind, tool = store.name.split(".")[1], command[0]
     in_java_home = os.environ.get("JAVA_HOME") and shutil.which(tool, path=f"{os.environ['JAVA_HOME']}/bin")
     program = in_java_home or shutil.which(tool)

@@ -1,4 +1,4 @@
-"""Decodes the records of a real `__cluster_metadata` with the schemas in Kafka's own jar, so it works for any release."""
+"""Decodes a real `__cluster_metadata` with the schemas in Kafka's own jar, so it works for any release."""
 
 import json
 import re

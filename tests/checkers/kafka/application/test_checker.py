@@ -23,7 +23,8 @@ ONE_KEY = {"keys": "kkk"}
         (
             Run().produce("a", producer=[1, 0, 0]).produce("b", state=None, producer=[1, 0, 0], offset=0),
             "NoLostWrite",
-            "The client library is at fault: the producer 'app' of instance 0 sent different records under the sequence",
+            "The client library is at fault: the producer 'app' of instance 0 sent different records under the "
+            "sequence",
         ),
         (Run().produce("a", state=None, acks=1).delete().produce("b"), "NoLostWrite", "lost 1"),
         (Run().produce("a", state="aborted", transactional=True).end(True), "NoLostWrite", "lost 1"),

@@ -166,7 +166,8 @@ def test_disk_faults_in_words(kind, value, words):
         ),
         (
             {"torn": True},
-            "broker 2 lost 2 records of orders-0, from offset 7 on, in a write that a power loss interrupted at 5.000 s",
+            "broker 2 lost 2 records of orders-0, from offset 7 on, "
+            "in a write that a power loss interrupted at 5.000 s",
         ),
         ({"wiped": True}, "broker 2 lost 2 records of orders-0, from offset 7 on, when its disk was wiped at 5.000 s"),
         (
