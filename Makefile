@@ -100,7 +100,7 @@ $(BIN)/python:
 	echo "$$python -m venv $(VENV)"; "$$python" -m venv $(VENV)
 
 # The C extensions are built with the package, and again when their sources change. Without a compiler they are skipped.
-NATIVE := $(wildcard checkers/linearizability/native/*.[ch] model/kernel/native/*.[ch] harness/real/hosts/*.c)
+NATIVE := $(wildcard checkers/linearizability/native/*.[ch] harness/real/hosts/*.c)
 PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check
 INSTALL = $(PIP) --no-build-isolation --no-deps -e .
 

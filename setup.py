@@ -1,7 +1,6 @@
 """The parts of the build that depend on the checkout: the locations of the packages, and the optional C extensions.
 
-The extensions are the linearizability search, the kernel's fast paths and, on Linux, the library that is preloaded into
-real servers.
+The extensions are the linearizability search and, on Linux, the library that is preloaded into real servers.
 
 Git on Windows and some archives do not create the symbolic links in src/fencepost. The packages are then taken from the
 links' targets, so that such a checkout installs the same files.
@@ -18,36 +17,23 @@ SOURCE = Path("src/fencepost")
 unlinked = [folder for folder in FOLDERS if not (SOURCE / folder).is_dir()]
 below = find_namespace_packages(include=[pattern for folder in unlinked for pattern in (folder, f"{folder}.*")])
 native = Path("" if "checkers" in unlinked else SOURCE, "checkers/linearizability/native")
-kernel = Path("" if "model" in unlinked else SOURCE, "model/kernel/native")
 preload = Path("" if "harness" in unlinked else SOURCE, "harness/real/hosts/preload.c")
+
+extensions = [
+    Extension(
+        "fencepost.checkers.linearizability._search",
+        sources=sorted(path.as_posix() for path in native.glob("*.c")),
+        depends=sorted(path.as_posix() for path in native.glob("*.h")),
+        optional=True,
+    )
+]
+if sys.platform == "linux":
+    extensions.append(
+        Extension("fencepost.harness.real.hosts._preload", [preload.as_posix()], libraries=["dl"], optional=True)
+    )
 
 setup(
     packages=[*find_namespace_packages("src"), *(f"fencepost.{package}" for package in below)],
     package_dir={"": "src", **{f"fencepost.{folder}": folder for folder in unlinked}},
-    ext_modules=[
-        Extension(
-            "fencepost.checkers.linearizability._search",
-            sources=sorted(path.as_posix() for path in native.glob("*.c")),
-            depends=sorted(path.as_posix() for path in native.glob("*.h")),
-            optional=True,
-        ),
-        Extension(
-            "fencepost.model.kernel._fast_paths",
-            sources=[(kernel / "module.c").as_posix()],
-            depends=sorted(path.as_posix() for path in kernel.glob("*.h")),
-            optional=True,
-        ),
-        *(
-            [
-                Extension(
-                    "fencepost.harness.real.hosts._preload",
-                    sources=[preload.as_posix()],
-                    libraries=["dl"],
-                    optional=True,
-                )
-            ]
-            if sys.platform == "linux"
-            else []
-        ),
-    ],
+    ext_modules=extensions,
 )

@@ -28,8 +28,8 @@ from benchmarks.mutants.processes import cpu_used_s
 from benchmarks.mutants.search import MutantResult, Outcome, baselines, try_mutants
 from fencepost.harness.simulation.spec import RunSpec
 
-#: The known bugs are off, a generated run reads no configuration files, and the fast paths are compiled.
-_LEFT_OUT = ("model/bugs/", "model/configuration/", "model/kernel/fast_paths.py", "model/kernel/_")
+#: The known bugs are off, and a generated run reads no configuration files.
+_LEFT_OUT = ("model/bugs/", "model/configuration/")
 _MEANINGS = {
     Outcome.CAUGHT: "a rule was violated",
     Outcome.UNKNOWN: "the model crashed or hung, or the verdict was UNKNOWN for another reason",

@@ -9,7 +9,6 @@ from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
 from benchmarks.mutants.mutations import COMPARE, REACHED, Mutant, mutants_of, mutated, with_probes
-from fencepost.model.kernel.fast_paths import use_fast_paths
 
 _ORDERINGS = {"Lt": operator.lt, "LtE": operator.le, "Gt": operator.gt, "GtE": operator.ge}
 
@@ -53,8 +52,6 @@ class LoadedCode:
         return reached
 
     def _replace(self, file: str, tree: ast.Module) -> None:
-        if file.startswith("model/kernel/"):
-            use_fast_paths(False)  # they would bypass the new code
         for code in _nested(compile(tree, inspect.getfile(self._modules[file]), "exec", dont_inherit=True)):
             if (function := self._functions.get(_identity(code))) is not None:
                 function.__code__ = code

@@ -42,12 +42,30 @@ class _InOrder(click.Group):
         return list(self.commands)
 
 
+def _print_version(context: click.Context, _: click.Parameter, is_given: bool) -> None:
+    if is_given and not context.resilient_parsing:
+        from fencepost.checkers.linearizability import compiled
+
+        state = "installed" if compiled.is_wanted() else "installed, but FENCEPOST_PURE turns it off"
+        if not compiled.is_available():
+            state = "not installed; reinstall with a C compiler"
+        click.echo(f"fencepost, version {__version__}\nlinearizability engine in C: {state}")
+        context.exit()
+
+
 @click.group(
     cls=_InOrder,
     invoke_without_command=True,
     context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
 )
-@click.version_option(__version__, prog_name="fencepost")
+@click.option(
+    "--version",
+    is_flag=True,
+    is_eager=True,
+    expose_value=False,
+    callback=_print_version,
+    help="Show the version, and whether the engine in C is installed.",
+)
 @click.pass_context
 def cli(context: click.Context) -> None:
     """Test Kafka by fault injection: simulate a cluster, inject faults, and check the

@@ -1,4 +1,4 @@
-"""The model's fingerprint: a hash of the source files that determine a run.
+"""The model's fingerprint: a hash of the source and data files that determine a run.
 
 It is the same on every platform, with any line endings, and in installed packages. The same fingerprint and spec give
 the same run. Different fingerprints may also give the same run, because any edit of the sources changes the hash.
@@ -10,16 +10,10 @@ from pathlib import Path
 
 import fencepost
 
-#: The folders and files that are hashed, relative to the package.
-SOURCES = (
-    "harness/simulation",
-    "harness/wire",
-    "histories/event.py",
-    "histories/fault_traits.py",
-    "histories/recorder.py",
-    "model",
-    "nemesis",
-)
+#: The folders that are hashed, relative to the package: the simulation, the wire protocol and all that they import.
+SOURCES = ("harness/runtime", "harness/simulation", "harness/text", "harness/wire", "histories", "model", "nemesis")
+#: Compiled files differ between platforms, and C sources are not installed.
+_SUFFIXES = (".py", ".json", ".properties", ".tsv")
 
 
 @cache
@@ -35,12 +29,15 @@ def code_version() -> str:
     return f"Fencepost {fencepost.__version__} ({fingerprint(Path(fencepost.__file__).parent, sources)})"
 
 
+def hashed_files(package: Path, sources: tuple[str, ...] = SOURCES) -> list[str]:
+    """Return the files in these folders of a package that `fingerprint` hashes: relative paths, sorted."""
+    files = (file for source in sources for file in (package / source).rglob("*") if file.suffix in _SUFFIXES)
+    return sorted(file.relative_to(package).as_posix() for file in files)
+
+
 def fingerprint(package: Path, sources: tuple[str, ...] = SOURCES) -> str:
-    """Hash the sources in the folder of a package."""
+    """Hash the source and data files in these folders of a package."""
     hasher = hashlib.sha256()
-    for source in sources:
-        path = package / source
-        files = path.rglob("*.py") if path.is_dir() else [path]
-        for name in sorted(file.relative_to(package).as_posix() for file in files):
-            hasher.update(f"{name}\n".encode() + (package / name).read_bytes().replace(b"\r\n", b"\n"))
+    for name in hashed_files(package, sources):
+        hasher.update(f"{name}\n".encode() + (package / name).read_bytes().replace(b"\r\n", b"\n"))
     return hasher.hexdigest()[:16]

@@ -8,12 +8,15 @@ import tarfile
 import zipfile
 
 import pytest
+from click.testing import CliRunner
 from locations import ROOT
 from soak_cases import soak_after
 
 import fencepost
 from docs.generate import __main__ as reference
 from docs.generate import history_format
+from fencepost.checkers.linearizability import compiled
+from fencepost.harness.cli.entry import cli
 from fencepost.histories.event import Event
 
 FOLDERS = ("checkers", "harness", "histories", "model", "nemesis")
@@ -37,7 +40,21 @@ def test_importing_the_package_imports_nothing_else():
 
 def test_the_module_runs_as_a_command():
     done = subprocess.run([sys.executable, "-m", "fencepost", "--version"], capture_output=True, text=True, check=True)
-    assert done.stdout == f"fencepost, version {fencepost.__version__}\n"
+    assert done.stdout.splitlines()[0] == f"fencepost, version {fencepost.__version__}"
+
+
+@pytest.mark.parametrize(
+    ("extension", "pure", "state"),
+    [
+        (object(), "", "installed"),
+        (object(), "1", "installed, but FENCEPOST_PURE turns it off"),
+        (None, "", "not installed; reinstall with a C compiler"),
+    ],
+)
+def test_the_version_says_whether_the_engine_in_c_is_installed(monkeypatch, extension, pure, state):
+    monkeypatch.setattr(compiled, "_search", extension)
+    monkeypatch.setenv("FENCEPOST_PURE", pure)
+    assert CliRunner().invoke(cli, ["--version"]).output.splitlines()[1] == f"linearizability engine in C: {state}"
 
 
 def test_what_tries_a_running_cluster_can_be_imported_without_linux():

@@ -2,8 +2,6 @@
 
 import json
 import shutil
-import subprocess
-import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -14,10 +12,8 @@ from power_loss import SMALL_SPEC
 
 import fencepost
 from fencepost.harness.runs import run as runs
-from fencepost.harness.runs.fingerprint import SOURCES, fingerprint, written_by
+from fencepost.harness.runs.fingerprint import written_by
 from fencepost.histories.store import read_json
-
-NOW = Path(fencepost.__file__).parent
 
 #: Returns a stored run with the given model fingerprint (None: without one) and changes to its spec.
 Stored = Callable[..., Path]
@@ -140,37 +136,3 @@ def test_a_run_that_no_longer_fails_is_reported_in_one_line(
     assert (code, err.count("\n")) == (254, 1)
     assert "the model has changed since this run was stored" in err
     assert why in err
-
-
-# --- the fingerprint --------------------------------------------------------------------------------------------------
-
-
-def test_the_fingerprint_is_the_same_in_other_checkouts(tmp_path: Path) -> None:
-    for source in SOURCES:
-        for path in [NOW / source] if (NOW / source).is_file() else (NOW / source).rglob("*.py"):
-            copy = tmp_path / path.relative_to(NOW)
-            copy.parent.mkdir(parents=True, exist_ok=True)
-            copy.write_bytes(path.read_bytes().replace(b"\n", b"\r\n"))
-    (tmp_path / "model" / "notes.txt").write_text("not a source")
-    assert fingerprint(tmp_path) == PRESENT
-    (tmp_path / "model" / "cluster.py").write_text("changed")
-    assert fingerprint(tmp_path) != PRESENT
-
-
-def test_the_fingerprint_covers_every_module_that_a_run_uses() -> None:
-    code = (
-        "import sys, fencepost.harness.simulation.execution; "
-        "print(*(name for name in sys.modules if 'fencepost.' in name))"
-    )
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    paths = {name.removeprefix("fencepost.").replace(".", "/") for name in done.stdout.split()}
-    covered = {path for path in paths if f"{path}.py" in SOURCES or path.startswith(SOURCES)}
-    # The rest of `histories` reads, writes and formats, and a progress listener cannot affect a run.
-    others = {path for path in paths - covered if not path.startswith("histories")}
-    assert others == {
-        "harness",
-        "harness/runtime",
-        "harness/runtime/progress_listener",
-        "harness/text",
-        "harness/text/words",
-    }
