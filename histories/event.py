@@ -5,6 +5,7 @@ process id is not used again. The nemesis writes `fault`. The cluster writes `ob
 for safety (see `vocabulary`).
 """
 
+from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 INVOKE = "invoke"
@@ -18,7 +19,20 @@ OBSERVE = "observe"
 COMPLETIONS = (OK, FAIL, INFO)
 
 
-class Event(NamedTuple):
+class _Fields(NamedTuple):
+    index: int  # type: ignore[assignment]  # shadows tuple.index, which events do not need
+    time_us: int
+    type: str
+    f: str
+    process: int | None = None
+    node: int | None = None
+    key: str | None = None
+    value: Any = None
+    error: str | None = None
+    epochs: dict[str, int] | None = None
+
+
+class Event(_Fields):
     """One event of a history. All values are plain JSON data (str, int, bool, None, list, dict with str keys).
 
     index: the position in the history, from 0.
@@ -31,15 +45,34 @@ class Event(NamedTuple):
     value: the operation's argument or result, or the observation's fields.
     error: the name of the error, or why a fault was skipped.
     epochs: epochs and versions by Kafka's names, such as `leader_epoch` and `generation`.
+
+    Each event is an instance of the subclass that `vocabulary` declares for it, which has the fields of `value` and
+    `epochs` as attributes.
     """
 
-    index: int  # type: ignore[assignment]  # shadows tuple.index, which events do not need
-    time_us: int
-    type: str
-    f: str
-    process: int | None = None
-    node: int | None = None
-    key: str | None = None
-    value: Any = None
-    error: str | None = None
-    epochs: dict[str, int] | None = None
+    __slots__ = ()
+
+    def __new__(
+        cls,
+        index: int,
+        time_us: int,
+        type: str,  # noqa: A002
+        f: str,
+        process: int | None = None,
+        node: int | None = None,
+        key: str | None = None,
+        value: Any = None,
+        error: str | None = None,
+        epochs: dict[str, int] | None = None,
+    ) -> "Event":
+        declared = FAULT_CLASSES.get(f, FAULT_CLASSES[""]) if type == FAULT else CLASSES.get(f, Event)
+        return tuple.__new__(declared, (index, time_us, type, f, process, node, key, value, error, epochs))
+
+    @classmethod
+    def _make(cls, fields: Iterable[Any]) -> Any:  # type: ignore[override]  # `_replace` calls it
+        return Event(*fields)
+
+
+#: The declared classes by `f`, which `vocabulary` fills. Among the faults, "" stands for every kind.
+CLASSES: dict[str, type[Event]] = {}
+FAULT_CLASSES: dict[str, type[Event]] = {}

@@ -9,7 +9,7 @@ import json
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from fencepost.histories.event import FAULT, OBSERVE, Event
+from fencepost.histories.event import CLASSES, FAULT, OBSERVE, Event
 
 _encode = json.JSONEncoder(separators=(",", ":"), ensure_ascii=True, sort_keys=True, allow_nan=False).encode
 
@@ -77,8 +77,9 @@ class Recorder:
         epochs: dict[str, int] | None,
     ) -> None:
         """Record a fact about the cluster; see `vocabulary` for the names and their fields."""
-        # This is the hot path, and a named tuple's own constructor takes twice as long.
-        event = tuple.__new__(Event, (len(self.events), time_us, OBSERVE, f, None, node, key, value, error, epochs))
+        # This is the hot path, and the constructor takes twice as long.
+        fields = (len(self.events), time_us, OBSERVE, f, None, node, key, value, error, epochs)
+        event = tuple.__new__(CLASSES.get(f, Event), fields)
         if self._subscribers:
             self._add(event)
         else:

@@ -1,13 +1,24 @@
 """Generates `history-format.md`."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Mapping, Sequence
+from types import NoneType, UnionType
+from typing import Any, Literal, Union, get_args, get_origin
 
 from docs.generate.markdown import page
 from fencepost.histories.event import Event
 from fencepost.histories.history import FORMAT
-from fencepost.histories.vocabulary import APPLICATION_OPERATIONS, ENSEMBLE_OPERATIONS, MARKS, OPERATIONS
-from fencepost.histories.vocabulary.observations import SECTIONS, Observation
+from fencepost.histories.vocabulary import (
+    APPLICATION_OPERATIONS,
+    ENSEMBLE_OPERATIONS,
+    MARKS,
+    OPERATIONS,
+    SECTIONS,
+    AppRequest,
+    Injected,
+    ZnodeOperation,
+)
+from fencepost.histories.vocabulary.declaration import Declared, Field
 
 _HEADER = """\
 - `format`; `mode`, `seed`, `profile` as in the spec.
@@ -49,52 +60,58 @@ def render() -> str:
         _HEADER,
         "## Events",
         "The first four fields are required. Numbers are integers.",
-        _bullets(re.findall(r"^ *(\w+): (.*)", Event.__doc__ or "", re.MULTILINE)),
+        "\n".join(f"- `{name}`: {text}" for name, text in re.findall(r"(?m)^ *(\w+): (.*)", Event.__doc__ or "")),
         "`info` means an indeterminate result; that process id is never used again. Below, brackets after a name say "
-        "what its `key` is. Braces list the fields of `value`, and parentheses those of `epochs`. `a→b` is an object "
-        "that maps a to b.",
+        "what its `key` is. Braces list the fields of `value`, and parentheses those of `epochs`. `?` marks a field "
+        "that may be absent. A field without a type is an integer, `[a]` is a list, and `a→b` is an object that maps a "
+        "to b.",
         "## Operations",
         "`records` lists record ids. In a client's answers, `node` is the broker and `offset` its metadata offset.",
-        _bullets(OPERATIONS.items()),
-        "In mode `zookeeper` the key is a znode, and `ok` has (session, version, zxid, owner) where known:",
-        _bullets(ENSEMBLE_OPERATIONS.items()),
-        "Each request of a real application is an operation, with {instance, connection, client_id, broker}:",
-        _bullets(APPLICATION_OPERATIONS.items()),
+        _bullets(OPERATIONS),
+        _describe(ZnodeOperation),
+        _bullets(ENSEMBLE_OPERATIONS, ZnodeOperation),
+        _describe(AppRequest),
+        _bullets(APPLICATION_OPERATIONS, AppRequest),
         "## Faults",
-        "`f` is the kind. `value` has the fault's fields, its position as `fault`, and the `nodes` that it hit. Three "
-        "other names mark phases:",
-        _bullets(MARKS.items()),
+        _describe(Injected),
+        "These names mark phases:",
+        _bullets(MARKS),
         "## Observations",
         "End offsets are exclusive; after a truncation `end_offset` is the new end. A partition is named "
         "`topic-index`, and `topic_id` distinguishes topics of the same name. A zxid is `epoch << 32 | counter`. "
         "`error` is set if a request was refused.",
-        *(
-            f"### {title}\n\n{_bullets((name, _describe(one)) for name, one in section.items())}"
-            for title, section in SECTIONS.items()
-        ),
+        *(f"### {title}\n\n{_bullets(section)}" for title, section in SECTIONS.items()),
     )
 
 
-def _bullets(items: Iterable[tuple[str, str]]) -> str:
-    return "\n".join(_bullet(name, text) for name, text in items)
+def _bullets(events: Mapping[str, type[Declared]], common: type[Declared] = Declared) -> str:
+    return "\n".join(f"- `{f}`{one.KEY and f' [{one.KEY}]'}: {_describe(one, common)}" for f, one in events.items())
 
 
-def _bullet(name: str, text: str) -> str:
-    """Return one entry, with the sentence "Key: ..." of its text moved behind the name."""
-    key = re.search(r"Key: ([\w :]+)\.(?: |$)", text)
-    if key is None:
-        return f"- `{name}`: {text}"
-    rest = text.replace(key[0], "", 1).strip()
-    return f"- `{name}` [{key[1]}]" + (f": {rest}" if rest else "")
+def _describe(event: type[Declared], common: type[Declared] = Declared) -> str:
+    """Return the event's docstring, with the fields that `common` does not have after its first paragraph."""
+    fields = [field for attribute, field in event.FIELDS.items() if attribute not in common.FIELDS]
+    value = ", ".join(_field(field) for field in fields if not field.is_epoch)
+    epochs = ", ".join(_field(field) for field in fields if field.is_epoch)
+    details = (event.__doc__ or "").partition("\n\n")[2].split()
+    return " ".join(filter(None, (event.meaning(), value and f"{{{value}}}", epochs and f"({epochs})", *details)))
 
 
-def _describe(observation: Observation) -> str:
-    key, value, epochs = observation.key, observation.value, observation.epochs
-    parts = (
-        observation.meaning,
-        key and f"Key: {key}.",
-        value and f"{{{value}}}",
-        epochs and f"({epochs})",
-        observation.details,
-    )
-    return " ".join(filter(None, parts))
+def _field(field: Field) -> str:
+    kind = "int" if field.is_epoch else _type(field.type)
+    if field.is_optional:
+        kind = kind.removesuffix("/null")
+    return field.name + "?" * field.is_optional + ("" if kind == "int" else f": {kind}")
+
+
+def _type(annotation: Any) -> str:
+    origin, parts = get_origin(annotation), get_args(annotation)
+    if origin is Literal:
+        return "/".join(parts)
+    if origin in (Union, UnionType):
+        return "/".join(map(_type, parts))
+    if origin in (Sequence, tuple):
+        return f"[{','.join(map(_type, parts))}]"
+    if origin in (Mapping, dict):
+        return "object" if parts[1] is Any else "→".join(map(_type, parts))
+    return {NoneType: "null", Any: "any"}.get(annotation) or annotation.__name__

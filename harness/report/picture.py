@@ -47,7 +47,7 @@ def picture(header: dict[str, Any], events: Sequence[Event], violations: Sequenc
         "faults": _faults(describer, end_us, positions),
         "arrows": inferred_messages(events),
         "violations": [_with_positions(one, positions) for one in violations],
-        "means": {f: OBSERVATIONS[f].meaning for f in sorted({event.f for event in events}) if f in OBSERVATIONS},
+        "means": {f: OBSERVATIONS[f].meaning() for f in sorted({event.f for event in events}) if f in OBSERVATIONS},
     }
 
 

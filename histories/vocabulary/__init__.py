@@ -1,11 +1,25 @@
-"""The vocabulary of histories: the name, the meaning and the fields of every event.
+"""The vocabulary of histories: a class for every event, with its name, its meaning and its fields.
 
 It is the contract between the writers of histories (the simulator and the harnesses of real clusters) and the checkers,
-which know nothing else. `docs/reference/history-format.md` is generated from it.
+which know nothing else. `docs/reference/history-format.md` is generated from it. `declaration` explains the notation.
 """
 
-from fencepost.histories.vocabulary.marks import MARKS
-from fencepost.histories.vocabulary.observations import OBSERVATIONS
-from fencepost.histories.vocabulary.operations import APPLICATION_OPERATIONS, ENSEMBLE_OPERATIONS, OPERATIONS
+# ruff: noqa: F403
+from fencepost.histories.vocabulary.brokers import *
+from fencepost.histories.vocabulary.controllers import *
+from fencepost.histories.vocabulary.declaration import Declared, Section, declared_in
+from fencepost.histories.vocabulary.faults import *
+from fencepost.histories.vocabulary.groups import *
+from fencepost.histories.vocabulary.nodes import *
+from fencepost.histories.vocabulary.operations import *
+from fencepost.histories.vocabulary.real_operations import *
+from fencepost.histories.vocabulary.zookeeper import *
 
-__all__ = ["APPLICATION_OPERATIONS", "ENSEMBLE_OPERATIONS", "MARKS", "OBSERVATIONS", "OPERATIONS"]
+#: Each of these has classes by their `f`.
+OPERATIONS = declared_in(Section.OPERATIONS)
+APPLICATION_OPERATIONS = declared_in(Section.APPLICATION_OPERATIONS)
+ENSEMBLE_OPERATIONS = declared_in(Section.ENSEMBLE_OPERATIONS)
+MARKS = declared_in(Section.MARKS)
+#: The observations by the part of the cluster that records them.
+SECTIONS = {section.value: declared_in(section) for section in Section if isinstance(section.value, str)}
+OBSERVATIONS: dict[str, type[Declared]] = {f: one for section in SECTIONS.values() for f, one in section.items()}

@@ -1,94 +1,326 @@
-"""The operations of clients: the events of type `invoke`, `ok`, `fail` and `info`."""
+"""The operations of Kafka's clients: events of type `invoke`, `ok`, `fail` and `info`."""
 
-#: The key and the fields of each operation of a Kafka client. Braces list the fields of `value`.
-OPERATIONS: dict[str, str] = {
-    "produce": (
-        "Key: partition. {records, acks: 0/1/-1, idempotent}, and `retries` if retried without idempotence. "
-        "`ok` adds {base_offset} (leader_epoch); for several batches also {offsets, leader_epochs}, one per record."
-    ),
-    "poll": (
-        "{group, isolation_level}, and `instance` for real clients. "
-        "`ok` {records: partition→[[offset,id]], consumer, partitions}."
-    ),
-    "commit-offsets": (
-        "Key: group. {offsets: partition→offset, member, generation}. `ok` adds {record_offset, partition} "
-        "(coordinator_epoch); failed topics move to {refused: topic→error}. In ZooKeeper: no generation, `ok` adds "
-        "{zxids}."
-    ),
-    "fetch-offsets": (
-        "Key: group. {partitions, require_stable}. `ok` {offsets}, -1 for none (coordinator_epoch). In ZooKeeper also "
-        "the server's {zxids}; with dual commit {stores: {kafka, zookeeper}}."
-    ),
-    "subscribe": "Key: group. {topics}. `ok` {assignment, member} (generation).",
-    "unsubscribe": "Key: group.",
-    "delete-offsets": "Key: group. {partitions}.",
-    "describe-group": "Key: group. Real clients only. `ok` {members: id→partitions, static: ids}.",
-    "delete-group": "Key: group.",
-    "list-offsets": "Key: partition. `ok` {offset} (leader_epoch).",
-    "create-topic": "Key: topic. {partitions, replication_factor, configs}. `ok` {topic_id}.",
-    "create-partitions": "Key: topic. {count}.",
-    "delete-topic": "Key: topic. `ok` {topic_id}.",
-    "alter-config": "Key: topic. {name, value}. `ok` {repeated} if an earlier attempt may still take effect.",
-    "alter-client": (
-        "Key: user:name or client:name (no name: the default). {name: quota or SCRAM mechanism, value: quota, salt or "
-        "null}."
-    ),
-    "describe-config": "Key: topic. `ok` {entries, node, offset}.",
-    "describe-client": "Like describe-config.",
-    "describe-acls": "Like describe-config.",
-    "create-acl": "Key: type:name. {principal, operation, permission}.",
-    "delete-acl": "Like create-acl.",
-    "describe-topics": "`ok` {topics: name→id, node, offset}.",
-    "elect-leader": "Key: partition. {election_type}. `ok` {topic_id}.",
-    "unregister-broker": "Key: node id. KRaft only.",
-    "add-controller": "Key: node id. {directory: the id of its log directory}. KRaft only.",
-    "remove-controller": "Like add-controller.",
-    "reassign": "Key: partition. {replicas}.",
-    "final-read": (
-        "Key: partition. Reads all of it after the heal. `ok` {records: [[offset,id]], log_start_offset, topic_id}; "
-        "with {isolation_level} also {end_offset, stable_offset}."
-    ),
-    "final-offsets": "Like fetch-offsets, after the heal.",
-    "init-transactions": "Key: transactional id. {producer: a unique name, timeout_us}. {fatal} as in txn.",
-    "txn": (
-        "Key: transactional id. {producer, group, isolation_level, transform}. Every completion adds {sends: "
-        "[[partition,id,offset]], unsent, polls: [records], offsets, inputs: id→[partition,offset], "
-        "end: commit/abort, end_us, fatal} (producer_id, producer_epoch, transaction_version). `ok` means committed."
-    ),
-}
+from collections.abc import Mapping, Sequence
+from typing import Any, Literal
+
+from fencepost.histories.vocabulary.declaration import (
+    EMPTY,
+    SOME,
+    Epoch,
+    Operation,
+    Section,
+)
 
 #: What hand-written operations are meant to test, in the header's `asked_operations`.
 PURPOSES = PRODUCE, SEND, COMMIT, PIPELINE, POLL = "produce", "send", "commit", "pipeline", "poll"
+READ_COMMITTED = "read_committed"
+#: The offset and the id of each record.
+Records = Sequence[tuple[int, str]]
 
-#: The requests of a real application, as its host sees them (`fencepost.harness.wire.operations`). Each attempt is an
-#: operation of its own. Every value also has {instance, connection, client_id, broker}.
-APPLICATION_OPERATIONS: dict[str, str] = {
-    "app-produce": (
-        "Key: partition. {batch, count, acks, producer, transactional_id, timeout_ms}. `ok` adds {base_offset}."
-    ),
-    "app-fetch": "Key: partition. {offset, read_committed, batches: [[name, base offset, end offset]], aborted}.",
-    "app-wait": "Key: partition. {offset}: a connection's first fetch found nothing.",
-    "app-join": "Key: group. {topics, session_timeout_ms, rebalance_timeout_ms}.",
-    "app-leave": "Key: group.",
-    "app-commit": "Key: group. {offsets, member, generation, producer, transactional_id}. `ok` adds {refused}.",
-    "app-fetch-offsets": "Key: group. {offsets}.",
-    "app-assignment": "Key: group. {member, generation, partitions}.",
-    "app-init-producer": "Key: transactional id. {timeout_ms}. `ok` adds {producer}.",
-    "app-end-transaction": "Key: transactional id. {producer, commit}.",
-}
 
-#: The operations of ZooKeeper's own clients, in histories of the mode `zookeeper`. The key is the znode. The epochs of
-#: an `ok` have the client's `session` if it is certain. If ZooKeeper returns them, they also have the znode's
-#: `version`, the `zxid` of its last change and its `owner` (a session, or 0).
-ENSEMBLE_OPERATIONS: dict[str, str] = {
-    "write": "Writes `value` unconditionally.",
-    "cas": "Writes `value` (expected_version).",
-    "read": "Reads from the connected server.",
-    "sync-read": "`sync`, then read.",
-    "acquire": "Creates a lock's ephemeral znode.",
-    "renew": "Updates the lock's znode (expected_version).",
-    "release": "Deletes the lock's znode.",
-    "owner": "Reads an ephemeral znode's (owner), which is missing if the znode is.",
-    "connect": "Opens a session. No key.",
-    "close": "The session expired. No key.",
-}
+class KafkaOperation(Operation, section=Section.OPERATIONS):
+    """An operation of a Kafka client."""
+
+
+class KeyedOperation(KafkaOperation):
+    """An operation on a partition, a group or another named subject."""
+
+    key: str
+
+
+class Read(KafkaOperation):
+    """An operation that has an isolation level."""
+
+    isolation_level: str | None = None
+
+
+class Produce(KeyedOperation, f="produce", key="partition"):
+    """Sends records. retries is set if it is retried without idempotence.
+
+    `ok` adds base_offset and the epoch; for several batches also offsets and leader_epochs, one per record.
+    """
+
+    records: Sequence[str]
+    acks: int
+    idempotent: bool = False
+    retries: int | None = None
+    base_offset: int | None = None
+    offsets: Sequence[int] | None = None
+    leader_epochs: Sequence[int] = SOME
+    leader_epoch: Epoch = -1
+
+    def offset_at(self, place: int) -> int | None:
+        """Return the offset of the record at this place in `records`; None with acks=0."""
+        if self.offsets is not None:
+            return self.offsets[place]
+        return None if self.base_offset is None else self.base_offset + place
+
+
+class Poll(Read, f="poll"):
+    """Real clients have an instance. `ok` adds the records of each partition, the consumer and its partitions."""
+
+    group: str | None = None
+    instance: str | None = None
+    records: Mapping[str, Records] = SOME
+    consumer: str | None = None
+    partitions: Sequence[str] | None = None
+    busy_us: int = 0
+
+
+class OffsetWrite(KeyedOperation, key="group"):
+    """An operation whose `ok` locates its last record in __consumer_offsets."""
+
+    partition: str | None = None
+    record_offset: int = -1
+    coordinator_epoch: Epoch = -1
+
+
+class CommitOffsets(OffsetWrite, f="commit-offsets"):
+    """`ok` locates the last record in __consumer_offsets, or has ZooKeeper's zxids. Failed topics move to refused."""
+
+    offsets: Mapping[str, int] | None = None
+    member: str | None = None
+    generation: int | None = None
+    auto: str | None = None
+    refused: Mapping[str, str] = EMPTY
+    zxids: Mapping[str, int] | None = None
+
+
+class OffsetFetch(KeyedOperation, key="group"):
+    """An operation that reads a group's committed offsets."""
+
+    partitions: Sequence[str] = SOME
+    require_stable: bool = True
+    offsets: Mapping[str, int] = SOME
+    zxids: Mapping[str, int] | None = None
+    stores: Mapping[str, Mapping[str, int]] | None = None
+    coordinator_epoch: Epoch = -1
+
+    @property
+    def is_from_coordinator(self) -> bool:
+        """Whether a group coordinator responded, alone or together with ZooKeeper."""
+        return self.zxids is None or bool(self.stores)
+
+    def offsets_in(self, store: str) -> Mapping[str, int]:
+        """Return the offsets that came from that store. Without dual commit there is only one."""
+        return (self.stores or {}).get(store, self.offsets)
+
+
+class FetchOffsets(OffsetFetch, f="fetch-offsets"):
+    """`ok` adds offsets, -1 for none. In ZooKeeper also the server's zxids; with dual commit, both stores."""
+
+
+class Subscribe(KeyedOperation, f="subscribe", key="group"):
+    """`ok` adds the assignment."""
+
+    topics: Sequence[str]
+    assignment: Sequence[str] | None = None
+    member: str | None = None
+    consumer: str | None = None
+    generation: Epoch = -1
+
+
+class Unsubscribe(KeyedOperation, f="unsubscribe", key="group"):
+    """Leaves the group."""
+
+
+class DeleteOffsets(OffsetWrite, f="delete-offsets"):
+    """Deletes committed offsets."""
+
+    partitions: Sequence[str]
+
+
+class DescribeGroup(KeyedOperation, f="describe-group", key="group"):
+    """Real clients only. `ok` has the partitions of each member, and the ids of the static ones."""
+
+    members: Mapping[str, Sequence[str]] = SOME
+    static: Sequence[str] = SOME
+
+
+class DeleteGroup(OffsetWrite, f="delete-group"):
+    """Deletes the group with its offsets."""
+
+
+class ListOffsets(Read, f="list-offsets", key="partition"):
+    """`ok` has the latest offset."""
+
+    key: str
+    offset: int = SOME
+    leader_epoch: Epoch = -1
+
+
+class Administration(KeyedOperation):
+    """An operation of an administrator."""
+
+    quiet: str | None = None
+
+
+class TopicChange(Administration, key="topic"):
+    """An operation whose `ok` names the topic that it changed."""
+
+    topic_id: str | None = None
+
+
+class CreateTopic(TopicChange, f="create-topic"):
+    """`ok` adds topic_id. -1 stands for the broker's default."""
+
+    partitions: int = -1
+    replication_factor: int = -1
+    configs: Mapping[str, Any] | None = None
+
+
+class CreatePartitions(TopicChange, f="create-partitions"):
+    """count is the new total."""
+
+    count_: int
+
+
+class DeleteTopic(TopicChange, f="delete-topic"):
+    """`ok` has topic_id."""
+
+
+class SettingChange(Administration):
+    """An operation that sets one value, or deletes it."""
+
+    name: str
+    value_: str | None = None
+    repeated: bool = False
+
+
+class AlterConfig(SettingChange, f="alter-config", key="topic"):
+    """`ok` adds repeated if an earlier attempt may still take effect."""
+
+
+class AlterClient(SettingChange, f="alter-client", key="user:name or client:name"):
+    """A key without a name is the default. name is a quota or SCRAM mechanism; value is the quota, a salt or null."""
+
+
+class MetadataRead(Administration):
+    """An operation that reads a broker's metadata. Its `ok` names the broker and its metadata offset."""
+
+    node_: int = SOME
+    offset: int = SOME
+
+
+class EntriesRead(MetadataRead):
+    """An operation that reads the settings or ACLs of one resource."""
+
+    entries: Mapping[str, str] = SOME
+
+
+class DescribeConfig(EntriesRead, f="describe-config", key="topic"):
+    """`ok` has the entries."""
+
+
+class DescribeClient(EntriesRead, f="describe-client", key="user:name or client:name"):
+    """Like describe-config."""
+
+
+class DescribeAcls(EntriesRead, f="describe-acls", key="type:name"):
+    """Like describe-config."""
+
+
+class AclChange(Administration, key="type:name"):
+    """An operation on one ACL."""
+
+    principal: str
+    operation: str
+    permission: str
+
+
+class CreateAcl(AclChange, f="create-acl"):
+    """`ok` may say whether the ACL was new."""
+
+    created: bool | None = None
+
+
+class DeleteAcl(AclChange, f="delete-acl"):
+    """`ok` may say whether the ACL existed."""
+
+    deleted: bool | None = None
+
+
+class DescribeTopics(MetadataRead, f="describe-topics"):
+    """`ok` has the id of each topic."""
+
+    topics: Mapping[str, str] = SOME
+
+
+class ElectLeader(TopicChange, f="elect-leader", key="partition"):
+    """`ok` adds topic_id."""
+
+    election_type: str = ""
+    leader: int | None = None
+
+
+class UnregisterBroker(Administration, f="unregister-broker", key="node id"):
+    """KRaft only."""
+
+
+class AddController(Administration, f="add-controller", key="node id"):
+    """KRaft only. directory is the id of its log directory."""
+
+    directory: Any = None
+
+
+class RemoveController(Administration, f="remove-controller", key="node id"):
+    """Like add-controller."""
+
+    directory: Any = None
+
+
+class Reassign(TopicChange, f="reassign", key="partition"):
+    """`ok` adds topic_id."""
+
+    replicas: Sequence[int] | None = None
+
+
+class FinalRead(Read, f="final-read", key="partition"):
+    """Reads all of it after the heal. With isolation_level, `ok` also has end_offset and stable_offset."""
+
+    key: str
+    records: Records = SOME
+    log_start_offset: int | None = None
+    topic_id: str | None = None
+    end_offset: int | None = None
+    stable_offset: int | None = None
+
+
+class FinalOffsets(OffsetFetch, f="final-offsets"):
+    """Like fetch-offsets, after the heal."""
+
+
+class TransactionalOperation(KeyedOperation, key="transactional id"):
+    """An operation of a transactional producer."""
+
+    producer: str
+    fatal: bool = False
+    producer_id: Epoch = -1
+    producer_epoch: Epoch = -1
+
+
+class InitTransactions(TransactionalOperation, f="init-transactions"):
+    """producer is a unique name."""
+
+    timeout_us: int
+
+
+class Txn(TransactionalOperation, f="txn"):
+    """`ok` means committed.
+
+    Every completion adds sends (partition, id and offset), the unsent records that the client refused, the records of
+    each poll, the offsets, the partition and offset of each output's input, and how and when the application first
+    asked to end it.
+    """
+
+    group: str | None = None
+    isolation_level: str | None = None
+    transform: bool = False
+    sends: Sequence[tuple[str, str, int | None]] = SOME
+    unsent: Sequence[str] = ()
+    polls: Sequence[Mapping[str, Records]] = ()
+    offsets: Mapping[str, int] = EMPTY
+    inputs: Mapping[str, tuple[str, int]] = EMPTY
+    end: Literal["commit", "abort"] | None = None
+    end_us: int | None = None
+    transaction_version: Epoch = 0

@@ -12,7 +12,7 @@ from fencepost.harness.analysis.facts.transactions import producer_of
 from fencepost.harness.analysis.sentences import record_partition, record_topic
 from fencepost.histories.event import FAULT, OBSERVE, Event
 from fencepost.histories.fault_traits import Trait, has_trait
-from fencepost.histories.vocabulary.observations import SECTIONS
+from fencepost.histories.vocabulary import SECTIONS
 
 _SECTION = {name: section for section, observations in SECTIONS.items() for name in observations}
 #: The names of rules that set a deadline. Their last event only marks the time, so it explains nothing.

@@ -1,0 +1,246 @@
+"""The observations of brokers and their replicas."""
+
+from collections.abc import Sequence
+from functools import lru_cache
+from typing import Any, Literal
+
+from fencepost.histories.vocabulary.declaration import SOME, Epoch, KeyedObservation, Observation, Section
+
+#: The `acks` of a produce request that waits for every in-sync replica.
+ACKS_ALL = -1
+
+
+class BrokerState(Observation, f="broker-state", section=Section.BROKERS):
+    """A broker's lifecycle state changed."""
+
+    state: Literal["STARTING", "RECOVERY", "RUNNING", "PENDING_CONTROLLED_SHUTDOWN", "SHUTTING_DOWN"]
+    incarnation_id: str
+    broker_epoch: Epoch
+
+
+class ReplicaEvent(KeyedObservation, section=Section.BROKERS, key="partition"):
+    """An observation of a replica."""
+
+    topic_id: str
+
+
+class LogPosition(ReplicaEvent):
+    """An observation with the end offset and the high watermark of a replica's log."""
+
+    end_offset: int
+    high_watermark: int
+
+
+class RecordsEvent(ReplicaEvent):
+    """An observation that names records. Read them as `records`."""
+
+    base_offset: int
+    records_: Sequence[str]
+    count_: int | None = None
+    leader_epoch: Epoch
+
+    @property
+    def records(self) -> Sequence[str]:
+        """The record ids. Those of a real client's batch are `<name>#0`, `<name>#1` and so on."""
+        value = self.value
+        return _numbered(value["records"][0], value["count"]) if "count" in value else value["records"]
+
+
+@lru_cache(maxsize=16)
+def _numbered(name: str, count: int) -> tuple[str, ...]:
+    return tuple(f"{name}#{index}" for index in range(count))
+
+
+class LeaderStart(LogPosition, f="leader-start"):
+    """A broker became leader.
+
+    min_isr is the effective value.
+    """
+
+    isr: Sequence[int]
+    replicas: Sequence[int]
+    epoch_start_offset: int
+    min_isr: int | None = None
+    leader_epoch: Epoch
+    partition_epoch: Epoch
+
+
+class FollowerStart(LogPosition, f="follower-start"):
+    """A broker became follower."""
+
+    leader: int
+    leader_epoch: Epoch
+    partition_epoch: Epoch
+
+
+class ReplicaStopped(ReplicaEvent, f="replica-stopped"):
+    """A broker dropped a replica.
+
+    Also written when it deletes a log that it has not hosted since its start. deleted is false if the log directory
+    failed.
+    """
+
+    deleted: bool
+    leader_epoch: Epoch
+
+
+class LogOpened(LogPosition, f="log-opened"):
+    """A broker opened a log.
+
+    After a start, or for a newly assigned replica.
+    """
+
+    log_start_offset: int
+
+
+class LogAppend(RecordsEvent, f="log-append"):
+    """A broker appended records.
+
+    records has record ids: the client's value, or a string in __consumer_offsets. All are of the given epoch. With
+    count, it has one name for that many records. producer has its id, epoch and sequence; marker has the coordinator
+    epoch. compacted_by is the leader, after a gap.
+    """
+
+    role: Literal["leader", "follower"] | None = None
+    producer: tuple[int, int, int] | None = None
+    transactional: bool = False
+    marker: tuple[Literal["COMMIT", "ABORT"], int] | None = None
+    compacted_by: int | None = None
+
+
+class LogCompacted(ReplicaEvent, f="log-compacted"):
+    """A replica compacted its log.
+
+    removed has offsets.
+    """
+
+    end_offset: int
+    removed: Sequence[int]
+
+
+class ProducersExpired(ReplicaEvent, f="producers-expired"):
+    """A replica forgot idle producers."""
+
+    producer_ids: Sequence[int]
+
+
+class StableRead(ReplicaEvent, f="stable-read"):
+    """A leader served read_committed.
+
+    aborted has the producer and the first offset of each transaction.
+    """
+
+    high_watermark: int
+    last_stable_offset: int
+    from_offset: int | None = None
+    end_offset: int | None = None
+    aborted: Sequence[tuple[int, int]] = SOME
+    leader_epoch: Epoch
+
+
+class LogTruncate(LogPosition, f="log-truncate"):
+    """A broker truncated a log.
+
+    high_watermark is the one before the truncation. The epoch is the current one.
+    """
+
+    old_end_offset: int
+    leader_epoch: Epoch
+
+
+class HighWatermark(ReplicaEvent, f="high-watermark"):
+    """A replica's high watermark moved.
+
+    Only leaders have isr, maximal_isr and min_isr. isr is the committed ISR.
+    """
+
+    high_watermark: int
+    role: Literal["leader", "follower"] | None = None
+    isr: Sequence[int] | None = None
+    maximal_isr: Sequence[int] | None = None
+    min_isr: int | None = None
+    leader_epoch: Epoch
+
+
+class IsrEvent(ReplicaEvent):
+    """A leader proposed an ISR, or learned of a committed one. maximal_isr includes the pending changes."""
+
+    isr: Sequence[int]
+    maximal_isr: Sequence[int]
+    leader_epoch: Epoch
+    partition_epoch: Epoch
+
+
+class IsrProposed(IsrEvent, f="isr-proposed"):
+    """A leader proposed an ISR."""
+
+    broker_epochs: Sequence[int | None] | None = None
+
+
+class IsrChanged(IsrEvent, f="isr-changed"):
+    """A leader's ISR changed.
+
+    isr is the committed ISR.
+    """
+
+    why: Literal["answer", "metadata", "reverted"]
+
+
+class CheckedRequest(Observation, section=Section.BROKERS, key="partition or group"):
+    """A request whose epochs or member are not the broker's own."""
+
+    topic_id: str | None = None
+    request: str
+    from_: int
+    member: str | None = None
+    instance: str | None = None
+    current_member_of_instance: str | None = None
+    controller_epoch: Epoch | None = None
+    broker_epoch: Epoch | None = None
+
+
+class RequestAccepted(CheckedRequest, f="request-accepted"):
+    """A broker obeyed a request whose epochs or member are not its own.
+
+    The epochs are the request's; local_* are the broker's. changed is set if a controller's request with old epochs was
+    obeyed: [[partition or controller, before, after]], where each state is [leader, leader epoch], [controller] or
+    null. member, instance and current_member_of_instance describe a static member that was replaced.
+    """
+
+    changed: Sequence[tuple[str, Any, Any]] = ()
+    local_controller_epoch: int | None = None
+    local_broker_epoch: int | None = None
+    local_leader_epoch: int | None = None
+    local_producer_epoch: int | None = None
+    local_generation: int | None = None
+    leader_epoch: Epoch | None = None
+    producer_epoch: Epoch | None = None
+    generation: Epoch | None = None
+    coordinator_epoch: Epoch | None = None
+
+
+class RequestFenced(CheckedRequest, f="request-fenced"):
+    """A broker refused a request because of its epochs or member.
+
+    The epochs are the request's, and `error` is the response. The member fields are set if a replaced static member got
+    another error than FENCED_INSTANCE_ID.
+    """
+
+
+class ProduceAnswered(RecordsEvent, f="produce-answered"):
+    """A broker acknowledged acks=all."""
+
+    end_offset: int
+    acks: int = ACKS_ALL
+
+
+class Authorised(KeyedObservation, f="authorised", section=Section.BROKERS, key="type:name"):
+    """A broker checked ACLs.
+
+    Not for super users. metadata_offset is the next offset of the applied image.
+    """
+
+    principal: str
+    operation: str
+    allowed: bool
+    metadata_offset: int

@@ -1,0 +1,124 @@
+"""How an event is declared. Each annotation becomes a property that reads the event's `value` or `epochs`.
+
+    class LeaderStart(ReplicaEvent, f="leader-start"):
+        isr: Sequence[int]            # value["isr"]
+        min_isr: int | None = None    # optional: an event without it gives the default
+        left: Sequence[str] = SOME    # only some events have it; the others raise KeyError
+        leader_epoch: Epoch           # epochs["leader_epoch"]
+        from_: int                    # value["from"]: the underscore avoids a keyword or an attribute of `Event`
+
+A field without a default is never guessed. If a damaged history lacks it, reading it raises KeyError (TypeError if
+there is no value at all), and the verdict is UNKNOWN. The docstring is the event's entry in the reference.
+"""
+
+import inspect
+from collections.abc import Callable, Mapping
+from enum import Enum, auto
+from types import MappingProxyType
+from typing import Annotated, Any, ClassVar, NamedTuple, get_args
+
+from fencepost.histories.event import CLASSES, FAULT_CLASSES, Event
+
+#: The type of a field in `epochs`.
+Epoch = Annotated[int, "epochs"]
+#: In place of a default: only some events have the field, and reading it from another raises KeyError.
+SOME: Any = object()
+#: The default of a mapping.
+EMPTY: Mapping[Any, Any] = MappingProxyType({})
+_ALWAYS = object()
+
+
+class Section(Enum):
+    """The groups of events, in the order of the reference. Those of observations have a title."""
+
+    OPERATIONS = auto()
+    APPLICATION_OPERATIONS = auto()
+    ENSEMBLE_OPERATIONS = auto()
+    FAULTS = auto()
+    MARKS = auto()
+    PROCESSES = "Processes and disks"
+    DERIVED = "Derived state and promises"
+    REAL_CLUSTERS = "Real clusters"
+    APPLICATIONS = "Real applications"
+    RAFT = "Raft"
+    CONTROLLER = "Controller"
+    BROKERS = "Brokers"
+    GROUPS = "Group coordinators"
+    TRANSACTIONS = "Transactions"
+    ZOOKEEPER = "ZooKeeper"
+    MIGRATION = "Migration"
+
+
+class Field(NamedTuple):
+    """A field of an event. name: as in the history. is_optional: an intact event may lack it."""
+
+    name: str
+    type: Any
+    is_epoch: bool
+    is_optional: bool
+
+
+class Declared(Event):
+    """The base of all declared events. A class without `f` only holds what several events have in common.
+
+    section, key (what the event's key is): arguments of the class, which its subclasses inherit.
+    """
+
+    F: ClassVar[str]
+    SECTION: ClassVar[Section | None] = None
+    KEY: ClassVar[str] = ""
+    #: By the name of the attribute.
+    FIELDS: ClassVar[Mapping[str, Field]] = EMPTY
+
+    def __init_subclass__(cls, f: str | None = None, section: Section | None = None, key: str | None = None) -> None:
+        cls.SECTION, cls.KEY = section or cls.SECTION, cls.KEY if key is None else key
+        fields = {name: one for base in cls.__bases__ for name, one in getattr(base, "FIELDS", EMPTY).items()}
+        for attribute, annotation in inspect.get_annotations(cls).items():
+            if attribute in Event._fields:  # it only narrows the type
+                continue
+            default = vars(cls).get(attribute, _ALWAYS)
+            is_epoch = Epoch in (annotation, *get_args(annotation))
+            field = fields[attribute] = Field(attribute.removesuffix("_"), annotation, is_epoch, default is not _ALWAYS)
+            setattr(cls, attribute, property(_getter(field, default)))
+        cls.FIELDS = fields
+        if f is not None:
+            cls.F = f
+            (FAULT_CLASSES if cls.SECTION in (Section.FAULTS, Section.MARKS) else CLASSES)[f] = cls
+
+    @classmethod
+    def meaning(cls) -> str:
+        """Return the first paragraph of the docstring, as one line."""
+        return " ".join((cls.__doc__ or "").split("\n\n")[0].split())
+
+
+def _getter(field: Field, default: Any) -> Callable[[Event], Any]:
+    name = field.name
+    if default is _ALWAYS or default is SOME:
+        return (lambda event: (event.epochs or EMPTY)[name]) if field.is_epoch else (lambda event: event.value[name])
+    if field.is_epoch:
+        return lambda event: (event.epochs or EMPTY).get(name, default)
+    return lambda event: (event.value or EMPTY).get(name, default)
+
+
+def declared_in(section: Section) -> dict[str, type[Declared]]:
+    """Return the events of a section by their `f`, in the order of their declarations."""
+    classes: list[tuple[str, Any]] = [*CLASSES.items(), *FAULT_CLASSES.items()]
+    return {f: one for f, one in classes if one.SECTION is section}
+
+
+class Observation(Declared):
+    """An event of type `observe`, in which a node records a change of its own state."""
+
+    node: int
+
+
+class KeyedObservation(Observation):
+    """An observation about a partition, a group or another named subject."""
+
+    key: str
+
+
+class Operation(Declared):
+    """The invocation or the completion of a client's operation. A completion repeats the invocation's fields."""
+
+    process: int

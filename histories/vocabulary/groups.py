@@ -1,0 +1,263 @@
+"""The observations of group and transaction coordinators, and of consumers."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Literal
+
+from fencepost.histories.vocabulary.declaration import (
+    EMPTY,
+    SOME,
+    Epoch,
+    KeyedObservation,
+    Section,
+)
+
+#: The stores of consumer offsets.
+KAFKA, ZOOKEEPER = "kafka", "zookeeper"
+
+
+class CoordinatorEvent(KeyedObservation, section=Section.GROUPS, key="partition"):
+    """An observation of a coordinator about one partition of its topic."""
+
+    coordinator_epoch: Epoch
+
+
+class GroupEvent(CoordinatorEvent, key="group"):
+    """An observation of a coordinator about one group."""
+
+
+class CoordinatorLoading(CoordinatorEvent, f="coordinator-loading"):
+    """A coordinator began to load its groups."""
+
+
+class CoordinatorLoaded(CoordinatorEvent, f="coordinator-loaded"):
+    """A coordinator loaded its groups.
+
+    loaded_to is an offset.
+    """
+
+    loaded_to: int
+    log_end_offset: int
+
+
+class CoordinatorUnloaded(CoordinatorEvent, f="coordinator-unloaded"):
+    """A coordinator dropped the groups."""
+
+
+class Tombstone(GroupEvent):
+    """A committed offset expired or was deleted."""
+
+    of: str | None
+    partition: str
+    record_offset: int
+
+
+class OffsetExpired(Tombstone, f="offset-expired"):
+    """A committed offset expired.
+
+    After offsets.retention.minutes. of is the consumed partition. partition and record_offset locate the tombstone in
+    __consumer_offsets.
+    """
+
+
+class OffsetDeleted(Tombstone, f="offset-deleted"):
+    """Like offset-expired.
+
+    of is null for the group itself.
+    """
+
+    why: Literal["topic", "offsets", "group"]
+
+
+class GroupGeneration(GroupEvent, f="group-generation"):
+    """A group completed a join.
+
+    members has the instance of each member; only these may commit. replaced lists the members that are no longer in the
+    group.
+    """
+
+    members: Mapping[str, str | None]
+    leader: str | None
+    replaced: Sequence[str] = ()
+    generation: Epoch
+
+
+class GroupAssignment(GroupEvent, f="group-assignment"):
+    """A group's leader assigned the partitions."""
+
+    assignment: Mapping[str, Sequence[str]]
+    generation: Epoch
+
+
+class GroupMemberRemoved(GroupEvent, f="group-member-removed"):
+    """A member was removed."""
+
+    member: str
+    instance: str | None
+    why: Literal["left", "session-timeout", "rebalance-timeout", "replaced"]
+    generation: Epoch
+
+
+class GroupMemberExpired(KeyedObservation, f="group-member-expired", section=Section.GROUPS, key="group"):
+    """A member's timer expired."""
+
+    member: str
+    timer: Literal["session", "rebalance"]
+    waited_us: int
+    timeout_us: int
+    partition: str
+
+
+class GroupHeartbeats(KeyedObservation, f="group-heartbeats", section=Section.GROUPS, key="group"):
+    """A consumer began or ceased heartbeats."""
+
+    member: str
+    sending: bool
+
+
+class ConsumerGroupChanged(GroupEvent, f="consumer-group-changed"):
+    """A coordinator wrote or loaded a group of the consumer protocol.
+
+    The whole group: topics has the id and the partition count of each topic, and held the member of each partition.
+    Each member has {epoch, previous_epoch, state, protocol, instance, topics, target, assigned, revoking}.
+    """
+
+    why: str
+    member: str | None
+    state: str
+    partition: str
+    topics: Mapping[str, tuple[str, int]]
+    members: Mapping[str, Mapping[str, Any]]
+    held: Mapping[str, str]
+    group_epoch: Epoch
+    assignment_epoch: Epoch
+
+
+class MemberEpochSent(GroupEvent, f="member-epoch-sent"):
+    """A coordinator sent a member a new epoch or assignment."""
+
+    member: str
+    partition: str
+    end_offset: int
+    member_epoch: Epoch
+
+
+class MemberRefused(GroupEvent, f="member-refused"):
+    """A coordinator refused a heartbeat of the consumer protocol."""
+
+    member: str
+    instance: str | None
+    owned: Sequence[str] | None
+    from_: int
+    member_epoch: Epoch
+    current_member_epoch: Epoch
+
+
+class ConsumerEvent(KeyedObservation, section=Section.GROUPS, key="group"):
+    """An observation of a consumer."""
+
+    consumer: str
+    member: str
+
+
+class ConsumerState(ConsumerEvent, f="consumer-state"):
+    """A consumer's membership changed."""
+
+    protocol: str
+    topics: Sequence[str]
+    state: Literal["subscribed", "joining", "joined", "leaving", "left", "closed"]
+
+
+class ConsumerRebalanced(ConsumerEvent, f="consumer-rebalanced"):
+    """A consumer gained or gave up partitions.
+
+    consumer names one consumer object. committed: the commit for this revocation succeeded.
+    """
+
+    how: Literal["assigned", "revoked", "lost"]
+    partitions: Sequence[str]
+    topic_ids: Mapping[str, str] = EMPTY
+    committed: bool | None = None
+    generation: Epoch = -1
+
+
+class OffsetsAccepted(KeyedObservation, section=Section.GROUPS, key="group"):
+    """A store appended offsets, inside a transaction or not."""
+
+    offsets: Mapping[str, int]
+    member: str | None = None
+    instance: str | None = None
+    current_member_of_instance: str | None = None
+    record_offsets: Mapping[str, int] | None = None
+    partition: str = ""
+    protocol: str | None = None
+    store: str = KAFKA
+    generation: Epoch = -1
+    current_generation: Epoch | None = None
+    coordinator_epoch: Epoch = -1
+
+
+class OffsetCommitAccepted(OffsetsAccepted, f="offset-commit-accepted"):
+    """An offset commit was appended.
+
+    record_offsets has, for each committed partition, the offset of its record in `partition` of __consumer_offsets.
+    If protocol is consumer, generation is a member epoch. If store is zookeeper, the ensemble committed it, and there
+    are only offsets, session and zxid.
+    """
+
+    session: int = SOME
+    zxid: int = SOME
+
+
+class OffsetCommitRefused(GroupEvent, f="offset-commit-refused"):
+    """An offset commit was refused."""
+
+    member: str
+    instance: str | None
+    generation: Epoch
+    current_generation: Epoch
+
+
+class PartitionOwned(KeyedObservation, f="partition-owned", section=Section.GROUPS, key="group"):
+    """A consumer before 0.9 claimed or released a partition.
+
+    owner is the consumer id, or null for a release. session is that of the transaction.
+    """
+
+    partition: str
+    owner: str | None
+    session: int
+    zxid: int
+
+
+class TxnStateWritten(CoordinatorEvent, f="txn-state-written", section=Section.TRANSACTIONS, key="transactional id"):
+    """A coordinator appended a state."""
+
+    state: str
+    partitions: Sequence[str]
+    why: Literal["init", "bump", "add", "end", "fence", "timeout", "markers", "expired"]
+    timeout_us: int
+    partition: str
+    record_offset: int
+    producer_id: Epoch
+    producer_epoch: Epoch
+    transaction_version: Epoch
+
+
+class TxnCoordinatorLoaded(CoordinatorEvent, f="txn-coordinator-loaded", section=Section.TRANSACTIONS):
+    """Like coordinator-loaded."""
+
+    loaded_to: int
+    log_end_offset: int
+
+
+class TxnCoordinatorUnloaded(CoordinatorEvent, f="txn-coordinator-unloaded", section=Section.TRANSACTIONS):
+    """Like coordinator-unloaded."""
+
+
+class TxnOffsetsAccepted(OffsetsAccepted, f="txn-offsets-accepted", section=Section.TRANSACTIONS):
+    """Like offset-commit-accepted.
+
+    producer has its id and epoch.
+    """
+
+    producer: tuple[int, int]

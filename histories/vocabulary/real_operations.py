@@ -1,0 +1,154 @@
+"""The requests of real applications, and the operations of ZooKeeper's own clients."""
+
+from collections.abc import Mapping, Sequence
+
+from fencepost.histories.vocabulary.declaration import (
+    EMPTY,
+    SOME,
+    Epoch,
+    Operation,
+    Section,
+)
+
+
+class AppRequest(Operation, section=Section.APPLICATION_OPERATIONS, key="group"):
+    """Each attempt at a request of a real application is an operation, as the application's host sees it."""
+
+    key: str
+    instance: int
+    connection: int
+    client_id: str | None
+    broker: int
+
+
+class AppProduce(AppRequest, f="app-produce", key="partition"):
+    """producer has its id, epoch and base sequence. `ok` adds base_offset."""
+
+    batch: str
+    count_: int
+    acks: int
+    producer: tuple[int, int, int] | None
+    transactional_id: str | None
+    timeout_ms: int | None = None
+    base_offset: int | None = SOME
+
+
+class AppFetch(AppRequest, f="app-fetch", key="partition"):
+    """Each batch has its name, base offset and end offset."""
+
+    offset: int
+    read_committed: bool
+    batches: Sequence[tuple[str | None, int, int]]
+    aborted: Sequence[tuple[int, int]]
+
+
+class AppWait(AppRequest, f="app-wait", key="partition"):
+    """A connection's first fetch found nothing."""
+
+    offset: int
+
+
+class AppJoin(AppRequest, f="app-join"):
+    """A consumer asked to join."""
+
+    topics: Sequence[str]
+    session_timeout_ms: int | None = None
+    rebalance_timeout_ms: int | None = None
+
+
+class AppLeave(AppRequest, f="app-leave"):
+    """A consumer asked to leave."""
+
+
+class AppCommit(AppRequest, f="app-commit"):
+    """`ok` moves the partitions that failed to refused."""
+
+    offsets: Mapping[str, int]
+    member: str
+    generation: int
+    producer: tuple[int, int] | None
+    transactional_id: str | None
+    refused: Mapping[str, str] = EMPTY
+
+
+class AppFetchOffsets(AppRequest, f="app-fetch-offsets"):
+    """A consumer got the committed offsets."""
+
+    offsets: Mapping[str, int]
+
+
+class AppAssignment(AppRequest, f="app-assignment"):
+    """A consumer got its partitions."""
+
+    member: str
+    generation: int | None
+    partitions: Sequence[str]
+
+
+class AppInitProducer(AppRequest, f="app-init-producer", key="transactional id"):
+    """`ok` adds the producer's id and epoch."""
+
+    timeout_ms: int | None = None
+    producer: tuple[int, int] = SOME
+
+
+class AppEndTransaction(AppRequest, f="app-end-transaction", key="transactional id"):
+    """Commits or aborts."""
+
+    producer: tuple[int, int]
+    commit: bool
+
+
+class ZnodeOperation(Operation, section=Section.ENSEMBLE_OPERATIONS):
+    """In mode `zookeeper` the key is a znode, and `value` is its data.
+
+    An `ok` has the client's session if it is certain. If ZooKeeper returns them, it also has the znode's version, the
+    zxid of its last change and its owner (a session, or 0).
+    """
+
+    key: str
+    session: Epoch | None = None
+    version: Epoch | None = None
+    zxid: Epoch | None = None
+    owner: Epoch | None = None
+    expected_version: Epoch = SOME
+
+
+class ZnodeWrite(ZnodeOperation, f="write"):
+    """Writes `value` unconditionally."""
+
+
+class ZnodeCas(ZnodeOperation, f="cas"):
+    """Writes `value` if the znode has expected_version."""
+
+
+class ZnodeRead(ZnodeOperation, f="read"):
+    """Reads from the connected server."""
+
+
+class ZnodeSyncRead(ZnodeOperation, f="sync-read"):
+    """`sync`, then read."""
+
+
+class LockAcquire(ZnodeOperation, f="acquire"):
+    """Creates a lock's ephemeral znode."""
+
+
+class LockRenew(ZnodeOperation, f="renew"):
+    """Updates the lock's znode if it has expected_version."""
+
+
+class LockRelease(ZnodeOperation, f="release"):
+    """Deletes the lock's znode."""
+
+
+class LockOwner(ZnodeOperation, f="owner"):
+    """Reads an ephemeral znode's owner, which is missing if the znode is."""
+
+
+class SessionConnect(ZnodeOperation, f="connect"):
+    """Opens a session. No key."""
+
+
+class SessionClose(ZnodeOperation, f="close"):
+    """The session expired. No key."""
