@@ -1,12 +1,74 @@
-"""The form in which checkers get events."""
+"""How events reach the methods that check them."""
 
+import inspect
 from collections.abc import Callable
-from typing import Any
+from typing import Any, ClassVar, TypeVar, get_args
 
-from fencepost.histories.event import Event
+from fencepost.histories.event import CLASSES, FAULT_CLASSES, Event
+from fencepost.histories.vocabulary import MARKS, Injected, Observation
 
 #: Takes the events of one kind. They agree in `f` and `type`, and in whether they have a `process` and a `node`.
 Handler = Callable[[Any], object]
+_Method = TypeVar("_Method", bound=Callable[[Any, Any], object])
+
+
+def handles(*types: str) -> Callable[[_Method], _Method]:
+    """Make a method of a `Consumer` get the events that its parameter's annotation names.
+
+    That is a class of `histories.vocabulary`, or a union. `Event` stands for all that the consumer gets anyway.
+    types: of operations, such as OK; by default all.
+    """
+
+    def mark(method: _Method) -> _Method:
+        annotation = next(iter(inspect.get_annotations(method).values()))
+        vars(method)["handled"] = get_args(annotation) or (annotation,), types
+        return method
+
+    return mark
+
+
+class Consumer:
+    """Passes each event to the methods that `handles` marks for it, in the order of their definitions."""
+
+    __slots__ = ()
+
+    #: The names (`f`) of the events that it gets; None for all events. Those of the marked methods are added.
+    consumes: frozenset[str] | None = None
+    #: Whether it also gets every event of the nemesis, whatever the name. Set if a method handles `Injected`.
+    consumes_faults: ClassVar[bool] = False
+    _handled: ClassVar[dict[str, tuple[tuple[type[Event], ...], tuple[str, ...]]]] = {}
+
+    def __init_subclass__(cls) -> None:
+        own = {name: method.handled for name, method in vars(cls).items() if hasattr(method, "handled")}
+        cls._handled = {**cls._handled, **own}
+        named = tuple(one for classes, _ in cls._handled.values() for one in classes if one is not Event)
+        if named:
+            declared = (*CLASSES.items(), *((f, FAULT_CLASSES[f]) for f in MARKS))
+            cls.consumes = (cls.consumes or frozenset()).union(f for f, one in declared if issubclass(one, named))
+            cls.consumes_faults |= Injected in named
+
+    def feed(self, event: Event) -> None:
+        """Take the next event. A checker's shared state already includes it."""
+        handler = self.handler_for(event)
+        if handler is not None:
+            handler(event)
+
+    def handler_for(self, event: Event) -> Handler | None:
+        """Return what takes events of this kind, or None to ignore them. Raises ValueError for a missing node.
+
+        The suite asks once for each kind of event, so the answer may depend only on the header, on `f` and `type`, and
+        on whether the event has a `process` and a `node`.
+        """
+        handlers: list[Handler] = [
+            getattr(self, name)
+            for name, (classes, types) in self._handled.items()
+            if isinstance(event, classes) and (not types or event.type in types)
+        ]
+        if handlers and event.node is None and isinstance(event, Observation):
+            raise ValueError("the observation has no node")
+        if len(handlers) > 1:
+            return lambda each: [handler(each) for handler in handlers]
+        return handlers[0] if handlers else None
 
 
 class NodeEvent(Event):

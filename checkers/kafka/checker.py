@@ -10,7 +10,7 @@ from typing import Any, ClassVar
 
 from fencepost.checkers.core.findings import KEPT_PER_RULE, Excuse, Result, Violation
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.checkers.core.routing import Handler
+from fencepost.checkers.core.routing import Consumer
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.policy.policy import Finding
@@ -39,8 +39,8 @@ class View(Enum):
     WHOLE = "whole"
 
 
-class BaseChecker:
-    """Set `name`, `rules` and `consumes`, implement `feed`, and add the class to `suite.registry.CHECKERS`."""
+class BaseChecker(Consumer):
+    """Set `name` and `rules`, mark methods with `handles`, and add the class to `suite.registry.CHECKERS`."""
 
     # Python's fast access to other attributes ends at 30 for each object.
     __slots__ = (
@@ -63,10 +63,6 @@ class BaseChecker:
     targets: ClassVar[tuple[Target, ...]] = (Target.SIMULATION,)
     #: In a migration it runs once for each of these.
     views: ClassVar[tuple[View, ...]] = (View.MERGED,)
-    #: The names (`f`) of the events that it gets; None for all events.
-    consumes: frozenset[str] | None = None
-    #: Whether it also gets every event of the nemesis, whatever the name.
-    consumes_faults: ClassVar[bool] = False
     #: The observations without which it can check nothing.
     needs: frozenset[str] = frozenset()
     #: The kind of its gaps, unless `gap` is given another.
@@ -90,20 +86,6 @@ class BaseChecker:
 
     def before(self, event: Event) -> None:
         """Override this to check deadlines: it is called while the shared state is still as it was before the event."""
-
-    def feed(self, event: Event) -> None:
-        """Check the next event. The shared state already includes it."""
-        handler = self.handler_for(event)
-        if handler is not None:
-            handler(event)
-
-    def handler_for(self, event: Event) -> Handler | None:
-        """Override this instead of `feed` to save a call for each event. Return None to ignore the event.
-
-        The suite asks once for each kind of event, so the answer may depend only on the header, on `f` and `type`, and
-        on whether the event has a `process` and a `node`.
-        """
-        return None
 
     def finish(self) -> Result:
         """Return the result. Called once, after the last event; override it for checks of the final state."""

@@ -4,10 +4,10 @@ It is the contract between the writers of histories (the simulator and the harne
 which know nothing else. `docs/reference/history-format.md` is generated from it. `declaration` explains the notation.
 """
 
-# ruff: noqa: F403
+# ruff: noqa: F403, F405
 from fencepost.histories.vocabulary.brokers import *
 from fencepost.histories.vocabulary.controllers import *
-from fencepost.histories.vocabulary.declaration import Declared, Section, declared_in
+from fencepost.histories.vocabulary.declaration import *
 from fencepost.histories.vocabulary.faults import *
 from fencepost.histories.vocabulary.groups import *
 from fencepost.histories.vocabulary.nodes import *
