@@ -346,7 +346,8 @@ def _anomalies(
     outcome: _PartialReport,
 ) -> None:
     with _gc_disabled():
-        calls = interpret_calls(calls, reading, request.per_key, fields_read(request.model, options))
+        # In place, so that the analysis can reuse the memory of the values that were dropped.
+        calls[:] = interpret_calls(calls, reading, request.per_key, fields_read(request.model, options))
         if "staleness" in options:  # given in the file's unit
             options = {**options, "staleness": int(options["staleness"] * (reading.time_scale or 1))}
         report = anomaly_models()[request.model].analyse(calls, **options, budget=budget)

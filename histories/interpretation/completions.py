@@ -27,6 +27,7 @@ _WRITES, _READS = ("w", "write", "append"), ("r", "read")
 def check_completions(calls: Sequence[Call], repeating: Collection[str], reading: ReadContext) -> list[Call]:
     """Return the calls with `ok false` turned into `fail`, and without results that are only acknowledgments.
 
+    A transaction whose completion only fills in its reads gets that as its argument too, which halves its memory.
     repeating: the functions whose completion repeats the argument.
     Raises HistoryError if a completion contradicts its invocation.
     """
@@ -42,7 +43,9 @@ def check_completions(calls: Sequence[Call], repeating: Collection[str], reading
         f = commands[call.f]
         if f is not None:
             checked[place] = _command(call, f, f in repeating, reading)
-        elif isinstance(call.argument, list) and not _has_only_filled_reads(call.argument, result):
+        elif call.f == "txn" and _has_only_filled_reads(call.argument, result):
+            checked[place] = call._replace(argument=result)
+        elif isinstance(call.argument, list):
             _compare_transaction(call)
     return checked
 
@@ -84,9 +87,9 @@ def _fills(argument: Any, result: Any) -> bool:
     return argument is None or bool(argument == result)
 
 
-def _has_only_filled_reads(argument: list[Any], result: Any) -> bool:
+def _has_only_filled_reads(argument: Any, result: Any) -> bool:
     """A fast test for the usual transaction. If it fails, `_compare_transaction` decides."""
-    if type(result) is not list or len(result) != len(argument):
+    if type(argument) is not list or type(result) is not list or len(result) != len(argument):
         return False
     for asked, got in zip(argument, result, strict=True):
         if asked != got and not (

@@ -93,7 +93,7 @@ class AnalysisState:
             read_only = {
                 node
                 for node, transaction in enumerate(history.possible)
-                if all(operation.f == READ for operation in transaction.operations)
+                if all(f == READ for f, _, _ in transaction.operations)
             }
             cycles = restricted_cycles(graph, self.forbidden, read_only, self.budget.spend)
             self.add(explain(graph, cycle, wording) for cycle in cycles)

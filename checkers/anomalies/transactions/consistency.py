@@ -13,14 +13,11 @@ Biswas and Enea's (OOPSLA 2019) read committed, read atomic and causal consisten
 monotonic atomic view, read atomic and causal.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from functools import cache
-from typing import TYPE_CHECKING
+from graphlib import TopologicalSorter
 
 from fencepost.histories.errors import InputError
-
-if TYPE_CHECKING:
-    import networkx as nx
 
 #: Model -> the models that it directly implies.
 _WEAKER = {
@@ -201,36 +198,42 @@ _EXACT = ("write-skew",)
 CYCLES = ("G0", "G1c", "G-single", "G-nonadjacent", "G2-item")
 
 
-@cache
-def _anomalies() -> "nx.DiGraph":
-    """Edges from each anomaly to those of which it is a special case."""
-    import networkx as nx  # slow to import
+def _closure(edges: Iterable[tuple[str, str]]) -> dict[str, frozenset[str]]:
+    """Map each node of an acyclic graph to itself and all nodes that it leads to."""
+    successors: dict[str, list[str]] = {}
+    for start, end in edges:
+        successors.setdefault(start, []).append(end)
+    reached: dict[str, frozenset[str]] = {}
+    for node in TopologicalSorter(successors).static_order():
+        reached[node] = frozenset({node}).union(*[reached[end] for end in successors.get(node, ())])
+    return reached
 
-    graph = nx.DiGraph()
-    graph.add_edges_from([(case, general) for case, generals in _SPECIAL_CASE_OF.items() for general in generals])
-    graph.add_edge(NO_PREFIX_ORDER, NON_PREFIX)  # which has no variants
+
+def _special_cases() -> Iterator[tuple[str, str]]:
+    """Yield each anomaly with one of which it is a special case."""
+    yield from ((case, general) for case, generals in _SPECIAL_CASE_OF.items() for general in generals)
+    yield NO_PREFIX_ORDER, NON_PREFIX  # which has no variants
     for cycle in (*CYCLES, *NO_ORDER):
-        graph.add_edges_from([(cycle, cycle + PROCESS), (cycle + PROCESS, cycle + REALTIME)])
+        yield from ((cycle, cycle + PROCESS), (cycle + PROCESS, cycle + REALTIME))
         for general in _SPECIAL_CASE_OF.get(cycle, ()):
-            graph.add_edges_from([(cycle + PROCESS, general + PROCESS), (cycle + REALTIME, general + REALTIME)])
-    graph.add_nodes_from([anomaly for anomalies in _FORBIDS.values() for anomaly in anomalies])
-    return graph
+            yield from ((cycle + PROCESS, general + PROCESS), (cycle + REALTIME, general + REALTIME))
 
 
-@cache
-def _models() -> "nx.DiGraph":
-    """Edges from each model to those that it implies."""
-    import networkx as nx  # slow to import
-
-    return nx.DiGraph([(model, weaker) for model, below in _WEAKER.items() for weaker in below])
+#: Anomaly -> itself and all anomalies of which it is a special case.
+_IMPLIED_ANOMALIES = {name: frozenset({name}) for names in _FORBIDS.values() for name in names}
+_IMPLIED_ANOMALIES |= _closure(_special_cases())
+#: Model -> itself and all models that it implies.
+_IMPLIED_MODELS = _closure((model, weaker) for model, below in _WEAKER.items() for weaker in below)
 
 
 @cache
 def models() -> tuple[str, ...]:
-    """Return all models, stronger ones first."""
-    import networkx as nx  # slow to import
-
-    return tuple(nx.lexicographical_topological_sort(_models()))
+    """Return all models, stronger ones first, and otherwise in alphabetical order."""
+    rest, ordered = sorted(_IMPLIED_MODELS), []
+    while rest:
+        ordered.append(next(one for one in rest if not any(one in _WEAKER.get(other, ()) for other in rest)))
+        rest.remove(ordered[-1])
+    return tuple(ordered)
 
 
 def canonical(model: str) -> str:
@@ -238,7 +241,7 @@ def canonical(model: str) -> str:
     name = model.lower().replace("_", "-").replace(" ", "-")
     name = name.lstrip(":")
     name = _ALIASES.get(name, name)
-    if name not in _models() and name not in SINGLE_OBJECT:
+    if name not in _IMPLIED_MODELS and name not in SINGLE_OBJECT:
         raise InputError(
             f"{model!r} is not a known consistency model; choose from "
             f"{', '.join((*models(), *SINGLE_OBJECT, *_ALIASES))}"
@@ -248,7 +251,7 @@ def canonical(model: str) -> str:
 
 def implied(anomaly: str) -> frozenset[str]:
     """Return the anomaly and all anomalies of which it is a special case."""
-    return _with_descendants(_anomalies(), anomaly)
+    return _IMPLIED_ANOMALIES[anomaly]
 
 
 def forbidden(consistency_models: Iterable[str], anomalies: Iterable[str] = ()) -> set[str]:
@@ -264,14 +267,14 @@ def forbidden(consistency_models: Iterable[str], anomalies: Iterable[str] = ()) 
         name = canonical(model)
         # Reads show the version order, so view and conflict serializability are the same here.
         name = "serializable" if name == "view-serializable" else name
-        for weaker in sorted(_with_descendants(_models(), name)) if name not in SINGLE_OBJECT else ():
+        for weaker in sorted(_IMPLIED_MODELS.get(name, ())):
             general.update(_FORBIDS.get(weaker, ()))
-    return exact.union(general, *[_with_ancestors(_anomalies(), anomaly) for anomaly in sorted(general)])
+    return exact | {case for case, generals in _IMPLIED_ANOMALIES.items() if generals & general}
 
 
 def _named(anomaly: str) -> str:
     """Return the canonical spelling of an anomaly. Raises InputError for an unknown one."""
-    known: dict[str, str] = {name.lower(): name for name in (*_anomalies(), *OTHER_NAMES)}
+    known: dict[str, str] = {name.lower(): name for name in (*_IMPLIED_ANOMALIES, *OTHER_NAMES)}
     name = known.get(anomaly.lower().lstrip(":").replace("_", "-"))
     if name is None:
         raise InputError(f"{anomaly!r} is not a known anomaly; choose from {', '.join(sorted(known.values()))}")
@@ -282,13 +285,12 @@ def impossible(anomalies: Iterable[str]) -> list[str]:
     """Return the models that these anomalies rule out, weaker ones first."""
     shown = set[str]().union(*[implied(anomaly) for anomaly in anomalies])
     direct = [model for model in models() if shown.intersection(_FORBIDS.get(model, ()))]
-    ruled_out = set[str]().union(*[_with_ancestors(_models(), model) for model in direct])
-    return [model for model in reversed(models()) if model in ruled_out]
+    return [model for model in reversed(models()) if _IMPLIED_MODELS[model].intersection(direct)]
 
 
 def implying(model: str) -> list[str]:
     """Return the model and all models that imply it, weaker ones first."""
-    return [one for one in reversed(models()) if one in _with_ancestors(_models(), model)]
+    return [one for one in reversed(models()) if model in _IMPLIED_MODELS[one]]
 
 
 def weakest(consistency_models: Iterable[str]) -> list[str]:
@@ -297,21 +299,5 @@ def weakest(consistency_models: Iterable[str]) -> list[str]:
     return [
         model
         for model in models()
-        if model in named and named.intersection(_with_descendants(_models(), model)) == {model}
+        if named & _IMPLIED_MODELS[model] == {model}
     ]
-
-
-@cache
-def _with_descendants(graph: "nx.DiGraph", node: str) -> frozenset[str]:
-    import networkx as nx  # slow to import
-
-    found: set[str] = nx.descendants(graph, node)
-    return frozenset({node, *found})
-
-
-@cache
-def _with_ancestors(graph: "nx.DiGraph", node: str) -> frozenset[str]:
-    import networkx as nx  # slow to import
-
-    found: set[str] = nx.ancestors(graph, node)
-    return frozenset({node, *found})

@@ -22,6 +22,7 @@ class Observations:
     all: every transaction.
     possible: the transactions that may have taken effect (`ok` and `info`).
     writers: key -> value -> the writer's index in `possible`.
+    written: for each of `possible`, key -> the last value that it wrote.
     failed_writers: key -> value -> the failed transaction that wrote it.
     intermediate: like `writers`, for values that the writer itself overwrote.
     previous: key -> value -> the value that its writer had written to the key just before, if any.
@@ -37,6 +38,7 @@ class Observations:
         self.possible = [transaction for transaction in transactions if transaction.type != FAIL]
         self.seen = seen
         self.writers: dict[Any, dict[Any, int]] = {}
+        self.written: list[dict[Any, Any]] = []
         self.intermediate: dict[Any, dict[Any, int]] = {}
         self.previous: dict[Any, dict[Any, Any]] = {}
         self.failed_writers: dict[Any, dict[Any, Transaction]] = {}
@@ -65,6 +67,7 @@ class Observations:
                     self.intermediate.setdefault(key, {})[last[key]] = place
                     self.previous.setdefault(key, {})[value] = last[key]
                 last[key] = value
+        self.written.append(last)
         if len(keys) < len(transaction.operations):
             self.revisiting.append(transaction)
 

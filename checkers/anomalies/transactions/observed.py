@@ -5,12 +5,10 @@ shows every append in it. The *source* of a read is the last other transaction w
 """
 
 from collections.abc import Mapping, Sequence
-from functools import cached_property
 from math import inf
 from typing import Any, NamedTuple
 
 from fencepost.checkers.anomalies.transactions.observations import INITIAL, Observations
-from fencepost.checkers.anomalies.transactions.transaction import READ
 from fencepost.checkers.core.pace import Spend, paced
 from fencepost.histories.event import OK
 
@@ -27,6 +25,7 @@ class Read(NamedTuple):
 class Observed:
     """The externally visible reads and writes of a history. Each list has one entry per transaction.
 
+    written: key -> the last value that it wrote.
     reads: its reads, in order, except reads of its own register writes and of unknown values.
     observed: each transaction that it observed -> the index in `reads` of the first read that shows it.
     previous: the previous `ok` transaction of its process, or None. An indeterminate transaction may take effect at any
@@ -35,7 +34,9 @@ class Observed:
 
     def __init__(self, history: Observations, spend: Spend) -> None:
         self.transactions = history.possible
+        self.written = history.written
         self._spend = spend
+        self._parents: dict[bool, list[list[int]]] = {}
         self._orders: dict[bool, list[int]] = {}
         self.reads: list[list[Read]] = [[] for _ in self.transactions]
         self.observed: list[dict[int, int]] = [{} for _ in self.transactions]
@@ -66,20 +67,14 @@ class Observed:
             self.observed[node].setdefault(writer, len(self.reads[node]))
         return others[-1] if others else node if shown else INITIAL
 
-    @cached_property
-    def written(self) -> list[dict[Any, Any]]:
-        """For each transaction, key -> the last value that it wrote."""
-        return [
-            {key: value for f, key, value in transaction.operations if f != READ}
-            for transaction in paced(self.transactions, self._spend)
-        ]
-
     def parents(self, sessions: bool) -> list[list[int]]:
         """For each transaction those that it observed and, with `sessions`, the previous one of its process."""
-        return [
-            [*observed, previous] if sessions and previous is not None else list(observed)
-            for observed, previous in zip(self.observed, self.previous, strict=True)
-        ]
+        if sessions not in self._parents:
+            self._parents[sessions] = [
+                [*observed, previous] if sessions and previous is not None else list(observed)
+                for observed, previous in zip(self.observed, self.previous, strict=True)
+            ]
+        return self._parents[sessions]
 
     def order(self, sessions: bool, overwritten: Mapping[int, list[int]] | None = None) -> list[int]:
         """Sort the transactions so that each follows its parents and those that it overwrote; empty on a cycle.

@@ -9,9 +9,9 @@ An `info` transaction is indeterminate: its writes may or may not be seen. Its r
 completion has their values, because an aborted transaction may have read anything.
 """
 
-from collections.abc import Container, Iterable
+from collections.abc import Container, Iterable, Sequence
 from math import inf
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from fencepost.checkers.anomalies.function_names import Functions
 from fencepost.checkers.anomalies.report import completed_value
@@ -33,12 +33,8 @@ _SEQUENCES = (list, tuple)
 _SCALARS = frozenset({int, str, type(None)})
 
 
-class MicroOperation(NamedTuple):
-    """One read or write. `value` is what was written or read: an element, a register's value, or a tuple for a list."""
-
-    f: str
-    key: Any
-    value: Any
+#: One read or write, as (f, key, value). The value is an element, a register's value, or a tuple for a list.
+MicroOperation = Sequence[Any]
 
 
 class Transaction(NamedTuple):
@@ -68,19 +64,16 @@ class Transaction(NamedTuple):
         """Describe its micro-operations. If there are many, describe only those on `keys`, and count the others."""
         kept = self.operations
         if keys is not None and len(kept) > _MOST_DESCRIBED:
-            kept = [operation for operation in kept if operation.key in keys] or kept[:1]
+            kept = [(f, key, value) for f, key, value in kept if key in keys] or kept[:1]
         others = [f"and {len(self.operations) - len(kept)} more"] if len(kept) < len(self.operations) else []
-        return ", ".join(
-            [
-                f"read {key} = {shown(value)}"
-                if f == READ
-                else f"append {value!r} to {key}"
-                if f == "append"
-                else f"write {key} = {shown(value)}"
-                for f, key, value in kept
-            ]
-            + others
-        )
+        return ", ".join([*map(_described, kept), *others])
+
+
+def _described(operation: MicroOperation) -> str:
+    f, key, value = operation
+    if f == "append":
+        return f"append {value!r} to {key}"
+    return f"{'read' if f == READ else 'write'} {key} = {shown(value)}"
 
 
 def shown(value: Any, limit: int = 12) -> str:
@@ -129,12 +122,7 @@ def _mismatch(call: Call, completed: list[MicroOperation], write: str) -> str:
         return ""
     if len(call.argument) > len(completed):
         return f"{len(completed)} instead of {len(call.argument)}"
-    for requested, answered in zip(call.argument, call.result, strict=False):
-        if requested != answered and not (answered[0] == READ and requested == [READ, answered[1], None]):
-            break
-    else:
-        return ""
-    present = {operation[:2] if operation.f == READ else operation for operation in completed}
+    present = {(f, key) if f == READ else (f, key, value) for f, key, value in completed}
     for f, key, value in _micro_operations(call, call.argument, write, with_reads=True):
         if ((f, key) if f == READ else (f, key, value)) not in present:
             return f"the read of {key} is missing" if f == READ else f"the write of {value!r} to {key} is missing"
@@ -149,14 +137,10 @@ def _micro_operations(call: Call, value: Any, write: str, *, with_reads: bool) -
             f'micro-operations such as ["r", key, ...] and ["{write}", key, ...]; if it is not a transaction, '
             + ignoring(f"--function {call.f}", "it neither reads nor writes")
         )
-    operations = []
-    usual = (write, READ) if with_reads and not lists else (write,)
+    if _needs_no_conversion(value, (write, READ) if with_reads and not lists else (write,)):
+        return cast("list[MicroOperation]", value)
+    operations: list[MicroOperation] = []
     for micro_operation in value:
-        if type(micro_operation) is list and len(micro_operation) == 3:
-            f, key, third = micro_operation
-            if f in usual and type(key) in _SCALARS and type(third) in _SCALARS:  # nothing to convert
-                operations.append(tuple.__new__(MicroOperation, micro_operation))
-                continue
         try:
             f, key, *rest = micro_operation if isinstance(micro_operation, _SEQUENCES) else ()
             if f not in (READ, write):
@@ -165,17 +149,28 @@ def _micro_operations(call: Call, value: Any, write: str, *, with_reads: bool) -
                 raise ValueError
             third = hashable(rest[0]) if rest else None
             if f == write:
-                operations.append(MicroOperation(f, hashable(key), third))
+                operations.append((f, hashable(key), third))
             elif with_reads:
                 if lists and not isinstance(third, tuple | None):
                     raise ValueError
-                operations.append(MicroOperation(f, hashable(key), () if lists and third is None else third))
+                operations.append((f, hashable(key), () if lists and third is None else third))
         except (TypeError, ValueError):
             raise HistoryError(
                 f'line {call.line}, operation {call.index}: {micro_operation!r} is neither a read ["r", key, value] '
                 f'nor a write ["{write}", key, value]'
             ) from None
     return operations
+
+
+def _needs_no_conversion(value: Sequence[Any], names: tuple[str, ...]) -> bool:
+    """Return whether each micro-operation has one of these names, and a plain key and value."""
+    for operation in value:
+        if type(operation) is not list or len(operation) != 3:
+            return False
+        f, key, third = operation
+        if f not in names or type(key) not in _SCALARS or type(third) not in _SCALARS:
+            return False
+    return True
 
 
 def _name(call: Call, spelling: Any, write: str) -> str:
