@@ -1,7 +1,7 @@
 """The state that the pytest plugin shares with code that no fixture can reach, such as a state machine."""
 
-from collections.abc import Hashable
-from dataclasses import dataclass
+from collections.abc import Callable, Hashable
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -29,6 +29,7 @@ class PytestContext:
     width: the terminal's columns that a failure message may use; None without a terminal.
     examples: the evidence of the running test's Hypothesis examples, by subject (see `property.examples`).
     notes: those that all runs of these examples have had; None before the first run.
+    unread: for each run of the test that is not valid and that it has not looked at, a function that describes it.
     """
 
     seed: int | None = None
@@ -38,6 +39,7 @@ class PytestContext:
     width: int | None = None
     examples: "dict[Hashable, Evidence] | None" = None
     notes: list[str] | None = None
+    unread: dict[int, Callable[[], str]] = field(default_factory=dict)
 
 
 context = PytestContext()

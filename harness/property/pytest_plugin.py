@@ -64,14 +64,19 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
     """Fail a Hypothesis test whose examples all passed, if none of them tested anything. Warn of lesser gaps.
 
-    Check a `live_cluster` with faults, if the test has not asked for its verdict.
+    Check a run of `cluster`, and a `live_cluster` with faults, if the test has not asked for the verdict.
     """
     outer, examples = context.examples, dict[Hashable, "Evidence"]()
-    context.examples, context.notes = examples, None
+    context.examples, context.notes, context.unread = examples, None, {}
     try:
         yield
     finally:
         context.examples = outer
+    for describe in list(context.unread.values()):
+        pytest.fail(
+            f"{describe()}\nThe test did not look at this run. Add .assert_valid(), or read its .verdict.",
+            pytrace=False,
+        )
     if (live := item.stash.get(_LIVE, None)) is not None:
         _judge_live_cluster(live)
     if examples or context.notes:

@@ -163,7 +163,7 @@ class _Reader:
             and sum(name not in _NAMED - {"time"} and parse_time(value) is not None for name, value in data.items()) > 1
         ):
             hint = "; if a line is a whole operation, name its two times with --field NAME=call --field NAME=return"
-        elif isinstance(given, str) and data.get("process") is None and "f" not in data:
+        elif isinstance(given, str) and data.get("process") is None:
             hint = "; to skip such lines, " + ignoring(f"--function {given:.40}", "none is part of an operation")
         return self._lines.error(f"{what}; the type must be one of {', '.join(TYPES)}{hint}", number)
 

@@ -11,6 +11,8 @@ from fencepost.histories.formats.times import checked_fraction, time_of
 
 #: Values of `return` that mean "never returned".
 _NEVER = (2**63 - 1, 0, -1)
+#: Units differ by a factor of at least 1,000.
+_OTHER_UNIT_RATIO = 1_000
 
 
 def time_fields(names: Iterable[str], known: Iterable[str] = ()) -> dict[str, str]:
@@ -39,6 +41,7 @@ class IntervalTimes:
     def __init__(self, lines: Lines) -> None:
         self._lines = lines
         self._unit_ns: int | None = None
+        self._units_differ: bool | None = None
 
     def take(self, data: dict[str, Any], names: dict[str, str], number: int) -> tuple[Any, Any]:
         """Remove the call and the return from the fields, and return them. Raises HistoryError.
@@ -59,7 +62,18 @@ class IntervalTimes:
             and (_unit_ns(call_name) is None) != (_unit_ns(return_name) is None)
         ):
             self._lines.remark(f'"{call_name}" and "{return_name}" are taken to have the same unit')
+            if called:
+                self._units_differ = self._units_differ is not False and returned >= _OTHER_UNIT_RATIO * called
         return called, returned
+
+    def check_units(self) -> None:
+        """Raise HistoryError if only one end names its unit, and every return is evidently in a smaller one."""
+        if self._units_differ:
+            raise self._lines.error(
+                f"every return is at least {_OTHER_UNIT_RATIO} times its call, and only one of their names has a unit; "
+                "write all times in one unit, or give both a unit, such as start_s and end_ms",
+                1,
+            )
 
     def _time(self, name: str, value: Any, number: int) -> Any:
         time, unit_ns = time_of(self._lines, number, name, value), _unit_ns(name)

@@ -113,6 +113,7 @@ class _Reader:
             self._position += len(found)
         if refusal is not None and not self._position:
             raise refusal
+        self._times.check_units()
         if self._like_returns:
             name = self._like_returns[0][:40]
             raise self._error(

@@ -12,7 +12,7 @@ from typing import Any
 from fencepost.histories.event import COMPLETIONS, INVOKE
 from fencepost.histories.foreign.names import IGNORE, NameMapping, normalize_name, words_of
 from fencepost.histories.foreign.operations import NEMESIS
-from fencepost.histories.foreign.outcomes import is_success, suggests_failure
+from fencepost.histories.foreign.outcomes import CLIENT_FUNCTIONS, is_success, suggests_failure
 
 _TYPES = frozenset(
     {
@@ -102,8 +102,12 @@ def is_marker(type_: Any, fields: dict[Any, Any], names: NameMapping) -> bool:
         return True
     if fields.get("process") != NEMESIS and any(map(holds_operation, fields.values())):
         return False
-    if normalize_name(type_ or "") in _TYPES or fields.get("process") == NEMESIS:
-        return fields.get("process") in (None, NEMESIS) or "f" not in fields
+    if fields.get("process") == NEMESIS:
+        return True
+    if normalize_name(type_ or "") in _TYPES:
+        f = fields.get("f")
+        is_clients = normalize_name(names.function(f) or str(f)) in CLIENT_FUNCTIONS
+        return f is None or (fields.get("process") is None and not is_clients)
     return not _has_operation_field(fields) and not any(map(_is_end, (type_, *fields.values())))
 
 

@@ -17,6 +17,7 @@ from fencepost.histories.foreign.names import MODEL_FIELDS, words_of
 from fencepost.histories.foreign.operations import NEMESIS, HistoryOp, IntervalOp
 from fencepost.histories.foreign.time_names import DURATION, EVENT, OTHER, SECOND_NS, time_name
 from fencepost.histories.foreign.time_values import NUMBER, parse_time, unix_unit
+from fencepost.histories.suggestions import ignoring
 
 MISSING_TIMES = (
     "some lines have no time, and the order of the lines may not be real time, so real-time order was not "
@@ -123,7 +124,7 @@ def _check_unreadable(lines: Sequence[HistoryOp], name: Any, reading: ReadContex
         ),
         None,
     )
-    if path is None and _is_joined(lines) and _sorts_like_a_time(lines, name):
+    if path is None and (_is_vector_clock(lines, name) or (_is_joined(lines) and _sorts_like_a_time(lines, name))):
         path = name
     if path is None or all(other.extra.get(name) in (None, value) for other in lines):
         return
@@ -134,6 +135,18 @@ def _check_unreadable(lines: Sequence[HistoryOp], name: Any, reading: ReadContex
         )
     reading.time_like_fields.append(name)
     reading.note(f"{what}: the order of the lines is used")
+
+
+def _is_vector_clock(lines: Sequence[HistoryOp], name: Any) -> bool:
+    """Return whether every line has several counters in this field, and their sum grows in each process."""
+    sums: _Times = []
+    for line in lines:
+        value = line.extra.get(name)
+        counters = list(value.values()) if isinstance(value, dict) else value
+        if not isinstance(counters, list) or any(type(counter) is not int for counter in counters):
+            return False
+        sums.append((line, sum(counters)))
+    return _grows(sums) and _changes(sums)
 
 
 def _sorts_like_a_time(lines: Sequence[HistoryOp], name: Any) -> bool:
@@ -210,17 +223,20 @@ def _check_other_return(lines: Sequence[HistoryOp], name: Any, _: ReadContext) -
     having = [(call, end) for call, end in pairwise(lines) if call.type == INVOKE and name in call.extra]
     if (
         meaning is not None
-        and meaning.role != DURATION
         and having
         and all(
             end.type == INFO and end.time == call.time and end.error is None and parse_time(call.extra[name])
             for call, end in having
         )
     ):
+        advice = (
+            "give the operation the time of its response, or " + ignoring(f"--field {name}", "none arrived")
+            if meaning.role == DURATION
+            else f"say what it is with --field {name}=NAME, where NAME is return if it is when the response arrived, "
+            "and ignore only if none did"
+        )
         raise HistoryError(
-            f"line {having[0][0].line}: the operation has no return, but its field {name} looks like a time; say what "
-            f"it is with --field {name}=NAME, where NAME is return if it is when the response arrived, and ignore "
-            "only if none did"
+            f"line {having[0][0].line}: the operation has no return, but its field {name} looks like a time; {advice}"
         )
 
 

@@ -296,8 +296,4 @@ def implying(model: str) -> list[str]:
 def weakest(consistency_models: Iterable[str]) -> list[str]:
     """Return the given models that imply none of the other given models."""
     named = set(consistency_models)
-    return [
-        model
-        for model in models()
-        if named & _IMPLIED_MODELS[model] == {model}
-    ]
+    return [model for model in models() if named & _IMPLIED_MODELS[model] == {model}]

@@ -82,7 +82,7 @@ def duplicate_elements(order: ListOrder) -> Iterator[Anomaly]:
     for transaction in order.history.possible:
         for f, key, value in transaction.operations:
             if f == READ and len(set(value)) != len(value):
-                repeated = [element for element, times in Counter(value).items() if times > 1]
+                repeated = [element for element, times in Counter[Any](value).items() if times > 1]
                 yield Anomaly(
                     "duplicate-elements",
                     f"{transaction.words()} read {key} = {shown(value)}, with "

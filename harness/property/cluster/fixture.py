@@ -48,12 +48,12 @@ class ClusterFailure(AssertionError):
 class ClusterRun:
     """One checked run of a cluster under test. It is true if `assert_valid` would pass.
 
-    result: the full result. test: the test's id, under which a failing run is stored.
+    test: the test's id, under which a failing run is stored.
     expects_faults: the schedule was generated, so the test needs an example in which it is not empty.
     by_chance: a state machine chose the steps. If they never test the operations, or have no fault, that is a warning.
     """
 
-    result: RunResult
+    _result: RunResult
     test: str
     expects_faults: bool = False
     by_chance: bool = False
@@ -65,6 +65,12 @@ class ClusterRun:
         """The text that pytest prints if `assert cluster.run(...)` fails."""
         why = self.rules or self.result.evidence.reasons
         return f"<{self.verdict.upper()} run{': ' if why else ''}{'; '.join(why)}>"
+
+    @property
+    def result(self) -> RunResult:
+        """The full result."""
+        context.unread.pop(id(self), None)
+        return self._result
 
     @property
     def verdict(self) -> str:
@@ -236,6 +242,8 @@ class ClusterUnderTest:
         test = context.test if seed is None else f"{context.test} seed{seed}"
         done = run_for_test(spec, test, isinstance(faults, GeneratedFaults))
         warn_of(done.notes)
+        if done.verdict != VALID and context.examples is not None:
+            context.unread[id(done)] = done._words
         return done
 
 

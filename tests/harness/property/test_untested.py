@@ -187,3 +187,21 @@ def test_the_examples_of_a_hypothesis_test_are_added_up(tmp_path: Path):
         "no two calls of Sequential",
     ]
     assert "injected 1" in output
+
+
+UNREAD = """
+import pytest
+
+@pytest.mark.parametrize("client", [0, 1])
+def test_discards(cluster, client):
+    cluster.run([], [WRITE if client else TXN])
+
+def test_reads(cluster):
+    assert cluster.run([], [TXN]).result.verdict == "unknown"
+"""
+
+
+def test_a_run_that_is_not_valid_fails_the_test_that_discards_it(tmp_path: Path):
+    output = run_pytest(tmp_path, f"WRITE = {WRITE}\nTXN = {WORKER}\n{UNREAD}").stdout
+    assert re.findall(r"FAILED \S+::(\S+)", output) == ["test_discards[seed0-0]"], output
+    assert "did not look at this run" in output

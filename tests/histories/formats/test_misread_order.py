@@ -80,6 +80,22 @@ def test_a_unit_at_one_end_of_an_interval_has_a_note(tmp_path: Path):
     assert "taken to have the same unit" in result.words()
 
 
+def test_a_call_in_seconds_is_not_compared_with_a_return_in_milliseconds(tmp_path: Path):
+    with pytest.raises(HistoryError, match="give both a unit"):
+        check(tmp_path, intervals(lambda call, end: {"start": call, "end_ms": end * 1000}))
+
+
+@pytest.mark.parametrize("clock", [lambda time: [time, 0], lambda time: {"a": time, "b": 1}])
+def test_joined_logs_with_a_vector_clock_are_not_read_in_line_order(tmp_path: Path, clock):
+    with pytest.raises(HistoryError, match="the field vc looks like a time"):
+        check(tmp_path, events(lambda time, _: {"vc": clock(time)}))
+
+
+def test_a_logged_read_is_not_a_marker(tmp_path: Path):
+    with pytest.raises(HistoryError, match="line 5: type 'log'"):
+        check(tmp_path, [*op("write", 1, 1), *op("read", None, 1), {"type": "log", "f": "read", "value": 7}])
+
+
 @pytest.mark.parametrize("timeless", [(3, 4), (4,)])
 def test_joined_logs_with_missing_times_are_unknown(tmp_path: Path, timeless):
     result = check(tmp_path, events(lambda time, _: {} if time in timeless else {"time": time}))
@@ -98,7 +114,11 @@ def test_a_text_that_sorts_like_a_time_is_not_dropped(tmp_path: Path, notation):
 
 @pytest.mark.parametrize(
     ("fields", "message"),
-    [({"acked_at": 4}, "its field acked_at looks like a time"), ({"type": "ok"}, "is ok but has no return")],
+    [
+        ({"acked_at": 4}, "its field acked_at looks like a time"),
+        ({"latency": 1}, "give the operation the time of its response"),
+        ({"type": "ok"}, "is ok but has no return"),
+    ],
 )
 def test_an_operation_that_returned_is_not_indeterminate(tmp_path: Path, fields, message):
     with pytest.raises(HistoryError, match=message):
