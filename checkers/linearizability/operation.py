@@ -19,7 +19,7 @@ transition shows that a hint is wrong.
         milliseconds (see `paced`), which raises `Exhausted` at the time limit.
 """
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol, overload
 
@@ -151,3 +151,21 @@ class PartOutcome(NamedTuple):
     valid: bool
     operations: tuple[Operation, ...] = ()
     reason: str = ""
+
+
+def out_of_order(groups: Iterable[Iterable[Operation]]) -> tuple[Operation, Operation] | None:
+    """Return (earlier, later) if `earlier` returned before `later` was called, but is in a later group. Else None.
+
+    The groups are in their required order. The operations inside a group may be in any order. Real time allows this
+    exactly if there is no such pair.
+    """
+    latest: Operation | None = None
+    for group in groups:
+        newest = latest
+        for operation in group:
+            if latest is not None and operation.ret is not None and operation.ret < latest.call:
+                return operation, latest
+            if newest is None or operation.call > newest.call:
+                newest = operation
+        latest = newest
+    return None

@@ -16,8 +16,7 @@ from math import inf
 from typing import Any
 
 from fencepost.checkers.core.pace import Spend, paced
-from fencepost.checkers.linearizability.near_linear.order import out_of_order
-from fencepost.checkers.linearizability.operation import Operation, PartOutcome
+from fencepost.checkers.linearizability.operation import Operation, PartOutcome, out_of_order
 
 NAME = "set elements"
 

@@ -11,14 +11,15 @@ import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
+from kafka.errors import UnsupportedCodecError
+
 from fencepost.checkers.kafka.black_box.refusals import is_refusal
 from fencepost.harness.real.kafka.clients.admin import AdminOperations
-from fencepost.harness.real.kafka.clients.consumer import Answer, ConsumerOperations
-from fencepost.harness.real.kafka.clients.final_read import read_all
+from fencepost.harness.real.kafka.clients.consumer import Answer, ConsumerOperations, parse_partition, text_of
 from fencepost.harness.real.kafka.clients.process import Process
 from fencepost.harness.real.kafka.clients.producer import ProducerOperations
 from fencepost.harness.real.kafka.connection.connector import Connector
-from fencepost.harness.real.kafka.connection.failures import RequestFailed
+from fencepost.harness.real.kafka.connection.failures import FAILURES, RequestFailed, name_of
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
 from fencepost.model.client.classification import (
@@ -34,6 +35,7 @@ from fencepost.model.client.classification import (
 from fencepost.model.client.operation import READ_COMMITTED
 from fencepost.model.protocol import errors
 
+_POLL_MS = 500
 if TYPE_CHECKING:
     from fencepost.harness.real.kafka.clients.librdkafka.member import Member
     from fencepost.harness.real.kafka.clients.librdkafka.transactions import Transactions
@@ -234,3 +236,32 @@ def _isolation(level: str | None) -> dict[str, Any]:
 def _is_decided(error: str) -> bool:
     """Return whether a retry of an admin request would get the same error."""
     return is_definite(ADMINISTRATION, error) or error in BY_STATE or is_refusal(error)
+
+
+def read_all(connector: Connector, operation: dict[str, Any]) -> dict[str, Any]:
+    """Run the operation `final-read`: {topic, partition}. Raises `RequestFailed` if the end is not reached in time."""
+    topic_partition = parse_partition(f"{operation['topic']}-{operation['partition']}")
+    until_s = time.monotonic() + connector.clients.default_api_timeout_us / 1_000_000
+    try:
+        reader = connector.reader()
+        try:
+            if topic_partition.partition not in (reader.partitions_for_topic(topic_partition.topic) or ()):
+                raise RequestFailed(errors.UNKNOWN_TOPIC_OR_PARTITION)
+            reader.assign([topic_partition])
+            start = reader.beginning_offsets([topic_partition])[topic_partition]
+            end = reader.end_offsets([topic_partition])[topic_partition]
+            reader.seek(topic_partition, start)
+            records: list[list[Any]] = []
+            while (reader.position(topic_partition, _POLL_MS) or start) < end:
+                if time.monotonic() > until_s:
+                    raise RequestFailed(errors.TIMED_OUT)
+                records += [
+                    [record.offset, text_of(record)] for found in reader.poll(_POLL_MS).values() for record in found
+                ]
+            return {"records": records, "log_start_offset": start}
+        finally:
+            reader.close(autocommit=False)
+    except UnsupportedCodecError:
+        raise
+    except FAILURES as failure:
+        raise RequestFailed(name_of(failure)) from None
