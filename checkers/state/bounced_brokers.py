@@ -18,13 +18,10 @@ A controller that has read both the old and the new broker epoch, and ignores th
 resulting loss is a violation.
 """
 
-from typing import Any
-
-from fencepost.checkers.core.observations import Epochs, IsrChange, OptionalEpochs
 from fencepost.checkers.state.metadata_view import MetadataView, PartitionChange
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import DiskFault
-from fencepost.histories.event import Event
+from fencepost.histories import vocabulary as ev
 
 
 class BouncedBrokers:
@@ -41,7 +38,7 @@ class BouncedBrokers:
         #: handled faults of brokers that are still in an ISR with other members
         self._watched: dict[DiskFault, PartitionLedger] = {}
         #: (partition, leader epoch, partition epoch before the change) -> the proposals
-        self._proposals: dict[tuple[str, int, int], list[Event]] = {}
+        self._proposals: dict[tuple[str, int, int], list[ev.IsrProposed]] = {}
 
     def note_registration(self, broker: int, broker_epoch: int) -> None:
         self._epochs[broker] = broker_epoch
@@ -49,22 +46,19 @@ class BouncedBrokers:
     def note_fault(self, fault: DiskFault) -> None:
         self._at_fault[fault] = self._epochs.get(fault.node, -1)
 
-    def note_proposal(self, partition: PartitionLedger, event: Event) -> None:
-        epochs = OptionalEpochs(event)
-        key = (partition.name, epochs.leader_epoch, epochs.partition_epoch)
+    def note_proposal(self, partition: PartitionLedger, event: ev.IsrProposed) -> None:
+        key = (partition.name, event.leader_epoch, event.partition_epoch)
         self._proposals.setdefault(key, []).append(event)
 
-    def take_list(self, event: Event) -> None:
+    def take_list(self, event: ev.BrokerList) -> None:
         """Update the open disk faults after a controller has read the list of brokers."""
-        value: dict[str, Any] = event.value
-        epoch = Epochs(event).controller_epoch
-        before, now = self._lists.get(epoch), {int(broker): czxid for broker, czxid in value["brokers"]}
-        self._lists[epoch] = now
+        before, now = self._lists.get(event.controller_epoch), dict(event.brokers)
+        self._lists[event.controller_epoch] = now
         for fault in list(self._at_fault):
             seen = now.get(fault.node)
             if seen == self._at_fault[fault]:
                 continue
-            if seen is None or fault.node in value["bounced"] or (before is not None and fault.node not in before):
+            if seen is None or fault.node in event.bounced or (before is not None and fault.node not in before):
                 self._handle(fault)
             else:
                 if before is None:
@@ -110,6 +104,6 @@ class BouncedBrokers:
         for node in after.isr:
             for fault in partition.replica(node).outstanding if node not in before.isr else ():
                 for proposal in self._proposals.get(key, ()):
-                    if proposal.index < fault.event or node in IsrChange(proposal).isr:
+                    if proposal.index < fault.event or node in proposal.isr:
                         fault.unseen = "it rejoined the ISR because of a fetch from before the fault"
                         fault.exempt_in_committed_isr = True

@@ -4,6 +4,7 @@ Example: server 203 is isolated while 201 leads and the controller is connected 
 connected to 203 have to reconnect.
 """
 
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 
 
@@ -19,11 +20,11 @@ class Ensemble:
         self._sessions: dict[int | None, int] = {}
 
     def take(self, event: Event) -> None:
-        if event.f == "zk-session-attached":
-            self._attached[event.value["session"]] = event.node
-        elif event.f == "broker-registered":
-            self._sessions[event.node] = event.value["session"]
-        elif event.value["state"] == "leading":
+        if isinstance(event, ev.ZkSessionAttached):
+            self._attached[event.session] = event.node
+        elif isinstance(event, ev.BrokerRegistered):
+            self._sessions[event.node] = event.session
+        elif isinstance(event, ev.ZkState) and event.state == "leading":
             self.leader = event.node
         elif event.node == self.leader:
             self.leader = None

@@ -9,18 +9,10 @@ leader acknowledges a record that a newer leader started without. The ledger wai
 election. Then it finds the cause (`loss_causes`), records the loss once, and no longer requires the record.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from fencepost.checkers.core.observations import (
-    ACKS_ALL,
-    LeaderStarted,
-    OptionalEpochs,
-    ProduceRequest,
-    ProduceResponse,
-    records_of,
-)
-from fencepost.checkers.core.routing import Handler
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.policy.causes import LAST_REPLICA, REPLACED_LEADER, Cause
 from fencepost.checkers.policy.policy import Finding, Policy
 from fencepost.checkers.state.metadata_view import MetadataView
@@ -33,8 +25,9 @@ from fencepost.checkers.state.partition_ledger import (
     PartitionLedger,
 )
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
-from fencepost.checkers.state.replica_state import ReplicaState, epoch_of, partition_epoch_of
-from fencepost.histories.event import INVOKE, OBSERVE, OK, Event
+from fencepost.checkers.state.replica_state import ReplicaState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE, OK, Event
 
 
 class RecordLoss(NamedTuple):
@@ -50,74 +43,18 @@ class RecordLoss(NamedTuple):
 
 
 class Ledger(ReplicaState):
-    """Takes the events of `CONSUMES`, after the metadata view. losses: those found since the last `drain`."""
+    """Takes each event after the metadata view. losses: those found since the last `drain`."""
 
     def __init__(self, header: dict[str, Any], view: MetadataView, policy: Policy, voters_can_change: bool) -> None:
         super().__init__(header, view, voters_can_change)
         self._policy = policy
         self.losses: list[RecordLoss] = []
-        self._produces: dict[int, Event] = {}
+        self._produces: dict[int, ev.Produce] = {}
         self._was_migrated = False
-        self._handlers: dict[str, Callable[[Event], None]] = {
-            "node-stopped": self._node_stopped,
-            "disk-lost": self._disk_lost,
-            "broker-state": self._broker_state,
-            "log-opened": self._log_opened,
-            "log-append": self._log_append,
-            "log-truncate": self._log_truncate,
-            "replica-stopped": self._replica_stopped,
-            "leader-start": self._leader_start,
-            "follower-start": self._follower_start,
-            "high-watermark": self._high_watermark,
-            "isr-proposed": self._isr_proposed,
-            "isr-changed": self._isr_changed,
-            "produce-answered": self._produce_answered,
-            "metadata-applied": self._metadata_applied,
-            "log-compacted": self._log_compacted,
-        }
-        if self.bounced_brokers is not None:
-            self._handlers["broker-list"] = self.bounced_brokers.take_list
 
-    CONSUMES = frozenset(
-        {
-            "node-stopped",
-            "disk-lost",
-            "broker-state",
-            "log-opened",
-            "log-append",
-            "log-truncate",
-            "replica-stopped",
-            "leader-start",
-            "follower-start",
-            "high-watermark",
-            "isr-proposed",
-            "isr-changed",
-            "produce-answered",
-            "metadata-applied",
-            "broker-list",
-            "produce",
-            "elect-leader",
-            "delete-topic",
-            "log-compacted",
-        }
-    )
-
-    def take(self, event: Event) -> None:
-        """Update the state. Raises ContradictoryHistoryError."""
-        if event.type == OBSERVE:
-            handler = self._handlers.get(event.f)
-            if handler is not None:
-                handler(event)
-        elif event.f == "produce":
-            self._produce(event)
-        elif event.f in ("elect-leader", "delete-topic"):
-            self.requests.take(event)
-
-    def handler_for(self, event: Event) -> Handler:
-        """Return `take`, or the method that it calls for all events of this kind."""
-        if event.type == OBSERVE and event.f != "broker-list":  # That handler changes in a rollback.
-            return self._handlers.get(event.f, self.take)
-        return self._produce if event.f == "produce" else self.take
+    @handles()
+    def _request(self, event: ev.ElectLeader | ev.DeleteTopic) -> None:
+        self.requests.take(event)
 
     def drain(self) -> list[RecordLoss]:
         """Return and forget the losses that were found since the last call."""
@@ -192,14 +129,14 @@ class Ledger(ReplicaState):
 
     # --- leaders --------------------------------------------------------------------------------------------------
 
-    def _leader_start(self, event: Event) -> None:
-        (partition, log), started = self._replica(event), LeaderStarted(event)
-        leader = LeaderView(log.node, epoch_of(event), event)
-        leader.partition_epoch = partition_epoch_of(event)
-        leader.set_isr(started.isr, started.isr)
-        leader.high_watermark = log.high_watermark = started.high_watermark
-        partition.leaders[log.node] = leader
-        leader.min_isr = 1 if started.min_isr is None else started.min_isr
+    @handles()
+    def _leader_start(self, event: ev.LeaderStart) -> None:
+        partition, log = self._replica(event)
+        isr, log.high_watermark = tuple(event.isr), event.high_watermark
+        min_isr = 1 if event.min_isr is None else event.min_isr
+        leader = partition.leaders[log.node] = LeaderView(
+            log.node, event.leader_epoch, event.index, event.partition_epoch, isr, isr, min_isr, event.high_watermark
+        )
         partition.min_isr = self.required_isr_size(partition, leader)
         self._exempt_members(partition, leader)
         resumed = any(start.epoch == leader.epoch for start in partition.starts)
@@ -215,19 +152,20 @@ class Ledger(ReplicaState):
             self._settle(partition, event)
         self._commit(partition, leader, log, event)
 
-    def _high_watermark(self, event: Event) -> None:
-        (partition, log), value = self._replica(event), event.value
-        log.high_watermark = high_watermark = value["high_watermark"]
-        if value.get("role") != "leader":
+    @handles()
+    def _high_watermark(self, event: ev.HighWatermark) -> None:
+        partition, log = self._replica(event)
+        log.high_watermark = high_watermark = event.high_watermark
+        if event.role != "leader":
             return
         leader = partition.leaders.get(log.node)
-        if leader is None or leader.epoch != epoch_of(event):
+        if leader is None or leader.epoch != event.leader_epoch:
             return
         leader.high_watermark = high_watermark
-        if value.get("min_isr") is not None:
-            leader.min_isr = value["min_isr"]
+        if (min_isr := event.min_isr) is not None:
+            leader.min_isr = min_isr
         partition.min_isr = self.required_isr_size(partition, leader)
-        isr, maximal = leader.isr if value.get("isr") is None else tuple(value["isr"]), value.get("maximal_isr")
+        isr, maximal = leader.isr if (reported := event.isr) is None else tuple(reported), event.maximal_isr
         if isr != leader.isr and sorted(isr) != sorted(leader.isr):
             leader.partition_epoch = None
         leader.set_isr(isr, leader.maximal if maximal is None else maximal)
@@ -255,39 +193,36 @@ class Ledger(ReplicaState):
 
     # --- acknowledgements -----------------------------------------------------------------------------------------
 
-    def _produce_answered(self, event: Event) -> None:
-        if event.error is not None or event.value.get("acks", ACKS_ALL) != ACKS_ALL:
+    @handles()
+    def _produce_answered(self, event: ev.ProduceAnswered) -> None:
+        if event.error is not None or event.acks != ev.ACKS_ALL:
             return
-        (partition, log), epoch = self._replica(event), epoch_of(event)
-        base, records = event.value["base_offset"], records_of(event)
+        (partition, log), epoch = self._replica(event), event.leader_epoch
+        base, records = event.base_offset, event.records
         leader = partition.leaders.get(log.node)
         if leader is not None and leader.epoch == epoch and len(leader.isr) < self.required_isr_size(partition, leader):
             partition.below_minimum.update((entry, leader.isr) for entry in log.entries[base : base + len(records)])
         # A real client's batch may be large. If it is committed, its acknowledgement adds nothing to the ledger.
-        last = (
-            self._find(partition, base + len(records) - 1, records[-1], event.node, epoch)
-            if ("count" in event.value)
-            else None
-        )
+        is_batch = event.count_ is not None
+        last = self._find(partition, base + len(records) - 1, records[-1], event.node, epoch) if is_batch else None
         if last is None or not partition.is_committed(last):
             self._acknowledge(partition, base, records, epoch, event)
 
-    def _produce(self, event: Event) -> None:
+    @handles()
+    def _produce(self, event: ev.Produce) -> None:
         """Record an acknowledgement that a client got. It matters if the leader's response was not observed."""
-        if event.process is None:
-            return
         if event.type == INVOKE:
             self._produces[event.process] = event
             return
         invocation = self._produces.pop(event.process, None)
-        if event.type != OK or invocation is None or (request := ProduceRequest(invocation)).acks != ACKS_ALL:
+        if event.type != OK or invocation is None or invocation.acks != ev.ACKS_ALL:
             return
-        records, response = request.records, ProduceResponse(event)
-        if response.offsets is not None:
-            for record, offset, epoch in zip(records, response.offsets, response.leader_epochs, strict=True):
+        records = invocation.records
+        if event.offsets is not None:
+            for record, offset, epoch in zip(records, event.offsets, event.leader_epochs, strict=True):
                 self._acknowledge_client([record], offset, epoch, event)
-        elif records and response.base_offset is not None:
-            self._acknowledge_client(records, response.base_offset, max(OptionalEpochs(event).leader_epoch, 0), event)
+        elif records and event.base_offset is not None:
+            self._acknowledge_client(records, event.base_offset, max(event.leader_epoch, 0), event)
 
     def _acknowledge_client(self, records: Sequence[str], base: int, epoch: int, event: Event) -> None:
         """Record that a client got an acknowledgement for these records, starting at offset `base`."""
@@ -334,23 +269,21 @@ class Ledger(ReplicaState):
             return entries[offset]
         if node is not None:
             return None
-        places = [
-            entry
-            for found, entry in self.written(partition.key, record)
-            if found is partition and entry.offset == offset
-        ]
+        written = self.written(partition.key, record)
+        places = [entry for found, entry in written if found is partition and entry.offset == offset]
         return places[-1] if places else None
 
     # --- metadata -------------------------------------------------------------------------------------------------
 
-    def _metadata_applied(self, event: Event) -> None:
+    @handles()
+    def _metadata_applied(self, event: ev.MetadataApplied) -> None:
         was_migrated, self._was_migrated = self._was_migrated, self.view.is_migrated
         changes = self.view.changes
         handed_over = self.bounced_brokers if self.view.is_migrated else None
         if handed_over is not None:
             self.bounced_brokers = None
         elif was_migrated and not self.view.is_migrated:
-            self._handlers["broker-list"] = self.roll_back_migration().take_list
+            self._roll_back_migration()
         if changes is None:
             return
         for broker in changes.brokers:
@@ -429,19 +362,11 @@ class Ledger(ReplicaState):
         for entry in missing:
             groups.setdefault(self.causes.find(partition, start, entry), []).append(entry)
         for cause, entries in groups.items():
-            self.losses.append(
-                RecordLoss(
-                    partition,
-                    start,
-                    tuple(entries),
-                    tuple(entry for entry in entries if not partition.holders(entry)),
-                    cause,
-                    tuple(index for index in map(partition.committed_by, entries[:1]) if index is not None),
-                    event,
-                )
-            )
+            nowhere = tuple(entry for entry in entries if not partition.holders(entry))
+            committed_by = () if (index := partition.committed_by(entries[0])) is None else (index,)
+            self.losses.append(RecordLoss(partition, start, tuple(entries), nowhere, cause, committed_by, event))
         _remember_losses(partition, start, groups, self._policy)
-        if start.epoch >= _newest_epoch(partition):
+        if partition.newest is None or start.epoch >= partition.newest.epoch:
             partition.remove_lost(missing)
 
 
@@ -463,14 +388,8 @@ def _remember_losses(
         decision = policy.decide(Finding(cause))
         only: frozenset[LogEntry] | None = None
         if decision.reason == LAST_REPLICA:
-            faults = partition.replica(start.node).faults
-            only = frozenset(
-                entry
-                for fault in faults
-                if fault.was_last_replica
-                for entry in fault.still_lost
-                if entry not in unexpected
-            )
+            faults = [fault for fault in partition.replica(start.node).faults if fault.was_last_replica]
+            only = frozenset(entry for fault in faults for entry in fault.still_lost) - unexpected
         elif len(groups) > 1:
             only = frozenset(entries)
         explanation = f"{decision.before} {cause.explanation}. {decision.after}".strip()
@@ -481,7 +400,3 @@ def _end_exemption(partition: PartitionLedger, node: int) -> None:
     """End the exemption of a replica that is no longer electable. It needs all committed records to rejoin."""
     for fault in partition.replica(node).outstanding:
         fault.exempt_in_committed_isr = False
-
-
-def _newest_epoch(partition: PartitionLedger) -> int:
-    return partition.newest.epoch if partition.newest is not None else -1

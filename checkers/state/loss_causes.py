@@ -32,6 +32,8 @@ With min.insync.replicas=1, the violation names that setting.
 Topic deletions are checked at the end of the history, in `committed_records`.
 """
 
+from dataclasses import dataclass
+
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause, majority_can_forget
 from fencepost.checkers.state.metadata_view import NO_LEADER, Election, MetadataView, Removal
@@ -40,19 +42,18 @@ from fencepost.checkers.state.replica_logs import DiskFault, LogEntry
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.vocabulary import DeleteTopic, ElectLeader
 
 
+@dataclass(slots=True)
 class AdminRequest:
     """An administrator's request. invoked, completed: event indexes. An open one has no `completed` or `outcome`."""
 
-    __slots__ = ("completed", "invoked", "invoked_us", "outcome", "topic_id")
-
-    def __init__(self, event: Event) -> None:
-        self.invoked = event.index
-        self.invoked_us = event.time_us
-        self.completed: int | None = None
-        self.outcome: str | None = None
-        self.topic_id: str | None = None
+    invoked: int
+    invoked_us: int
+    completed: int | None = None
+    outcome: str | None = None
+    topic_id: str | None = None
 
 
 class AdminRequests:
@@ -63,21 +64,15 @@ class AdminRequests:
         self._elections: dict[str, list[AdminRequest]] = {}
         self._deletions: dict[str, list[AdminRequest]] = {}
 
-    def take(self, event: Event) -> None:
-        """Record an invocation or a completion of `elect-leader` or `delete-topic`."""
-        if event.process is None:
-            return
+    def take(self, event: ElectLeader | DeleteTopic) -> None:
+        """Record an invocation or a completion."""
         if event.type != INVOKE:
-            request = self._open.pop(event.process, None)
-            if request is not None:
-                request.completed, request.outcome = event.index, event.type
-                request.topic_id = (event.value or {}).get("topic_id") if isinstance(event.value, dict) else None
-            return
-        if event.f == "elect-leader" and str((event.value or {}).get("election_type", "")).lower() != "unclean":
-            return
-        request = self._open[event.process] = AdminRequest(event)
-        requests = self._elections if event.f == "elect-leader" else self._deletions
-        requests.setdefault(event.key or "", []).append(request)
+            if (request := self._open.pop(event.process, None)) is not None:
+                request.completed, request.outcome, request.topic_id = event.index, event.type, event.topic_id
+        elif isinstance(event, DeleteTopic) or event.election_type.lower() == "unclean":
+            request = self._open[event.process] = AdminRequest(event.index, event.time_us)
+            requests = self._deletions if isinstance(event, DeleteTopic) else self._elections
+            requests.setdefault(event.key, []).append(request)
 
     def unclean_election(self, key: str, election: Election) -> tuple[AdminRequest | None, AdminRequest | None]:
         """Return the request behind an unclean election as (certain, None), or as (None, indeterminate or None)."""
@@ -156,23 +151,14 @@ class LossCauses:
         """Return why the leader of `start` began without the committed entry."""
         isr = partition.below_minimum.get(entry)
         if isr is not None:
-            return Cause(
-                None,
-                f"The record was acknowledged while the leader's ISR was {list(isr)}, which is below "
-                "min.insync.replicas",
-            )
+            why = f"The record was acknowledged while the leader's ISR was {list(isr)}"
+            return Cause(None, f"{why}, which is below min.insync.replicas")
         if self.has_quorum_forgotten(start.event.index):
-            return Cause(
-                causes.QUORUM_WIPED,
-                "Too few voters still had the metadata on their disks",
-                tuple(self._wiped[node] for node in sorted(self._wiped)),
-            )
+            wipes = tuple(self._wiped[node] for node in sorted(self._wiped))
+            return Cause(causes.QUORUM_WIPED, "Too few voters still had the metadata on their disks", wipes)
         if partition.forked and partition.min_isr >= 2:
-            return Cause(
-                causes.UNSEEN_BOUNCE,
-                "A leader lost records in a disk fault and resumed its epoch, which no "
-                "controller could notice. The logs of the replicas have differed since",
-            )
+            why = "A leader lost records in a disk fault and resumed its epoch, which no controller could notice"
+            return Cause(causes.UNSEEN_BOUNCE, f"{why}. The logs of the replicas have differed since")
         held = (known.epoch for known in partition.starts if known.epoch < start.epoch and known.holds(entry))
         election = self.unclean_election(partition, max(entry.epoch, max(held, default=-1)), start.epoch)
         if election is not None:
@@ -190,38 +176,20 @@ class LossCauses:
         if held is not None and held.epoch >= entry.epoch:
             return Cause(None, f"The election was unclean, but the leader has {held} in its place", events)
         if certain is not None:
-            return Cause(
-                causes.UNCLEAN_ELECTION,
-                f"An administrator requested an unclean election at {seconds(certain.invoked_us)}",
-                (certain.invoked, *events),
-            )
+            why = f"An administrator requested an unclean election at {seconds(certain.invoked_us)}"
+            return Cause(causes.UNCLEAN_ELECTION, why, (certain.invoked, *events))
         if self._is_last_known_leader(partition, start, entry, election):
-            return Cause(
-                causes.LAST_KNOWN_LEADER,
-                "The ISR and the eligible leader replicas were empty, and the last "
-                "known leader had lost the record in a disk fault",
-                events,
-            )
+            lost = "the last known leader had lost the record in a disk fault"
+            why = f"The ISR and the eligible leader replicas were empty, and {lost}"
+            return Cause(causes.LAST_KNOWN_LEADER, why, events)
         if self._view.is_on(partition.topic, "unclean.leader.election.enable"):
-            return Cause(
-                None,
-                f"A replica outside the ISR {list(before.isr)} won the election",
-                events,
-                "unclean.leader.election.enable=true",
-            )
+            why = f"A replica outside the ISR {list(before.isr)} won the election"
+            return Cause(None, why, events, "unclean.leader.election.enable=true")
         if indeterminate is not None:
-            return Cause(
-                causes.UNCLEAN_ELECTION,
-                "An administrator requested an unclean election at "
-                f"{seconds(indeterminate.invoked_us)} and got no response",
-                (indeterminate.invoked, *events),
-            )
-        return Cause(
-            None,
-            f"The leader was elected from outside the ISR {list(before.isr)}, although no request and "
-            "no setting allowed an unclean election",
-            events,
-        )
+            why = f"An administrator requested an unclean election at {seconds(indeterminate.invoked_us)}"
+            return Cause(causes.UNCLEAN_ELECTION, f"{why} and got no response", (indeterminate.invoked, *events))
+        why = f"The leader was elected from outside the ISR {list(before.isr)}"
+        return Cause(None, f"{why}, although no request and no setting allowed an unclean election", events)
 
     def _is_last_known_leader(
         self, partition: PartitionLedger, start: LeaderStart, entry: LogEntry, election: Election
@@ -241,12 +209,8 @@ class LossCauses:
         events = (fault.event,)
         state = self._view.partitions.get(partition.name)
         if state is not None and state.leader_epoch > start.epoch and not state.may_elect(start.node):
-            return Cause(
-                causes.REPLACED_LEADER,
-                f"{lost}. A late request made it the leader of the past epoch "
-                f"{start.epoch}, in which it can commit nothing",
-                events,
-            )
+            why = f"A late request made it the leader of the past epoch {start.epoch}, in which it can commit nothing"
+            return Cause(causes.REPLACED_LEADER, f"{lost}. {why}", events)
         if fault.unseen is not None and partition.min_isr < 2:
             return self._weak_minimum(partition, lost, events)
         if fault.unseen is not None:
@@ -255,22 +219,15 @@ class LossCauses:
             return Cause(None, f"{lost}, while it was outside the ISR. It rejoined the ISR without the record", events)
         if not fault.was_last_replica:
             isr = "unknown" if fault.isr_at_registration is None else str(list(fault.isr_at_registration))
-            return Cause(
-                None,
-                f"{lost}. When it registered again the ISR was {isr}, so another replica should have become the leader",
-                events,
-            )
+            why = f"When it registered again the ISR was {isr}, so another replica should have become the leader"
+            return Cause(None, f"{lost}. {why}", events)
         if self._elr(partition):
-            return Cause(
-                None,
-                f"{lost}. With eligible leader replicas, a broker is no candidate after an unclean shutdown",
-                events,
-            )
+            why = "With eligible leader replicas, a broker is no candidate after an unclean shutdown"
+            return Cause(None, f"{lost}. {why}", events)
         if partition.min_isr < 2:
             return self._weak_minimum(partition, lost, events)
-        return Cause(
-            causes.LAST_REPLICA, f"{lost}, as the last member of the ISR (eligible leader replicas are off)", events
-        )
+        why = "as the last member of the ISR (eligible leader replicas are off)"
+        return Cause(causes.LAST_REPLICA, f"{lost}, {why}", events)
 
     def _weak_minimum(self, partition: PartitionLedger, lost: str, events: tuple[int, ...]) -> Cause:
         """Name the setting that let one replica suffice. With only one replica, min.insync.replicas cannot help."""

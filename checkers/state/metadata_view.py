@@ -12,10 +12,12 @@ epochs before they compare a broker's state with the view.
 If a report contradicts an earlier one (the quorum lost its disks), the view notes that and keeps the earlier one.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from fencepost.checkers.core.routing import Consumer, handles
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import MetadataApplied, RecordFields
 
 NO_LEADER = -1
 _NO_LEADER_CHANGE = -2
@@ -51,10 +53,36 @@ class PartitionMetadata:
     last_known_elr: tuple[int, ...]
     adding: tuple[int, ...] = ()
     removing: tuple[int, ...] = ()
+    topic_id: str = field(default="", compare=False)
 
     def may_elect(self, node: int) -> bool:
         """Whether the node may be elected cleanly: a member of the ISR or an eligible leader replica."""
         return node in self.isr or node in self.eligible_leader_replicas
+
+
+def partition_after(before: PartitionMetadata | None, kind: str, fields: RecordFields) -> PartitionMetadata | None:
+    """Return a partition's metadata after a PartitionRecord or a PartitionChangeRecord."""
+    if kind == "PartitionRecord":
+        before = PartitionMetadata((), (), NO_LEADER, 0, 0, (), ())
+        leader, leader_epoch, partition_epoch = fields["leader"], fields["leader_epoch"], fields["partition_epoch"]
+    elif before is None:
+        return None
+    elif (leader := fields.get("leader", _NO_LEADER_CHANGE)) == _NO_LEADER_CHANGE:
+        leader, leader_epoch, partition_epoch = before.leader, before.leader_epoch, before.partition_epoch + 1
+    else:
+        leader_epoch, partition_epoch = before.leader_epoch + 1, before.partition_epoch + 1
+    return PartitionMetadata(
+        _merged(fields.get("replicas"), before.replicas),
+        _merged(fields.get("isr"), before.isr),
+        leader,
+        leader_epoch,
+        partition_epoch,
+        _merged(fields.get("eligible_leader_replicas"), before.eligible_leader_replicas),
+        _merged(fields.get("last_known_elr"), before.last_known_elr),
+        _merged(fields.get("adding_replicas"), before.adding),
+        _merged(fields.get("removing_replicas"), before.removing),
+        fields["topic_id"],
+    )
 
 
 class Election(NamedTuple):
@@ -100,15 +128,13 @@ class Removal(NamedTuple):
     time_us: int
 
 
+@dataclass(slots=True)
 class Changes:
     """What one batch of records changed, in the records' order."""
 
-    __slots__ = ("brokers", "order", "partitions")
-
-    def __init__(self) -> None:
-        self.partitions: list[PartitionChange] = []
-        self.brokers: list[BrokerChange] = []
-        self.order: list[PartitionChange | BrokerChange] = []
+    partitions: list[PartitionChange] = field(default_factory=list)
+    brokers: list[BrokerChange] = field(default_factory=list)
+    order: list[PartitionChange | BrokerChange] = field(default_factory=list)
 
     def note(self, change: PartitionChange | BrokerChange) -> None:
         self.order.append(change)
@@ -123,7 +149,7 @@ def identity(key: str, topic_id: str) -> str:
     return f"{key}/{topic_id}"
 
 
-class MetadataView:
+class MetadataView(Consumer):
     """The brokers, partitions, elections, topics and settings that are committed so far.
 
     next_offset: the offset after the last applied record.
@@ -136,8 +162,6 @@ class MetadataView:
     is_migrated: a KRaft quorum has taken over the metadata from ZooKeeper.
     on_zookeeper: broker -> whether it registered with that quorum as a ZooKeeper-mode broker.
     """
-
-    CONSUMES = frozenset({"metadata-applied"})
 
     def __init__(self, header: dict[str, Any]) -> None:
         #: The changes of the last `metadata-applied` (None if there were none), and its new records.
@@ -156,7 +180,7 @@ class MetadataView:
         self.on_zookeeper: dict[int, bool] = {}
         self._properties: dict[str, Any] = header.get("properties") or {}
         self._topic_names: dict[str, str] = {}
-        self._topic_partitions: dict[str, dict[str, int]] = {}
+        self._topic_partitions: dict[str, dict[str, None]] = {}
         self._known_brokers: dict[int, None] = {}
         self._listed: dict[int, dict[str, None]] = {}
         self._configs: dict[tuple[str, str, str], str | None] = {}
@@ -186,42 +210,55 @@ class MetadataView:
 
     # --- applying records -----------------------------------------------------------------------------------------
 
-    def take(self, event: Event) -> None:
-        """Apply the new records of a `metadata-applied`."""
-        changes: Changes | None = None
-        self.new_records = []
-        settings_changed = False
-        for offset, kind, fields in (event.value or {}).get("records") or ():
-            if offset < self.next_offset:
-                if self.contradicted is None and self._records.get(offset, (kind, fields)) != (kind, fields):
-                    self.contradicted = event.index
-                continue
-            self.next_offset = offset + 1
-            self._records[offset] = (kind, fields)
-            self.new_records.append((offset, kind, fields))
-            handler = _HANDLERS.get(kind)
-            if handler is not None:
-                if changes is None:
-                    changes = Changes()
-                handler(self, fields, offset, event, changes)
-                if kind in ("TopicRecord", "ConfigRecord"):
-                    settings_changed = True
-        if settings_changed:
-            self._note_minimums()
-        self.changes = changes
+    @handles()
+    def take(self, event: MetadataApplied) -> None:
+        """Apply the new records of an event."""
+        self.changes, self.new_records = None, []
+        for offset, kind, fields in event.records:
+            if offset >= self.next_offset:
+                self.next_offset = offset + 1
+                self._records[offset] = (kind, fields)
+                self.new_records.append((offset, kind, fields))
+            elif self.contradicted is None and self._records.get(offset, (kind, fields)) != (kind, fields):
+                self.contradicted = event.index
+        if self.new_records:
+            changes = Changes()
+            known = [
+                kind for offset, kind, fields in self.new_records if self._apply(offset, kind, fields, event, changes)
+            ]
+            self.changes = changes if known else None
+            if "TopicRecord" in known or "ConfigRecord" in known:
+                self._note_minimums()
+
+    def _apply(self, offset: int, kind: str, fields: RecordFields, event: Event, changes: Changes) -> bool:
+        """Apply one record. Return False if the view does not use records of this kind."""
+        match kind:
+            case "PartitionRecord" | "PartitionChangeRecord":
+                self._change_partition(offset, kind, fields, event, changes)
+            case "RegisterBrokerRecord" | "BrokerRegistrationChangeRecord" | "UnregisterBrokerRecord":
+                self._change_broker(offset, kind, fields, event, changes)
+            case "TopicRecord":
+                self._topic_names[fields["topic_id"]] = fields["name"]
+                self._topic_partitions[fields["topic_id"]] = {}
+                self.created[fields["topic_id"]] = event.index
+            case "RemoveTopicRecord":
+                self._remove_topic(offset, fields["topic_id"], event, changes)
+            case "ConfigRecord":
+                self._configs[fields["resource_type"], fields["resource_name"], fields["name"]] = fields["value"]
+            case "ZkMigrationStateRecord":
+                self.is_migrated = fields["zk_migration_state"] != PRE_MIGRATION
+            case "ZkBrokerRecord":
+                self.on_zookeeper[fields["broker_id"]] = fields["is_migrating"]
+            case _:
+                return False
+        return True
 
     def _note_minimums(self) -> None:
         for topic_id, name in self._topic_names.items():
             if topic_id not in self.removed and (value := self.setting(name, "min.insync.replicas", "")):
                 self.lowest_min_isr[topic_id] = min(int(value), self.lowest_min_isr.get(topic_id, int(value)))
 
-    def _topic(self, fields: dict[str, Any], offset: int, event: Event, changes: Changes) -> None:
-        self._topic_names[fields["topic_id"]] = fields["name"]
-        self._topic_partitions[fields["topic_id"]] = {}
-        self.created[fields["topic_id"]] = event.index
-
-    def _remove_topic(self, fields: dict[str, Any], offset: int, event: Event, changes: Changes) -> None:
-        topic_id = fields["topic_id"]
+    def _remove_topic(self, offset: int, topic_id: str, event: Event, changes: Changes) -> None:
         self.removed[topic_id] = Removal(event.index, event.time_us)
         name = self._topic_names.get(topic_id)
         for partition in self._topic_partitions.get(topic_id, {}):
@@ -230,114 +267,39 @@ class MetadataView:
         for key in [key for key in self._configs if key[0] == "topic" and key[1] == name]:
             del self._configs[key]
 
-    def _partition(self, fields: dict[str, Any], offset: int, event: Event, changes: Changes) -> None:
-        partition = self._name(fields)
-        if partition is None:
+    def _change_partition(self, offset: int, kind: str, fields: RecordFields, event: Event, changes: Changes) -> None:
+        topic_id = fields["topic_id"]
+        if topic_id not in self._topic_names or topic_id in self.removed:
             return
-        self._topic_partitions[fields["topic_id"]][partition] = fields["partition"]
+        partition = identity(f"{self._topic_names[topic_id]}-{fields['partition']}", topic_id)
         before = self.partitions.get(partition)
-        after = PartitionMetadata(
-            tuple(fields["replicas"]),
-            tuple(fields["isr"]),
-            fields["leader"],
-            fields["leader_epoch"],
-            fields["partition_epoch"],
-            tuple(fields.get("eligible_leader_replicas") or ()),
-            tuple(fields.get("last_known_elr") or ()),
-            tuple(fields.get("adding_replicas") or ()),
-            tuple(fields.get("removing_replicas") or ()),
-        )
-        if before is None or before.leader_epoch != after.leader_epoch:
-            self._note_election(partition, before, after, offset, event)
-        self._set(partition, after)
-        changes.note(PartitionChange(partition, offset, before, after))
-
-    def _change_partition(self, fields: dict[str, Any], offset: int, event: Event, changes: Changes) -> None:
-        partition = self._name(fields)
-        before = None if partition is None else self.partitions.get(partition)
-        if partition is None or before is None:
-            return
-        leader = fields.get("leader", _NO_LEADER_CHANGE)
-        elects = leader != _NO_LEADER_CHANGE
-        after = PartitionMetadata(
-            _merged(fields.get("replicas"), before.replicas),
-            _merged(fields.get("isr"), before.isr),
-            leader if elects else before.leader,
-            before.leader_epoch + 1 if elects else before.leader_epoch,
-            before.partition_epoch + 1,
-            _merged(fields.get("eligible_leader_replicas"), before.eligible_leader_replicas),
-            _merged(fields.get("last_known_elr"), before.last_known_elr),
-            _merged(fields.get("adding_replicas"), before.adding),
-            _merged(fields.get("removing_replicas"), before.removing),
-        )
-        if elects:
-            self._note_election(partition, before, after, offset, event)
-        self._set(partition, after)
-        changes.note(PartitionChange(partition, offset, before, after))
-
-    def _register(self, fields: dict[str, Any], offset: int, event: Event, changes: Changes) -> None:
-        self.registered.setdefault(event.index, []).append(fields["broker_id"])
-        self._set_broker(
-            fields["broker_id"],
-            offset,
-            changes,
-            Registration(
-                fields["broker_epoch"],
-                fields["incarnation_id"],
-                fields.get("fenced", True),
-                fields.get("in_controlled_shutdown", False),
-                offset,
-            ),
-        )
-
-    def _change_broker(self, fields: dict[str, Any], offset: int, event: Event, changes: Changes) -> None:
-        before = self.brokers.get(fields["broker_id"])
-        if before is None:
-            return
-        fenced, shutdown = fields.get("fenced"), fields.get("in_controlled_shutdown")
-        self._set_broker(
-            fields["broker_id"],
-            offset,
-            changes,
-            before._replace(
-                fenced=before.fenced if fenced is None else fenced,
-                in_controlled_shutdown=before.in_controlled_shutdown if shutdown is None else shutdown,
-            ),
-        )
-
-    def _unregister(self, fields: dict[str, Any], offset: int, event: Event, changes: Changes) -> None:
-        self._set_broker(fields["broker_id"], offset, changes, None)
-
-    def _config(self, fields: dict[str, Any], offset: int, event: Event, changes: Changes) -> None:
-        self._configs[(fields["resource_type"], fields["resource_name"], fields["name"])] = fields["value"]
-
-    def _migration(self, fields: dict[str, Any], offset: int, event: Event, changes: Changes) -> None:
-        self.is_migrated = fields["zk_migration_state"] != PRE_MIGRATION
-
-    def _zk_broker(self, fields: dict[str, Any], offset: int, event: Event, changes: Changes) -> None:
-        self.on_zookeeper[fields["broker_id"]] = fields["is_migrating"]
-
-    def _name(self, fields: dict[str, Any]) -> str | None:
-        name = self._topic_names.get(fields["topic_id"])
-        if name is None or fields["topic_id"] in self.removed:
-            return None
-        return identity(f"{name}-{fields['partition']}", fields["topic_id"])
-
-    def _note_election(
-        self, partition: str, before: PartitionMetadata | None, after: PartitionMetadata, offset: int, event: Event
-    ) -> None:
-        self.elections[(partition, after.leader_epoch)] = Election(
-            after.leader, after.leader_epoch, offset, event.index, event.time_us, before
-        )
-
-    def _set_broker(self, broker: int, offset: int, changes: Changes, after: Registration | None) -> None:
-        before = self.brokers.get(broker)
+        after = partition_after(before, kind, fields)
         if after is None:
+            return
+        self._topic_partitions[topic_id][partition] = None
+        if before is None or before.leader_epoch != after.leader_epoch:
+            election = Election(after.leader, after.leader_epoch, offset, event.index, event.time_us, before)
+            self.elections[partition, after.leader_epoch] = election
+        self._set(partition, after)
+        changes.note(PartitionChange(partition, offset, before, after))
+
+    def _change_broker(self, offset: int, kind: str, fields: RecordFields, event: Event, changes: Changes) -> None:
+        broker = fields["broker_id"]
+        before = after = self.brokers.get(broker)
+        if kind == "UnregisterBrokerRecord":
             self.brokers.pop(broker, None)
-        else:
-            self.brokers[broker] = after
+            changes.note(BrokerChange(broker, offset, before, None))
+            return
+        if kind == "RegisterBrokerRecord":
+            self.registered.setdefault(event.index, []).append(broker)
             self._known_brokers[broker] = None
-        changes.note(BrokerChange(broker, offset, before, after))
+            after = Registration(fields["broker_epoch"], fields["incarnation_id"], True, False, offset)
+        if after is not None:
+            given = {
+                name: fields[name] for name in ("fenced", "in_controlled_shutdown") if fields.get(name) is not None
+            }
+            after = self.brokers[broker] = after._replace(**given)
+            changes.note(BrokerChange(broker, offset, before, after))
 
     def _set(self, partition: str, after: PartitionMetadata | None) -> None:
         before = self.partitions.get(partition)
@@ -353,17 +315,3 @@ class MetadataView:
 
 def _merged(given: Any, before: tuple[int, ...]) -> tuple[int, ...]:
     return before if given is None else tuple(given)
-
-
-_HANDLERS: dict[str, Any] = {
-    "TopicRecord": MetadataView._topic,
-    "RemoveTopicRecord": MetadataView._remove_topic,
-    "PartitionRecord": MetadataView._partition,
-    "PartitionChangeRecord": MetadataView._change_partition,
-    "RegisterBrokerRecord": MetadataView._register,
-    "BrokerRegistrationChangeRecord": MetadataView._change_broker,
-    "UnregisterBrokerRecord": MetadataView._unregister,
-    "ConfigRecord": MetadataView._config,
-    "ZkMigrationStateRecord": MetadataView._migration,
-    "ZkBrokerRecord": MetadataView._zk_broker,
-}

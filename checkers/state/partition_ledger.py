@@ -2,7 +2,7 @@
 
 from bisect import bisect_right
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
@@ -10,39 +10,27 @@ from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.histories.event import Event
 
 
+@dataclass(slots=True, eq=False)
 class LeaderView:
     """The state of a broker that considers itself the leader.
 
+    event: the index of its `leader-start`.
     partition_epoch: None if the leader has reported a newer ISR, but not yet the partition epoch of that ISR.
     isr: the committed ISR, as the leader knows it. maximal: the ISR including pending changes.
     running: the process is alive, and the replica has not been stopped.
     exempt: the members that had a disk fault. They may lack records while this ISR lists them.
     """
 
-    __slots__ = (
-        "epoch",
-        "event",
-        "exempt",
-        "high_watermark",
-        "isr",
-        "maximal",
-        "min_isr",
-        "node",
-        "partition_epoch",
-        "running",
-    )
-
-    def __init__(self, node: int, epoch: int, event: Event) -> None:
-        self.node = node
-        self.epoch = epoch
-        self.event = event.index
-        self.partition_epoch: int | None = None
-        self.isr: tuple[int, ...] = ()
-        self.maximal: tuple[int, ...] = ()
-        self.min_isr = 1
-        self.high_watermark = 0
-        self.running = True
-        self.exempt: dict[int, None] = {}
+    node: int
+    epoch: int
+    event: int
+    partition_epoch: int | None
+    isr: tuple[int, ...]
+    maximal: tuple[int, ...]
+    min_isr: int
+    high_watermark: int
+    running: bool = True
+    exempt: dict[int, None] = field(default_factory=dict)
 
     def lists(self, node: int) -> bool:
         """Whether the node is in the committed or the maximal ISR."""
@@ -118,6 +106,7 @@ class CommitMark:
     epoch: int
 
 
+@dataclass(slots=True, eq=False)
 class PartitionLedger:
     """One partition of one topic id. name: "orders-0/<topic id>". key: "orders-0".
 
@@ -130,45 +119,24 @@ class PartitionLedger:
     other records at the same offsets and epoch, and Kafka never detects that.
     """
 
-    __slots__ = (
-        "acknowledged",
-        "acknowledged_only",
-        "below_minimum",
-        "committed",
-        "forked",
-        "key",
-        "known_losses",
-        "leaders",
-        "marks",
-        "min_isr",
-        "name",
-        "newest",
-        "pending",
-        "replicas",
-        "root",
-        "starts",
-        "topic_id",
-    )
-
-    def __init__(self, key: str, topic_id: str, name: str) -> None:
-        self.key = key
-        self.topic_id = topic_id
-        self.name = name
-        self.root = LogEntry(-1, -1, "")
-        self.replicas: dict[int, ReplicaLog] = {}
-        self.leaders: dict[int, LeaderView] = {}
-        self.starts: list[LeaderStart] = []
-        self.newest: LeaderStart | None = None
-        self.committed: list[LogEntry] = []
-        self.marks: list[CommitMark] = []
-        self.acknowledged_only: list[LogEntry] = []
-        self.acknowledged: dict[tuple[int, str], Acknowledgement] = {}
-        self.below_minimum: dict[LogEntry, tuple[int, ...]] = {}
-        self.known_losses: list[KnownLoss] = []
-        self.pending: list[LeaderStart] = []
-        self.forked = False
-        #: The effective min.insync.replicas of the leader that reported last.
-        self.min_isr = 1
+    key: str
+    topic_id: str
+    name: str
+    root: LogEntry = field(default_factory=lambda: LogEntry(-1, -1, ""))
+    replicas: dict[int, ReplicaLog] = field(default_factory=dict)
+    leaders: dict[int, LeaderView] = field(default_factory=dict)
+    starts: list[LeaderStart] = field(default_factory=list)
+    newest: LeaderStart | None = None
+    committed: list[LogEntry] = field(default_factory=list)
+    marks: list[CommitMark] = field(default_factory=list)
+    acknowledged_only: list[LogEntry] = field(default_factory=list)
+    acknowledged: dict[tuple[int, str], Acknowledgement] = field(default_factory=dict)
+    below_minimum: dict[LogEntry, tuple[int, ...]] = field(default_factory=dict)
+    known_losses: list[KnownLoss] = field(default_factory=list)
+    pending: list[LeaderStart] = field(default_factory=list)
+    forked: bool = False
+    #: The effective min.insync.replicas of the leader that reported last.
+    min_isr: int = 1
 
     @property
     def topic(self) -> str:
@@ -236,7 +204,7 @@ class PartitionLedger:
     def committed_by(self, entry: LogEntry) -> int | None:
         """The index of the event that showed the entry to be committed."""
         if self.is_committed(entry):
-            position = bisect_right(self.marks, entry.offset, key=_end)
+            position = bisect_right(self.marks, entry.offset, key=lambda mark: mark.end)
             if position < len(self.marks):
                 return self.marks[position].event
         acknowledgement = self.acknowledged.get((entry.offset, entry.record))
@@ -275,7 +243,3 @@ class PartitionLedger:
     def holders(self, entry: LogEntry) -> list[int]:
         """Return the nodes that have the entry, in ascending order."""
         return [node for node in sorted(self.replicas) if self.replicas[node].holds(entry)]
-
-
-def _end(mark: CommitMark) -> int:
-    return mark.end

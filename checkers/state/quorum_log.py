@@ -9,9 +9,9 @@ from bisect import bisect_left, bisect_right
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from fencepost.checkers.core.observations import DiskLost
 from fencepost.checkers.policy.causes import majority_can_forget
 from fencepost.checkers.state.voters import VoterSets
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 
 QUORUM_STATE = "quorum-state"
@@ -165,7 +165,7 @@ class QuorumLedger:
 
     def note_loss(self, node: int, from_offset: int, end: int, wiped: bool, event: Event) -> None:
         """Record that a voter lost batches that may be committed."""
-        replaced = wiped and not DiskLost(event).damaged
+        replaced = wiped and not (isinstance(event, ev.DiskLost) and event.damaged)
         self.losses.append(VoterLoss(node, from_offset, end, wiped, event.index, replaced))
 
     def excusing_losses(self, batch: Batch, forgotten: bool) -> list[VoterLoss]:

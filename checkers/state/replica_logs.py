@@ -1,6 +1,6 @@
 """The logs of a partition's replicas, stored so that two logs can be compared in constant time.
 
-Every record is an `LogEntry` in a tree, and its parent is the record before it. So two logs with the same entry at an
+Every record is a `LogEntry` in a tree, and its parent is the record before it. So two logs with the same entry at an
 offset are equal up to that offset. Different entries at one offset mean that the records differ, there or earlier.
 Example: replicas 1 and 2 share the entry for "p1-7" at offset 9, so their offsets 0 to 9 are equal.
 
@@ -8,6 +8,7 @@ Logs start at offset 0. These histories have no retention and no DeleteRecords.
 """
 
 from collections.abc import Sequence
+from dataclasses import dataclass, field
 
 
 class LogEntry:
@@ -32,6 +33,7 @@ class LogEntry:
         return f"{self.record} at offset {self.offset} of epoch {self.epoch}"
 
 
+@dataclass(slots=True, eq=False)
 class DiskFault:
     """A disk fault in which a replica lost the end of its log.
 
@@ -44,41 +46,17 @@ class DiskFault:
     exempt_in_committed_isr: the replica may lack the lost entries although the controller's committed ISR lists it.
     """
 
-    __slots__ = (
-        "_refetched",
-        "entries",
-        "event",
-        "exempt_in_committed_isr",
-        "from_offset",
-        "incarnation",
-        "isr_at_registration",
-        "node",
-        "time_us",
-        "unseen",
-        "was_in_isr",
-    )
-
-    def __init__(
-        self,
-        node: int,
-        from_offset: int,
-        entries: Sequence[LogEntry],
-        incarnation: str | None,
-        was_in_isr: bool,
-        event: int,
-        time_us: int,
-    ) -> None:
-        self.node = node
-        self.from_offset = from_offset
-        self.entries = tuple(entries)
-        self.incarnation = incarnation
-        self.was_in_isr = was_in_isr
-        self.isr_at_registration: tuple[int, ...] | None = None
-        self.exempt_in_committed_isr = was_in_isr
-        self.unseen: str | None = None
-        self.event = event
-        self.time_us = time_us
-        self._refetched = 0
+    node: int
+    from_offset: int
+    entries: tuple[LogEntry, ...]
+    incarnation: str | None
+    event: int
+    time_us: int
+    was_in_isr: bool
+    exempt_in_committed_isr: bool
+    isr_at_registration: tuple[int, ...] | None = None
+    unseen: str | None = None
+    _refetched: int = 0
 
     def note_refetched(self, entries: Sequence["LogEntry"]) -> None:
         """Record which of the lost entries are back, given the whole current log."""
@@ -109,6 +87,7 @@ class DiskFault:
         return self._refetched <= position < len(self.entries) and self.entries[position] is entry
 
 
+@dataclass(slots=True, eq=False)
 class ReplicaLog:
     """One replica's log.
 
@@ -119,28 +98,15 @@ class ReplicaLog:
     compacted: offset -> the entry that was last absent there. Followers skip these, perhaps after a later truncation.
     """
 
-    __slots__ = (
-        "absent",
-        "compacted",
-        "deleted",
-        "entries",
-        "faults",
-        "high_watermark",
-        "hosted",
-        "node",
-        "outstanding",
-    )
-
-    def __init__(self, node: int) -> None:
-        self.node = node
-        self.entries: list[LogEntry] = []
-        self.absent: set[int] = set()
-        self.compacted: dict[int, LogEntry] = {}
-        self.high_watermark: int | None = None
-        self.hosted = True
-        self.deleted = False
-        self.faults: list[DiskFault] = []
-        self.outstanding: list[DiskFault] = []
+    node: int
+    entries: list[LogEntry] = field(default_factory=list)
+    absent: set[int] = field(default_factory=set)
+    compacted: dict[int, LogEntry] = field(default_factory=dict)
+    high_watermark: int | None = None
+    hosted: bool = True
+    deleted: bool = False
+    faults: list[DiskFault] = field(default_factory=list)
+    outstanding: list[DiskFault] = field(default_factory=list)
 
     @property
     def end(self) -> int:

@@ -7,19 +7,14 @@ from some rules for a while.
 
 from typing import Any
 
-from fencepost.checkers.core.observations import (
-    METADATA_LOG,
-    DiskLost,
-    IsrChange,
-    LogPosition,
-    ReplicaEvent,
-    records_of,
-)
+from fencepost.checkers.core.observations import METADATA_LOG
+from fencepost.checkers.core.routing import Consumer, handles
 from fencepost.checkers.state.bounced_brokers import BouncedBrokers
 from fencepost.checkers.state.loss_causes import AdminRequests, LossCauses
 from fencepost.checkers.state.metadata_view import MetadataView, identity
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
 from fencepost.checkers.state.replica_logs import DiskFault, LogEntry, ReplicaLog
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 
 
@@ -27,7 +22,7 @@ class ContradictoryHistoryError(ValueError):
     """An observation of a log contradicts the earlier observations of that log."""
 
 
-class ReplicaState:
+class ReplicaState(Consumer):
     """The replicas' logs and the leaders of each partition.
 
     view: the committed metadata.
@@ -45,8 +40,7 @@ class ReplicaState:
         self.causes = LossCauses(self.view, self.requests, voters)
         self.partitions: dict[str, PartitionLedger] = {}
         self.named: dict[str, PartitionLedger] = {}
-        #: key -> topic id -> partition
-        self._by_key: dict[str | None, dict[str, PartitionLedger]] = {}
+        self._by_key: dict[tuple[str, str], PartitionLedger] = {}
         self._hosted: dict[int, dict[str, PartitionLedger]] = {}
         self._incarnations: dict[int, str] = {}
         self._written: dict[tuple[str, str], list[tuple[PartitionLedger, LogEntry]]] = {}
@@ -56,13 +50,10 @@ class ReplicaState:
         begins_on_zookeeper = header.get("mode") in ("zk", "migration")
         self.bounced_brokers = BouncedBrokers(self.view, self._hosted) if begins_on_zookeeper else None
 
-    def of(self, event: Event) -> PartitionLedger:
-        """Return the partition of an observation."""
+    def of(self, event: Any) -> PartitionLedger:
+        """Return the partition of an observation that has a `topic_id`."""
         if event is not self._last_event:  # many checkers ask about the same event
-            try:
-                self._last_partition = self._by_key[event.key][event.value["topic_id"]]
-            except KeyError:
-                self._last_partition = self._partition(event.key or "", ReplicaEvent(event).topic_id)
+            self._last_partition = self._by_key.get(name := (event.key, event.topic_id)) or self.partition(*name)
             self._last_event = event
         return self._last_partition
 
@@ -75,38 +66,31 @@ class ReplicaState:
 
     # --- processes and disks --------------------------------------------------------------------------------------
 
-    def _broker_state(self, event: Event) -> None:
-        incarnation = (event.value or {}).get("incarnation_id")
-        if event.node is not None and incarnation is not None:
-            self._incarnations[event.node] = incarnation
+    @handles()
+    def _broker_state(self, event: ev.BrokerState) -> None:
+        self._incarnations[event.node] = event.incarnation_id
 
-    def _node_stopped(self, event: Event) -> None:
-        node = node_of(event)
+    @handles()
+    def _node_stopped(self, event: ev.NodeStopped) -> None:
+        node = event.node
         for partition in self._hosted.get(node, {}).values():
             partition.replica(node).high_watermark = None
             if node in partition.leaders:
                 partition.leaders[node].running = False
 
-    def _disk_lost(self, event: Event) -> None:
-        node = node_of(event)
-        disk = DiskLost(event)
-        if event.key == METADATA_LOG and disk.wiped and (disk.damaged or not self._voters_can_change):
+    @handles()
+    def _disk_lost(self, event: ev.DiskLost) -> None:
+        node = event.node
+        if event.key == METADATA_LOG and event.wiped and (event.damaged or not self._voters_can_change):
             self.causes.note_wiped_voter(node, event)
-        partition = self.partitions.get(event.key or "")
+        partition = self.partitions.get(event.key)
         if partition is None:
             return
         log = partition.replica(node)
         listing = [leader for leader in partition.leaders.values() if leader.lists(node)]
-        lost = log.cut(disk.from_offset)
-        fault = DiskFault(
-            node,
-            log.end,
-            lost,
-            self._incarnations.get(node),
-            self._is_member(partition, node),
-            event.index,
-            event.time_us,
-        )
+        lost, is_member = tuple(log.cut(event.from_offset)), self._is_member(partition, node)
+        incarnation = self._incarnations.get(node)
+        fault = DiskFault(node, log.end, lost, incarnation, event.index, event.time_us, is_member, is_member)
         log.faults.append(fault)
         log.outstanding.append(fault)
         if self.bounced_brokers is not None:
@@ -122,43 +106,47 @@ class ReplicaState:
         epoch = -1 if state is None else state.leader_epoch
         return any(leader.epoch >= epoch and leader.lists(node) for leader in partition.leaders.values())
 
-    def roll_back_migration(self) -> BouncedBrokers:
+    def _roll_back_migration(self) -> None:
         """After a migration's rollback, pass the outstanding disk faults to the ZooKeeper-mode controllers."""
         self.bounced_brokers = BouncedBrokers(self.view, self._hosted)
         for node, partitions in self._hosted.items():
             for partition in partitions.values():
                 for fault in partition.replica(node).outstanding:
                     self.bounced_brokers.note_fault(fault)
-        return self.bounced_brokers
+
+    @handles()
+    def _broker_list(self, event: ev.BrokerList) -> None:
+        if self.bounced_brokers is not None:
+            self.bounced_brokers.take_list(event)
 
     # --- logs -----------------------------------------------------------------------------------------------------
 
-    def _log_opened(self, event: Event) -> None:
+    @handles()
+    def _log_opened(self, event: ev.LogOpened) -> None:
         _, log = self._replica(event)
         log.hosted = True
-        end = LogPosition(event).end_offset
-        if end > log.end:
-            raise ContradictoryHistoryError(
-                f"replica {event.node} of {event.key} opened a log that ends at {end}, but it wrote only to {log.end}"
-            )
-        log.cut(end)
-        log.high_watermark = event.value.get("high_watermark")
+        if event.end_offset > log.end:
+            opened = f"replica {event.node} of {event.key} opened a log that ends at {event.end_offset}"
+            raise ContradictoryHistoryError(f"{opened}, but it wrote only to {log.end}")
+        log.cut(event.end_offset)
+        log.high_watermark = event.high_watermark
 
-    def _log_append(self, event: Event) -> None:
-        (partition, log), value = self._replica(event), event.value
-        base, epoch, entries = value["base_offset"], epoch_of(event), log.entries
-        if value.get("compacted_by") is not None:
-            _skip_compacted(partition, log, base, partition.replica(value["compacted_by"]))
+    @handles()
+    def _log_append(self, event: ev.LogAppend) -> None:
+        partition, log = self._replica(event)
+        base, epoch, entries = event.base_offset, event.leader_epoch, log.entries
+        if base > len(entries) and event.compacted_by is not None:
+            _skip_compacted(partition, log, base, partition.replica(event.compacted_by))
         if base > len(entries):
-            raise ContradictoryHistoryError(
-                f"replica {event.node} of {event.key} wrote at {base}, but its log ends at {log.end}"
-            )
+            wrote = f"replica {event.node} of {event.key} wrote at {base}"
+            raise ContradictoryHistoryError(f"{wrote}, but its log ends at {log.end}")
         if base != len(entries):
             log.cut(base)
         last = entries[-1] if entries else partition.root
-        if "count" in value:
-            entries += self._batch_after(last, epoch, event)
-        for record in () if "count" in value else value["records"]:
+        count = event.count_
+        if count is not None:
+            entries += self._batch_after(last, count, event)
+        for record in event.records_ if count is None else ():
             known = last.children.get((epoch, record))
             if known is None:
                 known = last.child(epoch, record)
@@ -170,28 +158,32 @@ class ReplicaState:
                 fault.note_refetched(entries)
             log.outstanding = [fault for fault in log.outstanding if log.end < fault.end]
 
-    def _batch_after(self, last: LogEntry, epoch: int, event: Event) -> list[LogEntry]:
+    def _batch_after(self, last: LogEntry, count: int, event: ev.LogAppend) -> list[LogEntry]:
         """Return the entries of a real client's batch. It may be large, so the followers reuse those of the leader."""
-        key = (last, epoch, event.value["records"][0], event.value["count"])
+        epoch = event.leader_epoch
+        key = (last, epoch, event.records_[0], count)
         if key not in self._batches:
-            self._batches[key] = [last := last.child(epoch, record) for record in records_of(event)]
+            self._batches[key] = [last := last.child(epoch, record) for record in event.records]
         return self._batches[key]
 
-    def _log_compacted(self, event: Event) -> None:
+    @handles()
+    def _log_compacted(self, event: ev.LogCompacted) -> None:
         _, log = self._replica(event)
-        for offset in event.value["removed"]:
+        for offset in event.removed:
             log.note_absent(offset)
 
-    def _log_truncate(self, event: Event) -> None:
+    @handles()
+    def _log_truncate(self, event: ev.LogTruncate) -> None:
         _, log = self._replica(event)
-        log.cut(LogPosition(event).end_offset)
+        log.cut(event.end_offset)
 
-    def _replica_stopped(self, event: Event) -> None:
+    @handles()
+    def _replica_stopped(self, event: ev.ReplicaStopped) -> None:
         partition, log = self._replica(event)
         leader = partition.leaders.get(log.node)
         if leader is not None:
             leader.running = False
-        if event.value.get("deleted"):
+        if event.deleted:
             log.cut(0)
             log.hosted = False
             log.deleted = True
@@ -211,64 +203,45 @@ class ReplicaState:
             ):
                 leader.exempt[node] = None
 
-    def _follower_start(self, event: Event) -> None:
+    @handles()
+    def _follower_start(self, event: ev.FollowerStart) -> None:
         partition, log = self._replica(event)
         partition.leaders.pop(log.node, None)
-        log.high_watermark = event.value.get("high_watermark", log.high_watermark)
+        log.high_watermark = event.high_watermark
 
-    def _isr_proposed(self, event: Event) -> None:
+    @handles()
+    def _isr_proposed(self, event: ev.IsrProposed) -> None:
         partition = self.of(event)
-        leader = partition.leaders.get(node_of(event))
-        if leader is not None and leader.epoch == epoch_of(event):
-            leader.set_isr(leader.isr, IsrChange(event).maximal_isr)
+        leader = partition.leaders.get(event.node)
+        if leader is not None and leader.epoch == event.leader_epoch:
+            leader.set_isr(leader.isr, event.maximal_isr)
         if self.bounced_brokers is not None:
             self.bounced_brokers.note_proposal(partition, event)
         _exempt_late_fetchers(partition, event, self.bounced_brokers is not None)
 
-    def _isr_changed(self, event: Event) -> None:
-        leader = self.of(event).leaders.get(node_of(event))
-        if leader is not None and leader.epoch == epoch_of(event):
-            leader.partition_epoch = partition_epoch_of(event)
-            change = IsrChange(event)
-            leader.set_isr(change.isr, change.maximal_isr)
+    @handles()
+    def _isr_changed(self, event: ev.IsrChanged) -> None:
+        leader = self.of(event).leaders.get(event.node)
+        if leader is not None and leader.epoch == event.leader_epoch:
+            leader.partition_epoch = event.partition_epoch
+            leader.set_isr(event.isr, event.maximal_isr)
 
     # --- lookup ---------------------------------------------------------------------------------------------------
 
-    def _partition(self, key: str, topic_id: str) -> PartitionLedger:
+    def partition(self, key: str, topic_id: str) -> PartitionLedger:
+        """Return a partition, which is created if nothing was observed of it yet."""
         name = identity(key, topic_id)
-        partition = self.partitions.get(name)
-        if partition is None:
-            partition = self.partitions[name] = self.named[key] = PartitionLedger(key, topic_id, name)
-            self._by_key.setdefault(key, {})[topic_id] = partition
-        return partition
+        if name not in self.partitions:
+            self.partitions[name] = self.named[key] = self._by_key[key, topic_id] = PartitionLedger(key, topic_id, name)
+        return self.partitions[name]
 
-    def _replica(self, event: Event) -> tuple[PartitionLedger, ReplicaLog]:
+    def _replica(self, event: ev.ReplicaEvent) -> tuple[PartitionLedger, ReplicaLog]:
         """Return the partition and the log of an observation, and note that its node hosts the partition."""
         partition, node = self.of(event), event.node
-        assert node is not None
         if node not in self._hosted:
             self._hosted[node] = {}
         self._hosted[node][partition.name] = partition
         return partition, partition.replicas.get(node) or partition.replica(node)
-
-
-def node_of(event: Event) -> int:
-    """The node that was observed."""
-    assert event.node is not None
-    return event.node
-
-
-def epoch_of(event: Event) -> int:
-    """Return the leader epoch of an observation. Raises ContradictoryHistoryError if it has none."""
-    epoch = (event.epochs or {}).get("leader_epoch")
-    if epoch is None:
-        raise ContradictoryHistoryError(f"event {event.index} ({event.f}) has no leader_epoch")
-    return epoch if type(epoch) is int else int(epoch)
-
-
-def partition_epoch_of(event: Event) -> int | None:
-    """Return the partition epoch of an observation, or None if it has none."""
-    return (event.epochs or {}).get("partition_epoch")
 
 
 def _skip_compacted(partition: PartitionLedger, log: ReplicaLog, end: int, leader: ReplicaLog) -> None:
@@ -278,15 +251,15 @@ def _skip_compacted(partition: PartitionLedger, log: ReplicaLog, end: int, leade
         log.note_absent(skipped.offset)
 
 
-def _exempt_late_fetchers(partition: PartitionLedger, event: Event, with_zookeeper: bool) -> None:
+def _exempt_late_fetchers(partition: PartitionLedger, event: ev.IsrProposed, with_zookeeper: bool) -> None:
     """Exempt a replica that a leader proposes because it processed a fetch from before the replica's disk fault.
 
     In KRaft mode this applies only until the broker registers again. Before that no controller can know of the fault,
     and the registration removes the replica from the ISR (see KAFKA-18106). In ZooKeeper mode the broker epochs of ISR
     members are not checked, so a fetch of the old process looks like one of the new process.
     """
-    leader = partition.leaders.get(node_of(event))
-    for node in IsrChange(event).isr:
+    leader = partition.leaders.get(event.node)
+    for node in event.isr:
         for fault in partition.replica(node).outstanding:
             if with_zookeeper or fault.isr_at_registration is None:
                 fault.exempt_in_committed_isr = True

@@ -2,13 +2,14 @@
 
 from typing import Any, NoReturn
 
-from fencepost.checkers.core.routing import Handler
+from fencepost.checkers.core.routing import Consumer, Handler
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.ensemble import Ensemble
 from fencepost.checkers.state.fault_windows import FaultWindows
 from fencepost.checkers.state.ledger import Ledger
 from fencepost.checkers.state.metadata_view import MetadataView
 from fencepost.checkers.state.offline_replicas import OfflineReplicas
+from fencepost.checkers.state.timeline import Timeline
 from fencepost.checkers.state.transaction_logs import TransactionLogs
 from fencepost.checkers.state.transactions import Transactions
 from fencepost.checkers.state.voters import VoterSets
@@ -18,6 +19,7 @@ from fencepost.histories.event import FAULT, Event
 class SharedState:
     """What the history has shown so far. Read the parts through this object each time, and do not change them.
 
+    timeline: the nodes, replicas, consumers and faults, now and at any earlier event.
     metadata: the committed brokers, topics and partitions. voters: the voters of the metadata quorum.
     ledger: the replicas' logs, and the committed and lost records. faults: since when no fault affects a node.
     offline: the replicas in failed log directories. ensemble: ZooKeeper's leader and sessions.
@@ -28,6 +30,7 @@ class SharedState:
 
     def __init__(self, header: dict[str, Any], policy: Policy) -> None:
         self.policy = policy
+        self.timeline = Timeline(header)
         self.metadata = MetadataView(header)
         self.voters = VoterSets(header)
         self.ledger = Ledger(header, self.metadata, policy, self.voters.can_change)
@@ -40,18 +43,23 @@ class SharedState:
 
     def updates(self, event: Event) -> list[tuple[str, Handler]]:
         """The parts that learn from events of this kind, in order, each with the method to call."""
-        return [
-            (part, each.handler_for(event) if part == "ledger" else each.take)
-            for part in (_TAKE_FAULTS if event.type == FAULT else _PARTS)
-            if part not in self._failures
-            for each in (getattr(self, part),)
-            if event.type == FAULT or event.f in each.CONSUMES
-        ]
+        calls = [("timeline", self.timeline.handler_for(event))]
+        for name in _PARTS:
+            if name not in self._failures and (handler := _handler(getattr(self, name), name, event)) is not None:
+                calls.append((name, handler))
+        return calls
 
     def remove(self, part: str, failure: str) -> None:
         """Remove a part that has failed, and the parts that are built on it."""
         for each in (part, *_BUILT_ON.get(part, ())):
             setattr(self, each, _Removed(f"the shared state ({each}) {self._failures.setdefault(each, failure)}"))
+
+
+def _handler(part: Any, name: str, event: Event) -> Handler | None:
+    if isinstance(part, Consumer):
+        is_wanted = part.consumes_faults if event.type == FAULT else False
+        return part.handler_for(event) if is_wanted or event.f in (part.consumes or ()) else None
+    return part.take if (name in _TAKE_FAULTS if event.type == FAULT else event.f in part.CONSUMES) else None
 
 
 class _Removed:

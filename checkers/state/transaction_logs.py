@@ -7,10 +7,12 @@ at offsets 4 and 6 of orders-0, and its next marker is ABORT at offset 9. Both r
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from fencepost.checkers.core.observations import HighWatermark, LogAppend, has_transactions
+from fencepost.checkers.core.observations import has_transactions
+from fencepost.checkers.core.routing import Consumer, handles
 from fencepost.checkers.state.ledger import Ledger
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 
 COMMIT, ABORT = "COMMIT", "ABORT"
@@ -42,11 +44,13 @@ class Appended(Written):
 
     __slots__ = ("coordinator_epoch", "ended_by", "previous", "verdict")
 
-    def __init__(self, partition: PartitionLedger, entry: LogEntry, event: Event, previous: "Appended | None") -> None:
-        super().__init__(partition, entry, event, event.value["producer"])
+    def __init__(
+        self, partition: PartitionLedger, entry: LogEntry, event: ev.LogAppend, previous: "Appended | None"
+    ) -> None:
+        super().__init__(partition, entry, event, event.producer or ())
         self.verdict: str | None
         self.coordinator_epoch: int
-        self.verdict, self.coordinator_epoch = event.value.get("marker") or (None, -1)
+        self.verdict, self.coordinator_epoch = event.marker or (None, -1)
         self.previous = previous
         self.ended_by: list[Appended] = []
 
@@ -77,62 +81,54 @@ class State(Written):
 
     __slots__ = ("name", "partitions", "previous", "why")
 
-    def __init__(self, partition: PartitionLedger, entry: LogEntry, event: Event, previous: "State | None") -> None:
-        epochs = event.epochs or {}
-        super().__init__(partition, entry, event, (epochs.get("producer_id", -1), epochs.get("producer_epoch", -1)))
-        self.name: str = event.value["state"]
-        self.why: str = event.value["why"]
-        self.partitions: Sequence[str] = event.value.get("partitions") or ()
+    def __init__(
+        self, partition: PartitionLedger, entry: LogEntry, event: ev.TxnStateWritten, previous: "State | None"
+    ) -> None:
+        super().__init__(partition, entry, event, (event.producer_id, event.producer_epoch))
+        self.name: str = event.state
+        self.why: str = event.why
+        self.partitions: Sequence[str] = event.partitions
         self.previous = previous
 
 
-class TransactionLogs:
-    """Takes the events of `CONSUMES` after the ledger. That is empty unless the header announces transactions.
+class TransactionLogs(Consumer):
+    """Takes each event after the ledger, and none unless the header announces transactions.
 
     appended: by entry. states: by transactional id, in the order of time. ids: producer id -> transactional id.
     """
 
     def __init__(self, header: dict[str, Any], ledger: Ledger) -> None:
-        self.CONSUMES = frozenset(
-            ("log-append", "high-watermark", "leader-start", "txn-state-written", "txn-offsets-accepted")
-            if has_transactions(header)
-            else ()
-        )
+        if not has_transactions(header):
+            self.consumes = frozenset()
         self._ledger = ledger
         self.appended: dict[LogEntry, Appended] = {}
         self.states: dict[str, list[State]] = {}
         self.ids: dict[int, str] = {}
-        self.accepted_offsets: list[Event] = []
+        self.accepted_offsets: list[ev.TxnOffsetsAccepted] = []
         #: (partition, producer id) -> its records and markers on all leaders, in the order of time
         self._by_producer: dict[tuple[str, int], list[Appended]] = {}
         self._unreplicated: dict[str | None, list[Written]] = {}
 
-    def take(self, event: Event) -> None:
-        if event.f == "txn-state-written":
-            self._take_state(event)
-        elif event.f == "txn-offsets-accepted":
-            self.accepted_offsets.append(event)
-        elif event.f == "log-append":
-            if is_transactional_append(event):
-                self._take_append(event)
-        elif self._unreplicated.get(event.key) and HighWatermark(event).role in (None, "leader"):
-            self._take_high_watermark(event)
+    @handles()
+    def _take_offsets(self, event: ev.TxnOffsetsAccepted) -> None:
+        self.accepted_offsets.append(event)
 
     def of(self, event: Event) -> list[Appended]:
         """Return the records or the marker of the transactional `log-append` that was just taken."""
-        entries = self._ledger.of(event).replica(event.node or 0).entries
-        return [self.appended[entry] for entry in entries[LogAppend(event).base_offset :]]
+        assert isinstance(event, ev.LogAppend)
+        entries = self._ledger.of(event).replica(event.node).entries
+        return [self.appended[entry] for entry in entries[event.base_offset :]]
 
-    def _take_append(self, event: Event) -> None:
-        partition = self._ledger.of(event)
-        log = partition.replica(event.node or 0)
-        known = self._by_producer.setdefault((partition.name, event.value["producer"][0]), [])
-        base_offset = LogAppend(event).base_offset
-        previous = max(
-            (each for each in known if each.entry.offset < base_offset and log.holds(each.entry)),
-            key=_offset,
-            default=None,
-        )
+    @handles()
+    def _take_append(self, event: ev.LogAppend) -> None:
+        if not is_transactional_append(event):
+            return
+        assert event.producer is not None
+        partition, base_offset = self._ledger.of(event), event.base_offset
+        log = partition.replica(event.node)
+        known = self._by_producer.setdefault((partition.name, event.producer[0]), [])
+        held = (each for each in known if each.entry.offset < base_offset and log.holds(each.entry))
+        previous = max(held, key=lambda each: each.entry.offset, default=None)
         for entry in log.entries[base_offset:]:
             previous = self.appended[entry] = Appended(partition, entry, event, previous)
             known.append(previous)
@@ -140,22 +136,26 @@ class TransactionLogs:
             for record in () if previous.verdict is None else previous.open_records():
                 record.ended_by.append(previous)
 
-    def _take_state(self, event: Event) -> None:
-        partition = self._ledger.named[event.value["partition"]]
-        log, states = partition.replica(event.node or 0), self.states.setdefault(event.key or "", [])
-        entry = log.entries[event.value["record_offset"]]
+    @handles()
+    def _take_state(self, event: ev.TxnStateWritten) -> None:
+        partition = self._ledger.named[event.partition]
+        log, states = partition.replica(event.node), self.states.setdefault(event.key, [])
+        entry = log.entries[event.record_offset]
         previous = next((each for each in reversed(states) if each.entry is not entry and log.holds(each.entry)), None)
         state = State(partition, entry, event, previous)
         states.append(state)
-        self.ids[state.producer_id] = event.key or ""
+        self.ids[state.producer_id] = event.key
         if entry.offset < (log.high_watermark or 0):
             state.replicated = event  # A leader without followers commits within the append.
         else:
             self._unreplicated.setdefault(partition.key, []).append(state)
 
-    def _take_high_watermark(self, event: Event) -> None:
-        waiting, high_watermark = self._unreplicated[event.key], HighWatermark(event).high_watermark
-        log = self._ledger.of(event).replica(event.node or 0)
+    @handles()
+    def _take_high_watermark(self, event: ev.HighWatermark | ev.LeaderStart) -> None:
+        waiting, high_watermark = self._unreplicated.get(event.key), event.high_watermark
+        if not waiting or (isinstance(event, ev.HighWatermark) and event.role == "follower"):
+            return
+        log = self._ledger.of(event).replica(event.node)
         for each in waiting:
             if each.entry.offset < high_watermark and log.holds(each.entry):
                 each.replicated = event
@@ -171,21 +171,10 @@ class TransactionLogs:
         return [each for each in last.values() if each.verdict is None]
 
     def last_committed_state(self, transactional_id: str) -> State | None:
-        return next(
-            (
-                state
-                for state in reversed(self.states.get(transactional_id, ()))
-                if state.partition.is_committed(state.entry)
-            ),
-            None,
-        )
+        states = reversed(self.states.get(transactional_id, ()))
+        return next((state for state in states if state.partition.is_committed(state.entry)), None)
 
 
 def is_transactional_append(event: Event) -> bool:
-    """Whether a `log-append` is a leader's append of transactional records or of a marker."""
-    value = event.value
-    return bool(value.get("transactional") or value.get("marker")) and value.get("role") == "leader"
-
-
-def _offset(appended: Appended) -> int:
-    return appended.entry.offset
+    """Whether an event is a leader's append of transactional records or of a marker."""
+    return isinstance(event, ev.LogAppend) and event.role == "leader" and bool(event.transactional or event.marker)

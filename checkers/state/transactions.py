@@ -7,9 +7,13 @@ them from one transaction to the next.
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from fencepost.checkers.core.observations import Txn, has_transactions, is_read_committed, polls_of
+from fencepost.checkers.core.observations import has_transactions, polls_of
+from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
+
+_Operation = ev.TransactionalOperation | ev.Produce | ev.Poll | ev.FinalRead | ev.FinalOffsets | ev.ElectLeader
 
 
 class Call(NamedTuple):
@@ -24,12 +28,11 @@ class Transaction:
 
     __slots__ = ("completion", "did", "id", "invocation", "version")
 
-    def __init__(self, invocation: Event, completion: Event) -> None:
+    def __init__(self, invocation: Event, completion: ev.Txn) -> None:
         self.invocation = invocation
-        self.completion = completion
-        self.id = completion.key or ""
-        self.did = Txn(completion)
-        self.version = (completion.epochs or {}).get("transaction_version", 0)
+        self.completion = self.did = completion
+        self.id = completion.key
+        self.version = completion.transaction_version
 
     @property
     def events(self) -> tuple[int, int]:
@@ -69,8 +72,8 @@ class FinalReadCommitted(NamedTuple):
     end: int
 
 
-class Transactions:
-    """Takes the events of `CONSUMES`, which is empty unless the header announces transactions.
+class Transactions(Consumer):
+    """Takes no events unless the header announces transactions.
 
     all: the transactions, in the order of their completions. writers: record -> the transaction that sent it.
     plain: the records of plain producers -> their `produce`. initialised: the `init-transactions` that succeeded.
@@ -79,11 +82,8 @@ class Transactions:
     """
 
     def __init__(self, header: dict[str, Any]) -> None:
-        self.CONSUMES = frozenset(
-            ("txn", "init-transactions", "produce", "poll", "final-read", "final-offsets", "elect-leader")
-            if has_transactions(header)
-            else ()
-        )
+        if not has_transactions(header):
+            self.consumes = frozenset()
         self.all: list[Transaction] = []
         self.writers: dict[str, Transaction] = {}
         self.plain: dict[str, Event] = {}
@@ -95,29 +95,30 @@ class Transactions:
         self.timed_out: Event | None = None
         self._open: dict[int | None, Event] = {}
 
-    def take(self, event: Event) -> None:
+    @handles()
+    def _take(self, event: _Operation) -> None:
         if event.type == INVOKE:
             self._open[event.process] = event
-            if event.f == "produce":
-                self.plain.update(dict.fromkeys(event.value["records"], event))
-            elif event.f == "elect-leader" and event.value.get("election_type") == "unclean":
-                self.unclean.setdefault(event.key or "", event)
+            if isinstance(event, ev.Produce):
+                self.plain.update(dict.fromkeys(event.records, event))
+            elif isinstance(event, ev.ElectLeader) and event.election_type == "unclean":
+                self.unclean.setdefault(event.key, event)
             return
         call = Call(self._open.pop(event.process), event)
-        if event.error == "TIMED_OUT" and event.f in ("txn", "init-transactions"):
+        if event.error == "TIMED_OUT" and isinstance(event, ev.TransactionalOperation):
             self.timed_out = event
-        if event.f == "txn":
-            self._take_transaction(Transaction(*call))
+        if isinstance(event, ev.Txn):
+            self._take_transaction(Transaction(call.invocation, event))
         elif event.type != OK:
             return
-        elif event.f == "init-transactions":
+        elif isinstance(event, ev.InitTransactions):
             self.initialised.append(call)
-        elif event.f == "final-offsets":
-            self.final_offsets[event.key or ""] = call
-        elif event.f in ("poll", "final-read"):
+        elif isinstance(event, ev.FinalOffsets):
+            self.final_offsets[event.key] = call
+        elif isinstance(event, ev.Read):
             self._take_reads(call, event.time_us)
-            if event.f == "final-read" and is_read_committed(call.invocation):
-                self.final_reads[event.key or ""] = _final_read(call)
+            if isinstance(event, ev.FinalRead) and _is_read_committed(call):
+                self.final_reads[event.key] = _final_read(call, event)
 
     def _take_transaction(self, transaction: Transaction) -> None:
         self.all.append(transaction)
@@ -125,7 +126,7 @@ class Transactions:
         self._take_reads(Call(transaction.invocation, transaction.completion), transaction.ending_us)
 
     def _take_reads(self, call: Call, until_us: int) -> None:
-        is_committed = is_read_committed(call.invocation)
+        is_committed = _is_read_committed(call)
         self.reads += [
             Read(partition, records, is_committed, until_us, call.completion)
             for poll in polls_of(call.completion)
@@ -151,8 +152,12 @@ class Transactions:
         return [event for event in self._open.values() if event.f == "txn"]
 
 
-def _final_read(call: Call) -> FinalReadCommitted:
-    value = call.completion.value
-    offsets = {record: offset for offset, record in value["records"]}
-    stable = value.get("stable_offset", max(offsets.values(), default=-1) + 1)
-    return FinalReadCommitted(call, offsets, value.get("log_start_offset", 0), stable, value.get("end_offset", stable))
+def _is_read_committed(call: Call) -> bool:
+    return isinstance(call.invocation, ev.Read | ev.Txn) and call.invocation.isolation_level == ev.READ_COMMITTED
+
+
+def _final_read(call: Call, read: ev.FinalRead) -> FinalReadCommitted:
+    offsets = {record: offset for offset, record in read.records}
+    stable = max(offsets.values(), default=-1) + 1 if read.stable_offset is None else read.stable_offset
+    end = stable if read.end_offset is None else read.end_offset
+    return FinalReadCommitted(call, offsets, read.log_start_offset or 0, stable, end)

@@ -10,7 +10,7 @@ Otherwise the voters are those in the history's header.
 
 from typing import Any
 
-from fencepost.checkers.core.observations import Epochs, RaftState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 
 VOTERS = "raft-voters"
@@ -63,12 +63,12 @@ class VoterSets:
         if not self.can_change or node is None:
             return
         before = self.counted, self.lost
-        if event.f == VOTERS:
-            self._by_node[node] = {voter: named for voter, *named in event.value["voters"]}
-            self._own[node] = event.value["own"][1:]
+        if isinstance(event, ev.RaftVoters):
+            self._by_node[node] = {voter: named for voter, *named in event.voters}
+            self._own[node] = list(event.own[1:])
             self.known = tuple(dict.fromkeys((*self.known, *self._by_node[node])))
-        elif RaftState(event).state == "leader" and (epoch := Epochs(event).leader_epoch) > self._leader[0]:
-            self._leader = (epoch, node)
+        elif isinstance(event, ev.RaftState) and event.state == "leader" and event.leader_epoch > self._leader[0]:
+            self._leader = (event.leader_epoch, node)
         if node == self._leader[1]:
             self._in_force = self._by_node.get(node, self._in_force)
         self.changed = before != (self.counted, self.lost)

@@ -23,6 +23,7 @@ from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.state.loss_causes import AdminRequests
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INFO, Event
+from fencepost.histories.vocabulary import DeleteTopic
 
 METADATA = Rule(
     "MetadataMatchesRecords",
@@ -119,7 +120,7 @@ class ZkCaches(RowChecker):
                 self._reports.append(event)
         elif event.f == "controller-claimed":
             self._claims[event.node] = event
-        elif event.f == "delete-topic":
+        elif isinstance(event, DeleteTopic):
             self._requests.take(event)
         elif event.f in _NOTIFIED:
             if event.process is not None and (event.type == INFO or event.value.get("repeated")):

@@ -51,7 +51,7 @@ class CommittedRecords(BaseChecker):
     name = "committed-records"
     rules = (COMPLETENESS, NOWHERE, LASTS)
     needs = frozenset({"log-append", "log-truncate", "leader-start", "high-watermark", "metadata-applied"})
-    consumes = Ledger.CONSUMES
+    consumes = Ledger.consumes
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)

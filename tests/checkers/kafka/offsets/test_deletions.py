@@ -17,7 +17,9 @@ class Committed(PartitionHistory):
         super().__init__()
         position = {"topic_id": "o", "high_watermark": 0, "end_offset": 0, "log_start_offset": 0}
         self.observe("log-opened", 1, HOME, position)
-        self.observe("leader-start", 1, HOME, {**position, "isr": [1, 2], "min_isr": 2}, leader_epoch=4)
+        self.observe(
+            "leader-start", 1, HOME, {**position, "isr": [1, 2], "min_isr": 2}, leader_epoch=4, partition_epoch=0
+        )
         self.observe("coordinator-loaded", 1, HOME, {}, coordinator_epoch=4)
         self.observe(
             "log-append",
@@ -87,7 +89,9 @@ def test_a_deposed_coordinator_does_not_learn_that_its_tombstone_was_committed()
         leader_epoch=4,
     )
     view = {"topic_id": "o", "isr": [2, 3], "maximal_isr": [2, 3], "min_isr": 2}
-    history.observe("leader-start", 2, HOME, {**view, "high_watermark": 0, "end_offset": 2}, leader_epoch=5)
+    history.observe(
+        "leader-start", 2, HOME, {**view, "high_watermark": 0, "end_offset": 2}, leader_epoch=5, partition_epoch=1
+    )
     history.observe("high-watermark", 2, HOME, {**view, "high_watermark": 2, "role": "leader"}, leader_epoch=5)
     assert history.fetched(7, 4, stable=False) == []
     assert history.fetched(7, 5) == RETURNED

@@ -78,7 +78,13 @@ class Logs(PartitionHistory):
             "txn-state-written",
             1,
             transactional_id,
-            {"state": "Ongoing", "why": "add", "partition": STATES, "record_offset": self.lengths[STATES] - 1},
+            {
+                "state": "Ongoing",
+                "why": "add",
+                "partitions": [],
+                "partition": STATES,
+                "record_offset": self.lengths[STATES] - 1,
+            },
             producer_id=PRODUCERS[transactional_id],
             producer_epoch=0,
         )

@@ -1,0 +1,116 @@
+"""Finds events by their kind, node and key, and keeps a state for each point of a history.
+
+Taking an event only appends it to a list. All other work happens when someone asks, and continues where the last query
+ended. So a checker can ask while a run goes on, and a run in which nobody asks costs almost nothing.
+"""
+
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from itertools import groupby, pairwise
+from operator import itemgetter
+from typing import Any, Generic, TypeVar
+
+from fencepost.checkers.core.routing import Handler
+from fencepost.histories.event import Event
+
+#: Stands for the index of an event after all that were taken so far.
+NOW = 1 << 62
+
+E = TypeVar("E", bound=Event)
+T = TypeVar("T")
+V = TypeVar("V")
+
+
+class Selection:
+    """Those events of some growing lists that `accepts` accepts. Calling it returns them in order."""
+
+    def __init__(self, sources: Sequence[list[Event]], accepts: Callable[[Any], bool]) -> None:
+        self._sources, self._accepts = sources, accepts
+        self._lengths = [0] * len(sources)
+        self._events: list[Any] = []
+
+    def __call__(self) -> list[Any]:
+        lengths = list(map(len, self._sources))
+        if lengths != self._lengths:
+            new = [event for source, seen in zip(self._sources, self._lengths, strict=True) for event in source[seen:]]
+            self._events += sorted(filter(self._accepts, new), key=itemgetter(0))
+            self._lengths = lengths
+        return self._events
+
+
+class Track(Generic[T]):
+    """A state over time. `step` returns the state after an event, and must leave the one before it unchanged."""
+
+    def __init__(self, events: Selection, initial: T, step: Callable[[T, Any], T]) -> None:
+        self._events, self._step = events, step
+        self._states = [initial]
+
+    def at(self, index: int) -> T:
+        """Return the state after the event with this index."""
+        events, states = self._events(), self._states
+        steps = bisect_right(events, index, key=itemgetter(0))
+        while len(states) <= steps:
+            states.append(self._step(states[-1], events[len(states) - 1]))
+        return states[steps]
+
+    @property
+    def now(self) -> T:
+        """The state after the last event."""
+        return self.at(NOW)
+
+    def changes(self) -> list[tuple[Event, T]]:
+        """Return each event that can have changed the state, with the state after it."""
+        return [(event, self.at(event.index)) for event in self._events()]
+
+    def spans(self, view: Callable[[T], V | None], end_us: int) -> list[tuple[int, int, V]]:
+        """Return (from_us, to_us, value) for each interval in which a view of the state has one value, except None."""
+        runs = groupby(self.changes(), lambda change: view(change[1]))
+        starts = pairwise([*((next(changes)[0].time_us, value) for value, changes in runs), (end_us, None)])
+        return [(from_us, to_us, value) for (from_us, value), (to_us, _) in starts if value and to_us > from_us]
+
+
+class EventIndex:
+    """The events of one history. An argument `before` is the index of an event, which the query leaves out."""
+
+    def __init__(self) -> None:
+        self._by_kind: dict[type[Event], list[Event]] = defaultdict(list)
+        self._selections: dict[tuple[Any, ...], Selection] = {}
+
+    def take_all(self, events: Sequence[Event]) -> None:
+        """Add the next events of the history."""
+        for event in events:
+            self._by_kind[type(event)].append(event)
+
+    def handler_for(self, event: Event) -> Handler:
+        """Return the function that adds an event of this kind."""
+        return self._by_kind[type(event)].append
+
+    def select(self, kinds: Sequence[type[E]], accepts: Callable[[E], bool] = lambda _: True) -> Selection:
+        """Return a new selection from the events of these kinds."""
+        return Selection([self._by_kind[kind] for kind in kinds], accepts)
+
+    def all(self, *kinds: type[E], node: int | None = None, key: str | None = None) -> Sequence[E]:
+        """Return the events of these kinds, in order; if given, only those of one node or key."""
+        wanted = kinds, node, key
+        if wanted not in self._selections:
+            self._selections[wanted] = self.select(kinds, lambda e: node in (None, e.node) and key in (None, e.key))
+        return self._selections[wanted]()
+
+    def earlier(self, before: int, *kinds: type[E], node: int | None = None, key: str | None = None) -> Iterator[E]:
+        """Yield such events, the latest first."""
+        events = self.all(*kinds, node=node, key=key)
+        return (events[place] for place in reversed(range(bisect_left(events, before, key=itemgetter(0)))))
+
+    def last(self, before: int, *kinds: type[E], node: int | None = None, key: str | None = None) -> E | None:
+        """Return the latest such event."""
+        return next(self.earlier(before, *kinds, node=node, key=key), None)
+
+    def later(self, after: int, *kinds: type[E], node: int | None = None, key: str | None = None) -> Iterator[E]:
+        """Yield such events with an index above `after`, in order."""
+        events = self.all(*kinds, node=node, key=key)
+        return (events[place] for place in range(bisect_right(events, after, key=itemgetter(0)), len(events)))
+
+    def following(self, event: Event, *kinds: type[E], key: str | None = None) -> E | None:
+        """Return the next such event of the same node."""
+        return next(self.later(event.index, *kinds, node=event.node, key=key), None)

@@ -1,0 +1,199 @@
+"""The timeline of a history: its nodes, replicas, logs, metadata, consumers and faults at every event.
+
+    timeline = Timeline.of(header, events)
+    timeline.replicas("orders-0").at(412)[2].role    # "leader": broker 2 led after event 412
+    timeline.node(2).now.is_down
+
+The checkers fill one while a run goes on. Explanations, outages, reports and `conform` ask one about a whole history.
+"""
+
+from collections.abc import Callable, Sequence
+from functools import cached_property
+from typing import Any, TypeVar
+
+from fencepost.checkers.core.observations import METADATA_LOG
+from fencepost.checkers.state.event_index import NOW, EventIndex, Track
+from fencepost.checkers.state.roles import (
+    CLAIM_EVENTS,
+    PROCESS_EVENTS,
+    Consumers,
+    Controller,
+    Node,
+    Replicas,
+    consumers_after,
+    replicas_after,
+)
+from fencepost.checkers.state.snapshots import Logs, LogSnapshots, Metadata, MetadataSnapshots
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
+
+#: The roles of `successions` that are not a partition's.
+CONTROLLER, ENSEMBLE = "controller", "ZooKeeper's leader"
+#: The events that can change a `Replica`.
+REPLICA_EVENTS = (
+    ev.LeaderStart,
+    ev.FollowerStart,
+    ev.IsrChanged,
+    ev.ReplicaStopped,
+    ev.CoordinatorLoaded,
+    ev.CoordinatorUnloaded,
+)
+
+E = TypeVar("E", bound=Event)
+
+
+class Timeline(EventIndex):
+    """The state of one cluster over time. merge: turns the two metadata logs of a migration into one.
+
+    quorum: the nodes that can be controllers of the metadata quorum.
+    """
+
+    def __init__(self, header: dict[str, Any], merge: Callable[[Event], Event | None] | None = None) -> None:
+        super().__init__()
+        self.header, self._merge = header, merge
+        self.quorum: tuple[int, ...] = tuple(header.get("controllers") or ())
+        self._nodes: dict[int, Track[Node]] = {}
+        self._replicas: dict[str, Track[Replicas]] = {}
+        self._logs: dict[str, Track[Logs]] = {}
+
+    @staticmethod
+    def of(header: dict[str, Any], events: Sequence[Event]) -> "Timeline":
+        """Return the timeline of a whole history."""
+        timeline = Timeline(header)
+        timeline.take_all(events)
+        return timeline
+
+    # --- nodes --------------------------------------------------------------------------------------------------------
+
+    def node(self, node: int) -> Track[Node]:
+        """Return a node's process, and its role in a quorum or as the controller."""
+        if node not in self._nodes:
+            kinds = (*PROCESS_EVENTS, *CLAIM_EVENTS, ev.RaftState, ev.ZkState, ev.RequestAccepted, ev.ControlRequest)
+            events = self.select(kinds, lambda e: node == (e.to if isinstance(e, ev.ControlRequest) else e.node))
+            self._nodes[node] = Track(events, Node(), Node.after)
+        return self._nodes[node]
+
+    def stopped(self, node: int, before: int = NOW) -> ev.NodeStopped | None:
+        """Return the event that stopped a node, if it was down."""
+        state = self.node(node).at(before - 1)
+        return state.stop if state.is_down else None
+
+    def last_of_process(self, before: int, *kinds: type[E], node: int) -> E | None:
+        """Like `last`, but only among the events of the node's current process."""
+        event, boundary = self.last(before, *kinds, node=node), self.last(before, *PROCESS_EVENTS[:2], node=node)
+        return None if event is None or (boundary is not None and boundary.index > event.index) else event
+
+    # --- controllers and quorums --------------------------------------------------------------------------------------
+
+    @cached_property
+    def controller(self) -> Track[Controller]:
+        """The controller that is in charge."""
+        mode = self.header.get("mode")
+        initial = Controller(mode in ("zk", "migration"), self.quorum if mode == "migration" else ())
+        events = self.select((*CLAIM_EVENTS, ev.NodeStopped, ev.MigrationState, ev.MigrationStep))
+        return Track(events, initial, Controller.after)
+
+    def successor(self, node: int, before: int = NOW) -> ev.ControllerClaimed | ev.MigrationClaimed | None:
+        """If a node was a controller and another had taken over since, return the latest takeover."""
+        claims = [
+            claim
+            for claim in self.earlier(before, ev.ControllerClaimed, ev.MigrationClaimed)
+            if isinstance(claim, ev.ControllerClaimed | ev.MigrationClaimed)
+            and (isinstance(claim, ev.ControllerClaimed) and claim.node in self.quorum) == (node in self.quorum)
+        ]
+        start = self.node(node).at(before - 1).start
+        own = next((one for one in claims if one.node == node and (start is None or one.index > start.index)), None)
+        # A claim with an older epoch is a late one of a predecessor.
+        latest = own and next(claim for claim in claims if claim.controller_epoch >= own.controller_epoch)
+        return None if latest is None or latest.node == node else latest
+
+    def voters(self, node: int | None, before: int = NOW) -> list[int]:
+        """Return the voters of the metadata quorum, as a node knew them."""
+        known = None if node is None else self.last(before, ev.RaftVoters, node=node)
+        return list(self.header.get("voters") or self.quorum) if known is None else [one[0] for one in known.voters]
+
+    def metadata_end(self, node: int, before: int = NOW) -> int:
+        """Return the end offset of a node's metadata log."""
+        for event in self.earlier(before, ev.RaftAppend, ev.RaftTruncate, ev.DiskLost, node=node):
+            if isinstance(event, ev.RaftAppend | ev.RaftTruncate):
+                return event.end_offset
+            if isinstance(event, ev.DiskLost) and event.key == METADATA_LOG:
+                return event.from_offset
+        return 0
+
+    def zookeeper_leader(self, before: int = NOW) -> int | None:
+        """Return the ZooKeeper server that began to lead last, if it still leads."""
+        state = next((one for one in self.earlier(before, ev.ZkState) if one.state == "leading"), None)
+        return state.node if state is not None and self.node(state.node).at(before - 1).quorum is state else None
+
+    def zookeeper_server(self, broker: int, before: int = NOW) -> int | None:
+        """Return the ZooKeeper server that a broker last connected to, if that is known."""
+        registered, attached = (
+            self.last(before, ev.BrokerRegistered, node=broker),
+            self.earlier(before, ev.ZkSessionAttached),
+        )
+        return None if registered is None else next((e.node for e in attached if e.session == registered.session), None)
+
+    def successions(self) -> dict[str, list[ev.Observation]]:
+        """Return the events in which nodes took a role in a newer epoch: `CONTROLLER`, `ENSEMBLE`, or a partition."""
+        found: dict[str, list[ev.Observation]] = {}
+        epochs: dict[str, tuple[str | None, int]] = {}
+        for event in self.all(ev.ControllerClaimed, ev.RaftState, ev.ZkState, ev.LeaderStart, ev.LeaderSeen):
+            match event:
+                case ev.LeaderStart() | ev.LeaderSeen():
+                    role, topic_id, epoch = event.key, event.topic_id, event.leader_epoch
+                case ev.ControllerClaimed(controller_epoch=epoch) | ev.RaftState(state="leader", leader_epoch=epoch):
+                    role, topic_id = CONTROLLER, None
+                case ev.ZkState(state="leading", current_epoch=epoch):
+                    role, topic_id = ENSEMBLE, None
+                case _:
+                    continue
+            if role not in epochs or epochs[role][0] != topic_id or epoch > epochs[role][1]:
+                epochs[role] = topic_id, epoch
+                found.setdefault(role, []).append(event)
+        return found
+
+    # --- partitions and groups ----------------------------------------------------------------------------------------
+
+    @cached_property
+    def metadata(self) -> Track[Metadata]:
+        """The committed metadata."""
+        return Track(
+            self.select(MetadataSnapshots.KINDS), Metadata(), MetadataSnapshots(self.header, self._merge).after
+        )
+
+    def replicas(self, partition: str) -> Track[Replicas]:
+        """Return the roles of the brokers for a partition, such as "orders-0"."""
+        if partition not in self._replicas:
+            events = self.select((*REPLICA_EVENTS, ev.LeaderSeen, ev.NodeStopped), lambda e: e.key in (None, partition))
+            self._replicas[partition] = Track(events, {}, self._replicas_after)
+        return self._replicas[partition]
+
+    def _replicas_after(self, replicas: Replicas, event: ev.Observation) -> Replicas:
+        return replicas_after(replicas, event, lambda broker: self.node(broker).at(event.index).is_down)
+
+    def logs(self, partition: str) -> Track[Logs]:
+        """Return the logs of a partition. A rule that checks every append is faster with the ledger."""
+        if partition not in self._logs:
+            events = self.select(LogSnapshots.KINDS, lambda e: e.key.partition("/")[0] == partition)
+            self._logs[partition] = Track(events, Logs(), LogSnapshots(self.header).after)
+        return self._logs[partition]
+
+    @cached_property
+    def consumers(self) -> Track[Consumers]:
+        """The consumers of all groups by name, with the partitions that they believe they own."""
+        return Track(self.select((ev.ConsumerState, ev.ConsumerRebalanced, ev.NodeStopped)), {}, consumers_after)
+
+    # --- faults -------------------------------------------------------------------------------------------------------
+
+    @property
+    def faults(self) -> list[ev.Injected]:
+        """The faults that were not skipped, in order."""
+        return [fault for fault in self.all(ev.Injected) if fault.error is None]
+
+    def fault_end_us(self, fault: ev.Injected) -> int | None:
+        """Return when a fault ends: after its duration, at its `until` or at the heal. None if it is permanent."""
+        ends_us = [end.time_us for end in self.later(fault.index, ev.EndedEarly) if end.ended == fault.fault]
+        if not fault.remains:
+            ends_us += [fault.time_us + fault.duration_us, *(heal.time_us for heal in self.later(fault.index, ev.Heal))]
+        return min(ends_us, default=None)
