@@ -4,7 +4,7 @@ import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from docs.generate import anomalies, bugs, configuration, history_format, models, operations, rules, schedules
+from docs.generate import anomalies, bugs, configuration, history_format, models, operations, requests, rules, schedules
 
 PAGES: dict[str, Callable[[], str]] = {
     "anomalies.md": anomalies.render,
@@ -13,6 +13,7 @@ PAGES: dict[str, Callable[[], str]] = {
     "history-format.md": history_format.render,
     "models.md": models.render,
     "operations.md": operations.render,
+    "requests.md": requests.render,
     "rules.md": rules.render,
     "schedules.md": schedules.render,
 }

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import Gap
-from fencepost.harness.wire.broker.frames import OWN_CLIENT_ID as OWN_CLIENT_ID
+from fencepost.harness.wire.broker.api import OWN_CLIENT_ID as OWN_CLIENT_ID
 
 #: topic -> the (key, value) of its committed records, partition after partition
 Outputs = dict[str, list[tuple[bytes | None, bytes | None]]]

@@ -35,7 +35,7 @@ def keys_of(execution: WireExecution, course: Course, records: Sequence[str]) ->
 def _candidates(execution: WireExecution, course: Course) -> Iterator[bytes | None]:
     yield from (one.encode(errors="replace") for one in chain(course.input_ids or (), course.output_ids or ()))
     yield from (key for records in (course.baseline or {}).values() for key, _ in records)
-    for batch in execution.operations.batches:
+    for batch in execution.context.batches:
         with suppress(*UNREADABLE):
             yield from [record.key for record in execution.records_of(batch)]
 

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
 from typing import NamedTuple, TypeVar
 
-from fencepost.harness.wire.broker.frames import OWN_CLIENT_ID
+from fencepost.harness.wire.broker.api import OWN_CLIENT_ID
 from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, encoded
 from fencepost.harness.wire.codec.schemas import error_codes
 from fencepost.harness.wire.execution import WireExecution

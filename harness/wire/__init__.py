@@ -3,7 +3,7 @@
 From the inside out:
 
 - `codec`: bytes to messages and back.
-- `broker`: a request inside a simulated broker. `requests` translates each one to the model's requests.
+- `broker`: a request inside a simulated broker. `requests` declares each one, and translates it for the model.
 - `gateway`: the applications' hosts. Each real connection is one connection of the simulated network.
 - `execution`: a run as a pure function of its spec and its inputs (`recording`).
 - `server`: the only module that knows sockets and the wall clock.

@@ -102,6 +102,12 @@ def _contents(spec: ContentSpec, batch: bytes, topic: str, max_bytes: int) -> di
     return value
 
 
+def newest_leader(cluster: SimulatedCluster, partition: str) -> int | None:
+    """Return the broker that leads a partition in the highest epoch, or None."""
+    brokers, leaders = cluster.running_brokers(), cluster.leaders_of(partition)
+    return max(leaders, key=lambda node: brokers[node].replica_manager.partitions[partition].leader_epoch, default=None)
+
+
 def current_logs(
     cluster: SimulatedCluster, partitions: Iterable[str], is_final: bool = True
 ) -> Iterator[tuple[int, str, dict[str, Any]]]:
@@ -111,23 +117,17 @@ def current_logs(
     """
     brokers = cluster.running_brokers()
     for partition in partitions:
-        leaders = [
-            (node, brokers[node].replica_manager.partitions[partition]) for node in cluster.leaders_of(partition)
-        ]
-        if leaders:
-            node, leader = max(leaders, key=lambda one: one[1].leader_epoch)
+        if (node := newest_leader(cluster, partition)) is not None:
+            leader = brokers[node].replica_manager.partitions[partition]
             end_offset = leader.high_watermark if is_final else leader.log.end_offset
             kept = [batch for batch in leader.log.batches() if batch.end_offset <= end_offset]
-            yield (
-                node,
-                partition,
-                {
-                    "start_offset": leader.log.start_offset,
-                    "end_offset": end_offset,
-                    "is_compacted": _is_compacted(kept, leader.log.start_offset),
-                    "batches": _with_states(kept),
-                },
-            )
+            value = {
+                "start_offset": leader.log.start_offset,
+                "end_offset": end_offset,
+                "is_compacted": _is_compacted(kept, leader.log.start_offset),
+                "batches": _with_states(kept),
+            }
+            yield node, partition, value
 
 
 def _is_compacted(batches: Iterable[RecordBatch], offset: int) -> bool:

@@ -5,7 +5,7 @@ from a recording. The last input heals the cluster, which then recovers as in an
 """
 
 import json
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any, Self
@@ -14,24 +14,18 @@ from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.recovered import has_recovered
 from fencepost.harness.simulation.spec import asked_in_header, check_spec, config_of, with_required_quorum
 from fencepost.harness.simulation.timing import phases
-from fencepost.harness.wire.broker.changes import Changes
-from fencepost.harness.wire.broker.frames import MalformedFrame
-from fencepost.harness.wire.broker.listener import WireListener
-from fencepost.harness.wire.broker.processes import Processes
+from fencepost.harness.wire.broker.api import MalformedFrame
+from fencepost.harness.wire.broker.listener import listen
+from fencepost.harness.wire.broker.operations import Operations
 from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec.batches import ClientRecord, read_records
-from fencepost.harness.wire.codec.schemas import require_kio
-from fencepost.harness.wire.contents import observe_contents, observe_deletions
+from fencepost.harness.wire.contents import newest_leader, observe_contents, observe_deletions
 from fencepost.harness.wire.gateway import ApplicationHost, Gateway
-from fencepost.harness.wire.operations import Operations
 from fencepost.harness.wire.recording import INPUT_BYTES, Input, Kind, Recording
-from fencepost.harness.wire.requests.api_versions import apis_of
 from fencepost.harness.wire.spec import WireSpec
 from fencepost.harness.wire.start import start_services
 from fencepost.histories.errors import InputError
-from fencepost.model.broker.kafka_apis import ExtraHandlers, KafkaApis
-from fencepost.model.kernel.connection import Reply
-from fencepost.model.kernel.node import Node
+from fencepost.model.broker.kafka_apis import ExtraHandlers
 from fencepost.model.protocol.records import RecordBatch
 from fencepost.nemesis.core.spellings import stored_form
 from fencepost.nemesis.schedule.reading import schedule_from_data
@@ -53,12 +47,10 @@ class WireExecution(Execution):
     """
 
     def __init__(self, spec: WireSpec) -> None:
-        require_kio()
         self.wire_spec = spec
         run = with_required_quorum(spec.run)
         self._config = config_of(run)
         self.context = SharedContext(spec, self._config)
-        self._apis = apis_of(self.context)
         self.inputs: list[Input] = []
         self._taken = 0
         self._input_bytes = 0
@@ -82,10 +74,8 @@ class WireExecution(Execution):
     def _load_clients(self) -> None:
         """Replace the simulated clients with the hosts of the applications, and give the brokers their listeners."""
         cluster = self.cluster
-        processes = Processes(cluster.simulation, len(cluster.clients))
-        self.operations = Operations(processes, self.context)
-        self._changes = Changes(processes)
-        self.gateway = Gateway(self.context, self._apis, self.operations)
+        self._operations = Operations(cluster.simulation, self.context, len(cluster.clients))
+        self.gateway = Gateway(self.context, self._operations)
         self.hosts = [
             ApplicationHost(
                 client.node_id,
@@ -103,13 +93,9 @@ class WireExecution(Execution):
         for host in self.hosts:
             host.gateway = self.gateway
         cluster.clients[:] = self.hosts
-        cluster.simulation.shared(ExtraHandlers).makers.append(self._listen)
+        cluster.simulation.shared(ExtraHandlers).makers.append(partial(listen, self.context, self._operations))
         if self.wire_spec.contents is not None:
             self.recorder.subscribe(partial(observe_deletions, cluster))
-
-    def _listen(self, node: Node, broker: KafkaApis) -> dict[type, Callable[[Any, Reply], None]]:
-        handlers = {api.name: api.handle for api in self._apis.values()}
-        return WireListener(node, broker, self.context, self._changes, handlers).node_handlers()
 
     # --- inputs -------------------------------------------------------------------------------------------------------
 
@@ -249,12 +235,10 @@ class WireExecution(Execution):
                 return
             self.recorder.fault(now_us, "recovered", None, None)
         self.finished = True
-        self._changes.abandon_all()
+        self._operations.abandon_changes()
         cluster.observe_derived_state()
-        if self.wire_spec.contents is not None:
-            observe_contents(
-                self.wire_spec.contents, cluster, self.operations.batches, self.wire_spec.limits.decompressed_bytes
-            )
+        if (contents := self.wire_spec.contents) is not None:
+            observe_contents(contents, cluster, self.context.batches, self.context.limits.decompressed_bytes)
         self.recorder.fault(now_us, "quiet-end", None, cluster.describe())
 
     # --- the state of the cluster -------------------------------------------------------------------------------------
@@ -267,10 +251,9 @@ class WireExecution(Execution):
 
     def newest_leader(self, partition: str) -> int:
         """Return the broker that leads a partition in the highest epoch. Raises LookupError if none does."""
-        brokers, leaders = self.cluster.running_brokers(), self.cluster.leaders_of(partition)
-        if not leaders:
+        if (leader := newest_leader(self.cluster, partition)) is None:
             raise LookupError(f"{partition} has no leader")
-        return max(leaders, key=lambda node_id: brokers[node_id].replica_manager.partitions[partition].leader_epoch)
+        return leader
 
     def committed_batches(self, partition: str) -> Iterator[RecordBatch]:
         """Yield the batches below the high watermark of a partition's newest leader. Raises LookupError without one."""
@@ -279,4 +262,4 @@ class WireExecution(Execution):
 
     def records_of(self, batch: str) -> list[ClientRecord]:
         """Return the records of a batch that a leader has accepted, by its name in the history."""
-        return read_records(self.operations.batches[batch], self.wire_spec.limits.decompressed_bytes)
+        return read_records(self.context.batches[batch], self.wire_spec.limits.decompressed_bytes)

@@ -5,27 +5,19 @@ broker. So all network faults apply. A paused host neither sends nor reads, and 
 """
 
 from collections import Counter
-from collections.abc import Mapping
+from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING
 
-from fencepost.harness.wire.broker.frames import (
-    OWN_CLIENT_ID,
-    MalformedFrame,
-    RequestFrame,
-    ResponseFrame,
-    request_class,
-)
-from fencepost.harness.wire.broker.points import report_leaving
-from fencepost.harness.wire.broker.shared import SharedContext
+from fencepost.harness.wire.broker.api import OWN_CLIENT_ID, MalformedFrame, RequestFrame, ResponseFrame, request_frames
+from fencepost.harness.wire.broker.call import report_point
+from fencepost.harness.wire.broker.operations import Operations
+from fencepost.harness.wire.broker.shared import Session, SharedContext
 from fencepost.harness.wire.codec.reader import MalformedError, Message, Reader
 from fencepost.harness.wire.codec.writer import response_frame
-from fencepost.harness.wire.operations import Operations
-from fencepost.harness.wire.requests.api_versions import API_VERSIONS, Api
+from fencepost.harness.wire.requests.api_versions import API_VERSIONS
+from fencepost.harness.wire.requests.offsets import COMMITS
 from fencepost.model.client.client_node import ClientNode
-
-if TYPE_CHECKING:
-    from fencepost.model.kernel.connection import Connection
+from fencepost.model.kernel.connection import Connection
 
 _LENGTH_BYTES = 4
 
@@ -43,6 +35,7 @@ class ApplicationHost(ClientNode):
         self.gateway.drop_all(self)
 
 
+@dataclass(slots=True, eq=False)
 class ClientConnection:
     """One connection of a real client.
 
@@ -51,17 +44,13 @@ class ClientConnection:
     is_held: the first frame of `unread` has been reported as a point, and waits for the faults at that point.
     """
 
-    __slots__ = ("broker_id", "channel", "host", "is_held", "is_malformed", "number", "stream", "unread")
-
-    stream: "Connection"
-
-    def __init__(self, number: int, host: ApplicationHost, broker_id: int, channel: int) -> None:
-        self.number = number
-        self.host = host
-        self.broker_id = broker_id
-        self.channel = channel
-        self.unread = bytearray()
-        self.is_malformed = self.is_held = False
+    session: Session
+    host: ApplicationHost
+    channel: int
+    stream: Connection = field(init=False)
+    unread: bytearray = field(default_factory=bytearray)
+    is_malformed: bool = False
+    is_held: bool = False
 
 
 class Gateway:
@@ -73,13 +62,13 @@ class Gateway:
     own_connections: those on which Fencepost has written for a test.
     """
 
-    def __init__(self, context: SharedContext, apis: Mapping[int, Api], operations: Operations) -> None:
+    def __init__(self, context: SharedContext, operations: Operations) -> None:
         self.output: list[tuple[int, bytes | None]] | None = None
         self.requests: Counter[tuple[str, str, int]] = Counter()
         self.refused: Counter[str] = Counter()
         self.own_connections: set[int] = set()
         self._context = context
-        self._apis = apis
+        self._frames = request_frames(context.mode)
         self._operations = operations
         self._max_frame_bytes = int(context.properties["socket.request.max.bytes"])
         self._connections: dict[int, ClientConnection] = {}
@@ -104,14 +93,9 @@ class Gateway:
             self.hang_up(number)
             return
         channel = self._free_channels.pop() if self._free_channels else len(self._connections)
-        connection = self._connections[number] = ClientConnection(number, host, broker_id, channel)
-        connection.stream = host.network.open(
-            host,
-            broker_id,
-            f"application {channel}",
-            partial(self._on_response, connection),
-            partial(self._drop, connection),
-        )
+        connection = self._connections[number] = ClientConnection(Session(number, host.index, broker_id), host, channel)
+        callbacks = partial(self._on_response, connection), partial(self._drop, connection)
+        connection.stream = host.network.open(host, broker_id, f"application {channel}", *callbacks)
 
     def receive(self, number: int, data: bytes) -> None:
         """Take bytes from a client, and send each complete request to the broker."""
@@ -126,7 +110,7 @@ class Gateway:
                 self.refused[str(error)] += 1
                 connection.is_malformed = True
                 connection.unread.clear()
-                connection.stream.send(MalformedFrame())
+                connection.stream.send(MalformedFrame(connection.session))
 
     def close(self, number: int) -> None:
         """Close a connection for its client. The requests that it has sent still arrive."""
@@ -145,48 +129,45 @@ class Gateway:
             end = _LENGTH_BYTES + length
             if len(unread) < end:
                 return
-            frame = self._decoded(bytes(unread[_LENGTH_BYTES:end]))
-            if not connection.is_held and report_leaving(
-                connection.host, connection.broker_id, connection.stream, frame
-            ):
+            frame = self._decoded(connection.session, bytes(unread[_LENGTH_BYTES:end]))
+            if not connection.is_held and COMMITS in frame.api.records and connection.host.scheduler.probes is not None:
+                report_point(connection.stream, "sending-commit", [frame.message.group_id])
                 connection.is_held = True
-                connection.host.schedule(0, self.receive, connection.number, b"")
+                connection.host.schedule(0, self.receive, connection.session.number, b"")
                 return
             connection.is_held = False
             del unread[:end]
             if frame.is_own:
-                self.own_connections.add(connection.number)
-            self.requests[frame.header.client_id, frame.api, frame.header.version] += 1
-            self._operations.invoke(connection.number, connection.host.index, connection.broker_id, frame)
+                self.own_connections.add(connection.session.number)
+            self.requests[frame.header.client_id, frame.api.name, frame.header.version] += 1
+            self._operations.on_request(frame)
             connection.stream.send(frame)
 
-    def _decoded(self, data: bytes) -> RequestFrame:
+    def _decoded(self, session: Session, data: bytes) -> RequestFrame:
         reader = Reader(data)
         header = reader.header()
-        api = self._apis.get(header.api_key)
-        if api is not None and api.min_version <= header.version <= api.max_version:
-            return request_class(api.name)(api.name, header, reader.request(api.name, header.version))
-        if api is not None and header.api_key == API_VERSIONS:
-            return request_class(api.name)(api.name, header._replace(version=0), Message(is_unsupported=True))
-        raise MalformedError(
-            f"API {header.api_key} is not supported"
-            if api is None
-            else f"version {header.version} of {request_class(api.name).__name__} is not supported"
-        )
+        frame = self._frames.get(header.api_key)
+        if frame is None:
+            raise MalformedError(f"API {header.api_key} is not supported")
+        if header.version in frame.api.versions:
+            return frame(session, header, reader.request(frame.api.name, header.version))
+        if header.api_key == API_VERSIONS:
+            return frame(session, header._replace(version=0), Message(is_unsupported=True))
+        raise MalformedError(f"version {header.version} of {frame.__name__} is not supported")
 
     # --- to the clients -----------------------------------------------------------------------------------------------
 
     def _on_response(self, connection: ClientConnection, response: ResponseFrame) -> None:
-        request = response.request
+        api, header = response.request.api, response.request.header
         try:
-            data = response_frame(request.api, request.header.version, request.header.correlation_id, response.values)
+            data = response_frame(api.name, header.version, header.correlation_id, response.values)
         except MalformedError as error:
             self.refused[str(error)] += 1
             self._close(connection)
             return
-        self._operations.complete(connection.number, connection.host.index, connection.broker_id, response)
+        self._operations.on_response(response)
         if self.output is not None:
-            self.output.append((connection.number, data))
+            self.output.append((connection.session.number, data))
 
     def hang_up(self, number: int) -> None:
         """Make the caller close a client's socket."""
@@ -208,7 +189,7 @@ class Gateway:
         self._drop(connection)
 
     def _drop(self, connection: ClientConnection) -> None:
-        if self._connections.pop(connection.number, None) is not None:
+        if self._connections.pop(connection.session.number, None) is not None:
             self._free_channels.append(connection.channel)
-            self._operations.abandon(connection.number)
-            self.hang_up(connection.number)
+            self._operations.abandon(connection.session)
+            self.hang_up(connection.session.number)

@@ -248,10 +248,8 @@ class WireServer:
         return bound
 
     def _cannot_listen(self, number: int, error: Exception) -> InputError:
-        return InputError(
-            f"cannot listen on {self._host}:{number}: {getattr(error, 'strerror', None) or error}; "
-            "choose another address or port"
-        )
+        reason = getattr(error, "strerror", None) or error
+        return InputError(f"cannot listen on {self._host}:{number}: {reason}; choose another address or port")
 
     def _switch(self, port: _Port) -> None:
         if port.is_listening:

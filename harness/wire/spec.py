@@ -174,13 +174,8 @@ def wire_spec_from_data(data: Any, where: str) -> WireSpec:
     try:
         limits = Limits(**{item.name: int(data["limits"][item.name]) for item in fields(Limits)})
         topics = tuple(Topic(**topic) for topic in data["topics"])
-        spec = WireSpec(
-            spec_from_data(data["run"], where),
-            topics,
-            dict(data["properties"]),
-            limits,
-            ContentSpec(**data["contents"]) if data.get("contents") else None,
-        )
+        contents = ContentSpec(**data["contents"]) if data.get("contents") else None
+        spec = WireSpec(spec_from_data(data["run"], where), topics, dict(data["properties"]), limits, contents)
         check_wire_spec(spec, where)
     except (AttributeError, KeyError, TypeError, ValueError):
         raise InputError(f"{where}: the spec of the cluster is damaged") from None

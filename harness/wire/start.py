@@ -4,7 +4,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from fencepost.harness.wire.broker.frames import MalformedFrame
+from fencepost.harness.wire.broker.api import MalformedFrame
 from fencepost.harness.wire.spec import WireSpec
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAIL, INFO
@@ -25,23 +25,14 @@ def start_services(cluster: SimulatedCluster, spec: WireSpec, host: Node) -> Non
     """
     _run_until(cluster, partial(_all_serve, cluster), "the brokers did not start")
     admin = cluster.config.administrator
-    requests = [(broker_id, InitProducerIdRequest(admin)) for broker_id in cluster.brokers]
-    for broker_id, request in (
-        *requests,
-        *((cluster.brokers[0], FindCoordinatorRequest("any", admin, kind)) for kind in (False, True)),
-    ):
+    requests: list[tuple[int, Any]] = [(broker_id, InitProducerIdRequest(admin)) for broker_id in cluster.brokers]
+    requests += [(cluster.brokers[0], FindCoordinatorRequest("any", admin, kind)) for kind in (False, True)]
+    for broker_id, request in requests:
         host.request(broker_id, "start", request, _MAX_START_US, _ignore)
     for topic in spec.topics:
-        cluster.administer(
-            {
-                "f": "create-topic",
-                "key": topic.name,
-                "partitions": topic.partitions,
-                "retry": True,
-                "replication_factor": topic.replication_factor,
-                "configs": {**spec.run.topic_config, **topic.configs},
-            }
-        )
+        sizes = {"partitions": topic.partitions, "replication_factor": topic.replication_factor}
+        configs = {**spec.run.topic_config, **topic.configs}
+        cluster.administer({"f": "create-topic", "key": topic.name, **sizes, "configs": configs, "retry": True})
     names = [OFFSETS_TOPIC, TRANSACTIONS_TOPIC, *(topic.name for topic in spec.topics)]
     _run_until(cluster, partial(_have_leaders, cluster, names), "the topics got no leaders")
     _run_until(cluster, partial(_have_coordinators, cluster), "the coordinators did not load")

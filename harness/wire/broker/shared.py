@@ -1,10 +1,17 @@
-"""What all brokers of a run know about the world outside the simulation."""
+"""The state that requests share: that of the run, of a broker process, and of a connection."""
 
 import hashlib
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass, field
 
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.spec import WIRE_PROPERTIES, WireSpec
+from fencepost.model.broker.kafka_apis import KafkaApis
 from fencepost.model.configuration.effective import EffectiveConfig
+from fencepost.model.kernel.node import Node
+from fencepost.model.metadata.placement import Placement
+from fencepost.model.protocol.group import TopicPartition
 
 #: Any 16 bytes, in Kafka's base64.
 CLUSTER_ID = "ZmVuY2Vwb3N0LXNpbXVsIQ"
@@ -13,10 +20,11 @@ _MAX_GAPS = 20
 
 
 class SharedContext:
-    """The settings, the addresses, the real time and the UUIDs of topics.
+    """What all brokers know about the world outside the simulation: settings, addresses, the real time and UUIDs.
 
     properties: every broker property that has an effect. given: the names of those that the spec sets.
     addresses: (application's host, broker) -> (host name, port).
+    batches: the bytes of each batch that was sent, by its name.
     gaps: why the run does not show what Kafka would have done; see `note_gap`.
     """
 
@@ -27,6 +35,7 @@ class SharedContext:
         self.properties = {**config.properties, **WIRE_PROPERTIES, **spec.properties}
         self.given = (*spec.run.properties, *spec.properties)
         self.addresses: dict[tuple[int, int], tuple[str, int]] = {}
+        self.batches: dict[str, bytes] = {}
         self.gaps: list[str] = []
         #: The real time at virtual time 0. It moves if virtual time is skipped, but the one for logs must not.
         self._origin_ms = self._log_origin_ms = 0
@@ -76,3 +85,47 @@ class SharedContext:
         """Return the name of the topic that a request names or identifies, even if it has been deleted since."""
         name: str = topic.get("name") or self.topic_id_of(topic.get("topic_id")).rpartition("@")[0]
         return name
+
+
+class BrokerProcess:
+    """One broker until it stops. It is a `PartitionListener`.
+
+    watchers: partition -> the callbacks that wait for its next change, by their request.
+    creating: the topics that this broker is creating on first use.
+    """
+
+    def __init__(self, node: Node, broker: KafkaApis, context: SharedContext) -> None:
+        self.node, self.broker, self.context = node, broker, context
+        self.racks = node.simulation.shared(Placement).racks
+        self.watchers: dict[TopicPartition, dict[object, Callable[[], None]]] = {}
+        self.creating: set[str] = set()
+        broker.replica_manager.partition_listeners.append(self)
+
+    def on_become_leader(self, topic: str, partition: int, leader_epoch: int) -> None:
+        self._wake((topic, partition))
+
+    def on_resign(self, topic: str, partition: int, leader_epoch: int | None) -> None:
+        self._wake((topic, partition))
+
+    def on_high_watermark(self, topic: str, partition: int, leader_epoch: int, high_watermark: int) -> None:
+        self._wake((topic, partition))
+
+    def _wake(self, partition: TopicPartition) -> None:
+        for wake in self.watchers.pop(partition, {}).values():
+            wake()
+
+
+@dataclass(slots=True, eq=False)
+class Session:
+    """One connection from an application instance to a broker. Each of its frames carries it.
+
+    principal: the subject of the ACLs. fetched: the partitions that it has read.
+    queue: a function that begins each request that has reached the broker. The first request is in progress.
+    """
+
+    number: int
+    instance: int
+    broker_id: int
+    principal: str = "User:ANONYMOUS"
+    fetched: set[str] = field(default_factory=set)
+    queue: deque[Callable[[], None]] = field(default_factory=deque)

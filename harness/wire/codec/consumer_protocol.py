@@ -68,14 +68,10 @@ def encoded_subscription(topics: tuple[str, ...]) -> bytes:
 def encoded_assignment(partitions: Iterable[TopicPartition]) -> bytes:
     """Return version 0 of an assignment that the coordinator has computed."""
     topics = indexes_by_topic(partitions)
-    return (
-        struct.pack(">hi", 0, len(topics))
-        + b"".join(
-            _string(topic) + struct.pack(f">{len(indexes) + 1}i", len(indexes), *indexes)
-            for topic, indexes in topics.items()
-        )
-        + struct.pack(">i", -1)
-    )
+    data = struct.pack(">hi", 0, len(topics))
+    for topic, indexes in topics.items():
+        data += _string(topic) + struct.pack(f">{len(indexes) + 1}i", len(indexes), *indexes)
+    return data + struct.pack(">i", -1)
 
 
 def _string(text: str) -> bytes:

@@ -14,21 +14,10 @@ from fencepost.harness.wire.codec.schemas import REQUEST, STRUCT, Field, schema
 MAX_ELEMENTS = 100_000
 MAX_STRING_BYTES = 0x7FFF
 NO_UUID = bytes(16)
-NUMBERS = {
-    kind: struct.Struct(f">{code}")
-    for kind, code in (
-        ("int8", "b"),
-        ("int16", "h"),
-        ("uint16", "H"),
-        ("int32", "i"),
-        ("int64", "q"),
-        ("float64", "d"),
-        ("bool", "?"),
-        ("timedelta_i32", "i"),
-        ("timedelta_i64", "q"),
-        ("datetime_i64", "q"),
-    )
-}
+_INTEGERS = {"int8": "b", "int16": "h", "uint16": "H", "int32": "i", "int64": "q"}
+_TIMES = {"timedelta_i32": "i", "timedelta_i64": "q", "datetime_i64": "q"}
+_FORMATS = {**_INTEGERS, **_TIMES, "float64": "d", "bool": "?"}
+NUMBERS = {kind: struct.Struct(f">{code}") for kind, code in _FORMATS.items()}
 
 
 class MalformedError(Exception):

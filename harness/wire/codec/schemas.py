@@ -67,8 +67,7 @@ def require_kio() -> None:
 @cache
 def schema(api: str, version: int, direction: str) -> Schema:
     """Return the schema of a message. api: kio's name, such as `list_offsets`. direction: `REQUEST` or `RESPONSE`."""
-    require_kio()
-    module = importlib.import_module(f"kio.schema.{api}.v{version}.{direction}")
+    module = _kio(f"{api}.v{version}.{direction}")
     message = next(
         one
         for one in vars(module).values()
@@ -77,12 +76,40 @@ def schema(api: str, version: int, direction: str) -> Schema:
     return Schema(_fields(message), message.__flexible__, message.__header_schema__.__flexible__)
 
 
+def schema_name(key: int, title: str, versions: range) -> str:
+    """Return kio's name of a request. Raises ValueError if Kafka has not this key with this name and these versions."""
+    name: str = _kio("index").api_key_map.get(key, "")
+    if name.title().replace("_", "") != title or not versions or not set(versions) <= set(_versions(name)):
+        raise ValueError(f"Kafka has no request {title} with the key {key} and the versions {list(versions)}")
+    return name
+
+
+@cache
+def response_field(api: str, path: tuple[str, ...]) -> Field:
+    """Return a nested field of the newest response that has it. Raises LookupError if no version does."""
+    for version in reversed(_versions(api)):
+        fields = schema(api, version, RESPONSE).fields
+        for name in path:
+            found = next((field for field in fields if field.name == name), None)
+            fields = found.fields if found else ()
+        if found:
+            return found
+    raise LookupError(f"no version of the response has the field {'.'.join(path)}")
+
+
 @cache
 def error_codes() -> dict[str | None, int]:
     """Return the number of each error by its name in the model; None is 0."""
+    return {None: 0, **{error.name.upper(): int(error) for error in _kio("errors").ErrorCode}}
+
+
+def _kio(module: str) -> Any:
     require_kio()
-    errors = importlib.import_module("kio.schema.errors").ErrorCode
-    return {None: 0, **{error.name.upper(): int(error) for error in errors}}
+    return importlib.import_module(f"kio.schema.{module}")
+
+
+def _versions(api: str) -> list[int]:
+    return sorted(_kio("index").schema_name_map[api])
 
 
 def _fields(message: Any) -> tuple[Field, ...]:

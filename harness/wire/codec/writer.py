@@ -1,18 +1,32 @@
 """Writes responses.
 
 A response is given as dicts and lists under kio's field names, with the fields of all versions. Each version takes the
-fields that it has, and the defaults of those that are missing. An error is given by its name, or None.
+fields that it has, and the defaults of those that are missing. An error is given by its name, or None. A key
+that begins with `_` is no field, but a note for the operations that the request records.
 """
 
 from collections.abc import Mapping
 from typing import Any
 
 from fencepost.harness.wire.codec.reader import MAX_STRING_BYTES, NO_UUID, NUMBERS, MalformedError
-from fencepost.harness.wire.codec.schemas import RESPONSE, STRUCT, Field, error_codes, schema
+from fencepost.harness.wire.codec.schemas import RESPONSE, STRUCT, Field, error_codes, response_field, schema
 
 Values = Mapping[str, Any]
 
 _INT16, _INT32 = NUMBERS["int16"].pack, NUMBERS["int32"].pack
+
+
+def without(values: Values, *names: str) -> dict[str, Any]:
+    """Return the values without the fields that only another response has."""
+    return {name: value for name, value in values.items() if name not in names}
+
+
+def check_fields(api: str, values: Values, path: tuple[str, ...] = ()) -> None:
+    """Raise LookupError if the values have a field that no version of the response has."""
+    for name, value in values.items():
+        if not name.startswith("_") and (field := response_field(api, (*path, name))).fields and value:
+            for part in value if field.is_array else (value,):
+                check_fields(api, part, (*path, name))
 
 
 def response_frame(api: str, version: int, correlation_id: int, values: Values) -> bytes:

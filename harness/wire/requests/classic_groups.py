@@ -1,9 +1,11 @@
 """JoinGroup (11), Heartbeat (12), LeaveGroup (13) and SyncGroup (14): the classic group protocol."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from fencepost.harness.wire.broker.call import PRINCIPAL, Call
+from fencepost.harness.wire.broker.api import Described, Received, Sent, api
+from fencepost.harness.wire.broker.call import Call
+from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec.consumer_protocol import (
     Subscription,
     encoded_assignment,
@@ -11,6 +13,8 @@ from fencepost.harness.wire.codec.consumer_protocol import (
     read_assignment,
     read_subscription,
 )
+from fencepost.harness.wire.codec.reader import Message
+from fencepost.harness.wire.codec.writer import Values
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import (
     CONSUMER_PROTOCOL_TYPE,
@@ -21,10 +25,15 @@ from fencepost.model.protocol.group import (
     LeaveGroupRequest,
     SyncGroupRequest,
     SyncGroupResponse,
+    partition_name,
 )
 
 #: The first versions of JoinGroup with MEMBER_ID_REQUIRED (KIP-394), and with `skip_assignment` (KIP-814).
 _MEMBER_ID_VERSION, _SKIP_ASSIGNMENT_VERSION = 4, 9
+
+
+def _member(request: Message) -> tuple[str, str, str | None]:
+    return request.group_id, request.member_id, request.get("group_instance_id")
 
 
 def _ask(call: Call, request: Any, then: Callable[..., None]) -> None:
@@ -34,30 +43,46 @@ def _ask(call: Call, request: Any, then: Callable[..., None]) -> None:
         call.respond(error_code=errors.INVALID_GROUP_ID)
 
 
+def joining(request: Message, topics: Iterable[str], session_ms: int | None) -> Described:
+    """Describe the `app-join` of either protocol."""
+    timeouts = {"session_timeout_ms": session_ms, "rebalance_timeout_ms": request.get("rebalance_timeout", session_ms)}
+    return request.group_id, {"topics": list(topics), **timeouts}
+
+
+def _joins(request: Message, _: SharedContext) -> Iterator[Described]:
+    if request.protocol_type == CONSUMER_PROTOCOL_TYPE and request.protocols:
+        yield joining(request, read_subscription(request.protocols[0].metadata).topics, request.session_timeout)
+
+
+def assignments(request: Message, response: Values) -> Iterator[Described]:
+    """Describe the `app-assignment` of either protocol."""
+    if response.get("_assigned") is not None:
+        member = response.get("member_id") or request.member_id
+        generation = response.get("member_epoch", request.get("generation_id"))
+        partitions = list(map(partition_name, response["_assigned"]))
+        yield request.group_id, {"member": member, "generation": generation, "partitions": partitions}
+
+
+@api(11, "JoinGroup", versions=(0, 9), records=[Sent("app-join", _joins)])
 def handle_join(call: Call) -> None:
     """Join a group. Version 0 has no rebalance timeout, and uses the session timeout for it."""
     request = call.request
     is_consumer = request.protocol_type == CONSUMER_PROTOCOL_TYPE and request.protocols
     subscription = read_subscription(request.protocols[0].metadata) if is_consumer else Subscription()
-    _ask(
-        call,
-        JoinGroupRequest(
-            request.group_id,
-            request.member_id,
-            request.get("group_instance_id"),
-            request.session_timeout * 1000,
-            max(0, request.get("rebalance_timeout", request.session_timeout)) * 1000,
-            subscription.topics,
-            PRINCIPAL,
-            protocol_type=request.protocol_type,
-            protocols=tuple((one.name, one.metadata) for one in request.protocols),
-            owned=subscription.owned,
-            requires_member_id=call.version >= _MEMBER_ID_VERSION,
-            can_skip_assignment=call.version >= _SKIP_ASSIGNMENT_VERSION,
-            client_id=call.frame.header.client_id,
-        ),
-        _respond_join,
+    join = JoinGroupRequest(
+        *_member(request),
+        request.session_timeout * 1000,
+        max(0, request.get("rebalance_timeout", request.session_timeout)) * 1000,
+        subscription.topics,
+        call.principal,
+        protocol_type=request.protocol_type,
+        protocols=tuple((one.name, one.metadata) for one in request.protocols),
+        owned=subscription.owned,
+        requires_member_id=call.version >= _MEMBER_ID_VERSION,
+        can_skip_assignment=call.version >= _SKIP_ASSIGNMENT_VERSION,
+        client_id=call.frame.header.client_id,
     )
+    _ask(call, join, _respond_join)
 
 
 def _respond_join(call: Call, response: JoinGroupResponse) -> None:
@@ -81,89 +106,70 @@ def _respond_join(call: Call, response: JoinGroupResponse) -> None:
     )
 
 
+@api(14, "SyncGroup", versions=(0, 5), records=[Received("app-assignment", assignments)])
 def handle_sync(call: Call) -> None:
     """Pass on the leader's assignments, and respond with the member's own."""
     request = call.request
-    assignments = {one.member_id: read_assignment(one.assignment) for one in request.assignments}
+    given = {one.member_id: read_assignment(one.assignment) for one in request.assignments}
     if "protocol_type" in vars(request) and None in (request.protocol_type, request.protocol_name):
         call.respond(error_code=errors.INCONSISTENT_GROUP_PROTOCOL)
         return
-    _ask(
-        call,
-        SyncGroupRequest(
-            request.group_id,
-            request.member_id,
-            request.get("group_instance_id"),
-            request.generation_id,
-            tuple((member_id, one.partitions) for member_id, one in assignments.items()),
-            PRINCIPAL,
-            opaque_assignments=tuple((one.member_id, one.assignment) for one in request.assignments),
-            has_user_data=any(one.has_user_data for one in assignments.values()),
-            protocol_type=request.get("protocol_type"),
-            protocol_name=request.get("protocol_name"),
-        ),
-        _respond_sync,
+    sync = SyncGroupRequest(
+        *_member(request),
+        request.generation_id,
+        tuple((member_id, one.partitions) for member_id, one in given.items()),
+        call.principal,
+        opaque_assignments=tuple((one.member_id, one.assignment) for one in request.assignments),
+        has_user_data=any(one.has_user_data for one in given.values()),
+        protocol_type=request.get("protocol_type"),
+        protocol_name=request.get("protocol_name"),
     )
+    _ask(call, sync, _respond_sync)
 
 
 def _respond_sync(call: Call, response: SyncGroupResponse) -> None:
     assignment = response.opaque_assignment
     if assignment is None and response.assignment:
         assignment = encoded_assignment(response.assignment)
+    if response.assignment and not response.error:
+        call.points["assigned"] = [call.request.group_id]
     call.respond(
         error_code=response.error,
         protocol_type=response.protocol_type,
         protocol_name=response.protocol_name,
         assignment=assignment,
-        assigned=None if response.error else response.assignment,
+        _assigned=None if response.error else response.assignment,
     )
 
 
+@api(12, "Heartbeat", versions=(0, 4), records=[])
 def handle_heartbeat(call: Call) -> None:
     """Renew a member's session."""
-    request = call.request
-    _ask(
-        call,
-        GroupHeartbeatRequest(
-            request.group_id,
-            request.member_id,
-            request.get("group_instance_id"),
-            request.generation_id,
-            PRINCIPAL,
-        ),
-        _respond_heartbeat,
-    )
+    heartbeat = GroupHeartbeatRequest(*_member(call.request), call.request.generation_id, call.principal)
+    _ask(call, heartbeat, _respond_heartbeat)
 
 
 def _respond_heartbeat(call: Call, response: GroupResponse) -> None:
     call.respond(error_code=response.error)
 
 
+@api(13, "LeaveGroup", versions=(0, 5), records=[Sent("app-leave", lambda request, _: [(request.group_id, {})])])
 def handle_leave(call: Call) -> None:
     """Remove members from a group. Before version 3 there is one, and its error is that of the request."""
     request = call.request
     if not request.group_id:
         call.respond(error_code=errors.INVALID_GROUP_ID)
         return
-    call.ask_all(
-        {
-            (position, member.member_id, member.get("group_instance_id")): LeaveGroupRequest(
-                request.group_id, member.member_id, member.get("group_instance_id"), PRINCIPAL
-            )
-            for position, member in enumerate(request.get("members", (request,)))
-        },
-        _respond_leave,
-    )
+    members = [(one.member_id, one.get("group_instance_id")) for one in request.get("members", (request,))]
+    leaves = [LeaveGroupRequest(request.group_id, *member, call.principal) for member in members]
+    call.ask_all(dict(enumerate(leaves)), _respond_leave, members)
 
 
-def _respond_leave(call: Call, responses: dict[tuple[int, str, str | None], GroupResponse]) -> None:
+def _respond_leave(call: Call, responses: dict[int, GroupResponse], members: list[tuple[str, str | None]]) -> None:
     of_members = () if call.request.get("members") is None else (errors.UNKNOWN_MEMBER_ID, errors.FENCED_INSTANCE_ID)
     error = next((one.error for one in responses.values() if one.error and one.error not in of_members), None)
-    call.respond(
-        error_code=error,
-        members=[
-            {"member_id": member_id, "group_instance_id": instance_id, "error_code": response.error}
-            for (_, member_id, instance_id), response in responses.items()
-            if error is None
-        ],
-    )
+    results = [
+        {"member_id": member_id, "group_instance_id": instance_id, "error_code": responses[position].error}
+        for position, (member_id, instance_id) in enumerate(members)
+    ]
+    call.respond(error_code=error, members=[] if error else results)

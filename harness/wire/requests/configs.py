@@ -8,7 +8,8 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import Any
 
-from fencepost.harness.wire.broker.call import PRINCIPAL, Call, Refusal
+from fencepost.harness.wire.broker.api import Change, Described, api
+from fencepost.harness.wire.broker.call import Call, Refusal, error_values
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
 from fencepost.model.configuration.known import (
@@ -22,7 +23,6 @@ from fencepost.model.configuration.known import (
 from fencepost.model.configuration.properties_file import Property, PropertyError
 from fencepost.model.configuration.values import check_defined
 from fencepost.model.controller.configuration_control import is_legal_topic_name
-from fencepost.model.metadata.records import CLUSTER_NAME
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest
 
@@ -37,10 +37,9 @@ _BROKER_DEFAULTS = {
     **TOPIC_PROPERTIES,
     "max.message.bytes": "message.max.bytes",
     "cleanup.policy": "log.cleanup.policy",
-    **{
-        f"message.timestamp.{name}": f"log.message.timestamp.{name}"
-        for name in ("type", "before.max.ms", "after.max.ms")
-    },
+    "message.timestamp.type": "log.message.timestamp.type",
+    "message.timestamp.before.max.ms": "log.message.timestamp.before.max.ms",
+    "message.timestamp.after.max.ms": "log.message.timestamp.after.max.ms",
 }
 #: The properties that describe a broker, from the fields of its endpoint.
 _OF_NODE = {
@@ -93,7 +92,7 @@ def _broker_synonyms(call: Call, name: str) -> _Synonyms:
     context, definition = call.context, definitions("broker", _RELEASE).get(name)
     static = None if name not in _OF_NODE else _OF_NODE[name].format(**call.endpoint(call.node.node_id))
     if name == "broker.rack":
-        static = call.listener.racks.get(call.node.node_id)
+        static = call.process.racks.get(call.node.node_id)
     places = (
         (call.image.config("broker", str(call.node.node_id), name), _OF_BROKER),
         (call.image.config("broker", "", name), _OF_CLUSTER),
@@ -129,11 +128,8 @@ def _entry(scope: str, name: str, synonyms: _Synonyms, with_synonyms: bool) -> V
 
 def described_topic_configs(call: Call, own: Mapping[str, str], with_synonyms: bool = False) -> list[Values]:
     """Return all settings of a topic that sets `own`."""
-    return [
-        _entry("topic", name, _topic_synonyms(call, name, own.get(name)), with_synonyms)
-        for name in definitions("topic", _RELEASE)
-        if not name.startswith("internal.")
-    ]
+    names = [name for name in definitions("topic", _RELEASE) if not name.startswith("internal.")]
+    return [_entry("topic", name, _topic_synonyms(call, name, own.get(name)), with_synonyms) for name in names]
 
 
 def _own_configs(call: Call, resource_type: str, name: str) -> dict[str, str]:
@@ -145,7 +141,7 @@ def _resource_error(call: Call, resource: Message, operation: str) -> Refusal | 
     if resource_type is None:
         return Refusal(errors.INVALID_REQUEST, "the simulated cluster has configs only for topics and brokers")
     if resource_type == "broker":
-        if not call.may(operation, "cluster", CLUSTER_NAME):
+        if not call.may(operation):
             return Refusal(errors.CLUSTER_AUTHORIZATION_FAILED)
         is_here = name in ("", str(call.node.node_id))
         return None if is_here else Refusal(errors.INVALID_REQUEST, f"this is broker {call.node.node_id}")
@@ -156,15 +152,11 @@ def _resource_error(call: Call, resource: Message, operation: str) -> Refusal | 
     return None if name in call.image.topics else Refusal(errors.UNKNOWN_TOPIC_OR_PARTITION)
 
 
-def _result(resource: Message, response: Any) -> dict[str, Any]:
-    return {
-        "resource_type": resource.resource_type,
-        "resource_name": resource.resource_name,
-        "error_code": response.error,
-        "error_message": getattr(response, "message", None),
-    }
+def _result(resource: Message, response: Any) -> Values:
+    return {"resource_type": resource.resource_type, "resource_name": resource.resource_name, **error_values(response)}
 
 
+@api(32, "DescribeConfigs", versions=(1, 4), records=[])
 def handle_describe(call: Call) -> None:
     """Respond with the settings of each resource: all of them, or those that the request names."""
     results = []
@@ -172,12 +164,8 @@ def handle_describe(call: Call) -> None:
         refusal = _resource_error(call, resource, "DESCRIBE_CONFIGS")
         keys = resource.configuration_keys
         entries = [] if refusal else _entries(call, resource, call.request.include_synonyms)
-        results.append(
-            {
-                **_result(resource, refusal or Refusal(None)),
-                "configs": [entry for entry in entries if not keys or entry["name"] in keys],
-            }
-        )
+        configs = [entry for entry in entries if not keys or entry["name"] in keys]
+        results.append({**_result(resource, refusal or Refusal(None)), "configs": configs})
     call.respond(results=results)
 
 
@@ -217,37 +205,31 @@ def _broker_config_error(name: str, value: str) -> Refusal | None:
     return _value_error("broker", name, value)
 
 
+def _topic_change(request: AdminRequest) -> Described | None:
+    given = request.arguments
+    is_of_topic = given["resource_type"] == "topic"
+    return (given["resource_name"], {"name": given["key"], "value": given["value"]}) if is_of_topic else None
+
+
+@api(33, "AlterConfigs", versions=(0, 2), records=[Change("alter-config", _topic_change)])
+@api(44, "IncrementalAlterConfigs", versions=(0, 1), records=[Change("alter-config", _topic_change)])
 def handle_alter(call: Call) -> None:
     """Change the settings of each resource. AlterConfigs also deletes the settings that it does not name."""
     resources = call.request.resources
     times = Counter((resource.resource_type, resource.resource_name) for resource in resources)
     requests: dict[tuple[int, str | None], AdminRequest | Refusal] = {}
     for position, resource in enumerate(resources):
-        configs = resource.configs
-        is_twice = times[resource.resource_type, resource.resource_name] > 1 or (
-            len({config.name for config in configs}) < len(configs)
-        )
-        changes = (
-            Refusal(errors.INVALID_REQUEST, "a resource or a config is named twice")
-            if is_twice
-            else (_resource_error(call, resource, "ALTER_CONFIGS") or _changes(call, resource))
-        )
+        names = {config.name for config in resource.configs}
+        if times[resource.resource_type, resource.resource_name] > 1 or len(names) < len(resource.configs):
+            requests[position, None] = Refusal(errors.INVALID_REQUEST, "a resource or a config is named twice")
+            continue
+        changes = _resource_error(call, resource, "ALTER_CONFIGS") or _changes(call, resource)
         if isinstance(changes, Refusal):
             requests[position, None] = changes
         elif not call.request.validate_only:
-            requests |= {
-                (position, name): AdminRequest(
-                    "alter-config",
-                    {
-                        "resource_type": _RESOURCE_TYPES[resource.resource_type],
-                        "resource_name": resource.resource_name,
-                        "key": name,
-                        "value": value,
-                    },
-                    PRINCIPAL,
-                )
-                for name, value in changes.items()
-            }
+            where = {"resource_type": _RESOURCE_TYPES[resource.resource_type], "resource_name": resource.resource_name}
+            for name, value in changes.items():
+                requests[position, name] = call.admin_request("alter-config", **where, key=name, value=value)
     call.ask_all(requests, _respond_alter)
 
 
@@ -255,7 +237,7 @@ def _changes(call: Call, resource: Message) -> dict[str, str | None] | Refusal:
     """Return the new value of each setting, None to delete it; or the first error."""
     scope = _RESOURCE_TYPES[resource.resource_type]
     own = _own_configs(call, scope, resource.resource_name)
-    changes: dict[str, str | None] = dict.fromkeys(own) if call.frame.api == "alter_configs" else {}
+    changes: dict[str, str | None] = dict.fromkeys(own) if call.frame.api.title == "AlterConfigs" else {}
     for config in resource.configs:
         name, value, operation = config.name, config.value, config.get("config_operation", _SET)
         if operation == _DELETE:
@@ -281,10 +263,5 @@ def _items(text: str) -> list[str]:
 
 def _respond_alter(call: Call, responses: dict[tuple[int, str | None], Any]) -> None:
     failed = {position: response for (position, _), response in responses.items() if response.error}
-    call.respond_after_metadata(
-        responses,
-        responses=[
-            _result(resource, failed.get(position, Refusal(None)))
-            for position, resource in enumerate(call.request.resources)
-        ],
-    )
+    results = [_result(one, failed.get(position, Refusal(None))) for position, one in enumerate(call.request.resources)]
+    call.respond_after_metadata(responses, responses=results)

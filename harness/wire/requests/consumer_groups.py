@@ -1,9 +1,15 @@
 """ConsumerGroupHeartbeat (68) and ConsumerGroupDescribe (69): the consumer group protocol (KIP-848)."""
 
-from fencepost.harness.wire.broker.call import PRINCIPAL, Call, Refusal
+from collections.abc import Iterator
+
+from fencepost.harness.wire.broker.api import Described, Received, Sent, api
+from fencepost.harness.wire.broker.call import Call, Refusal
+from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec.consumer_protocol import indexes_by_topic
+from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
 from fencepost.harness.wire.requests.acls import authorized_operations
+from fencepost.harness.wire.requests.classic_groups import assignments, joining
 from fencepost.harness.wire.requests.group_administration import CLIENT_HOST
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.consumer_group import (
@@ -16,105 +22,101 @@ from fencepost.model.protocol.consumer_group import (
 )
 
 
+def _joins(request: Message, _: SharedContext) -> Iterator[Described]:
+    if request.member_epoch == 0 or (request.member_epoch > 0 and request.subscribed_topic_names):
+        yield joining(request, request.subscribed_topic_names or (), None)
+
+
+def _leaves(request: Message, _: SharedContext) -> list[Described]:
+    return [(request.group_id, {})] if request.member_epoch < 0 else []
+
+
+_RECORDS = (Sent("app-join", _joins), Sent("app-leave", _leaves), Received("app-assignment", assignments))
+
+
+@api(68, "ConsumerGroupHeartbeat", versions=(0, 1), records=_RECORDS, needs_kraft=True)
 def handle_heartbeat(call: Call) -> None:
     """Join, leave, or report the member's state. From version 1 the client makes its member id (KIP-1082)."""
     request = call.request
     if (call.version >= 1 and not request.member_id) or request.rack_id == "":
         call.respond(error_code=errors.INVALID_REQUEST, error_message="the member id or the rack id is empty")
         return
-    owned = (
-        None
-        if request.topic_partitions is None
-        else tuple(
-            (call.context.topic_id_of(topic.topic_id), index)
-            for topic in request.topic_partitions
-            for index in topic.partitions
-        )
+    topics = request.topic_partitions
+    owned = [(call.context.topic_id_of(topic.topic_id), index) for topic in topics or () for index in topic.partitions]
+    heartbeat = ConsumerGroupHeartbeatRequest(
+        request.group_id,
+        request.member_id,
+        request.member_epoch,
+        request.instance_id,
+        None if request.rebalance_timeout == -1 else max(0, request.rebalance_timeout) * 1000,
+        request.subscribed_topic_names,
+        request.get("subscribed_topic_regex"),
+        request.server_assignor,
+        None if topics is None else tuple(owned),
+        call.principal,
+        client_id=call.frame.header.client_id,
     )
-    call.ask(
-        ConsumerGroupHeartbeatRequest(
-            request.group_id,
-            request.member_id,
-            request.member_epoch,
-            request.instance_id,
-            None if request.rebalance_timeout == -1 else max(0, request.rebalance_timeout) * 1000,
-            request.subscribed_topic_names,
-            request.get("subscribed_topic_regex"),
-            request.server_assignor,
-            owned,
-            PRINCIPAL,
-            client_id=call.frame.header.client_id,
-        ),
-        _respond_heartbeat,
-    )
+    call.ask(heartbeat, _respond_heartbeat)
 
 
 def _respond_heartbeat(call: Call, response: ConsumerGroupHeartbeatResponse) -> None:
     partitions = response.assignment
+    call.points["assigned"] = [call.request.group_id] if partitions else []
     call.respond(
         error_code=response.error,
         member_id=response.member_id,
         member_epoch=response.member_epoch,
         heartbeat_interval=response.heartbeat_interval_us // 1000,
-        assignment=None if partitions is None else _assignment(call, partitions),
-        assigned=partitions and [(topic_id.rpartition("@")[0], index) for topic_id, index in partitions],
+        assignment=None if partitions is None else _assignment(call, partitions, with_names=False),
+        _assigned=partitions and [(topic_id.rpartition("@")[0], index) for topic_id, index in partitions],
     )
 
 
-def _assignment(call: Call, partitions: tuple[TopicIdPartition, ...]) -> Values:
-    return {
-        "topic_partitions": [
-            {
-                "topic_id": call.context.uuid_of(topic_id),
-                "topic_name": topic_id.rpartition("@")[0],
-                "partitions": indexes,
-            }
-            for topic_id, indexes in indexes_by_topic(partitions).items()
-        ]
-    }
+def _assignment(call: Call, partitions: tuple[TopicIdPartition, ...], with_names: bool = True) -> Values:
+    topics = []
+    for topic_id, indexes in indexes_by_topic(partitions).items():
+        name = {"topic_name": topic_id.rpartition("@")[0]} if with_names else {}
+        topics.append({"topic_id": call.context.uuid_of(topic_id), "partitions": indexes, **name})
+    return {"topic_partitions": topics}
 
 
+@api(69, "ConsumerGroupDescribe", versions=(0, 1), records=[], needs_kraft=True)
 def handle_describe(call: Call) -> None:
     """Respond with the members of each group, and their current and target assignments."""
-    call.ask_all(
-        {
-            group: DescribeGroupRequest(group, CONSUMER, PRINCIPAL) if group else Refusal(errors.INVALID_GROUP_ID)
-            for group in call.request.group_ids
-        },
-        _respond_describe,
-    )
+    requests = {
+        group: DescribeGroupRequest(group, CONSUMER, call.principal) if group else Refusal(errors.INVALID_GROUP_ID)
+        for group in call.request.group_ids
+    }
+    call.ask_all(requests, _respond_describe)
 
 
 def _respond_describe(call: Call, responses: dict[str, DescribeGroupResponse]) -> None:
-    call.respond(
-        groups=[
-            {"group_id": group, "error_code": response.error}
-            if response.error
-            else {
-                "group_id": group,
-                "group_state": response.state,
-                "group_epoch": response.epoch,
-                "assignment_epoch": response.assignment_epoch,
-                "assignor_name": response.assignor,
-                "authorized_operations": authorized_operations(
-                    call, call.request.include_authorized_operations, "group", group
-                ),
-                "members": [
-                    {
-                        "member_id": member.member_id,
-                        "instance_id": member.instance_id,
-                        "member_epoch": member.member_epoch,
-                        "client_id": member.client_id,
-                        "client_host": CLIENT_HOST,
-                        "subscribed_topic_names": member.topics,
-                        "subscribed_topic_regex": member.regex,
-                        "member_type": int(member.protocol == CONSUMER),
-                        "assignment": _assignment(call, member.assignment),
-                        "target_assignment": _assignment(call, member.target),
-                    }
-                    for member in response.consumers
-                ],
+    call.respond(groups=[{"group_id": group, **_group(call, group, response)} for group, response in responses.items()])
+
+
+def _group(call: Call, group: str, response: DescribeGroupResponse) -> Values:
+    if response.error:
+        return {"error_code": response.error}
+    operations = authorized_operations(call, call.request.include_authorized_operations, "group", group)
+    return {
+        "group_state": response.state,
+        "group_epoch": response.epoch,
+        "assignment_epoch": response.assignment_epoch,
+        "assignor_name": response.assignor,
+        "authorized_operations": operations,
+        "members": [
+            {
+                "member_id": member.member_id,
+                "instance_id": member.instance_id,
+                "member_epoch": member.member_epoch,
+                "client_id": member.client_id,
+                "client_host": CLIENT_HOST,
+                "subscribed_topic_names": member.topics,
+                "subscribed_topic_regex": member.regex,
+                "member_type": int(member.protocol == CONSUMER),
+                "assignment": _assignment(call, member.assignment),
+                "target_assignment": _assignment(call, member.target),
             }
-            for group, response in responses.items()
-        ]
-    )
+            for member in response.consumers
+        ],
+    }

@@ -5,16 +5,18 @@ records of internal topics are the model's own, written as text.
 """
 
 import struct
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
-from fencepost.harness.wire.broker.call import PRINCIPAL, Call, Refusal
+from fencepost.harness.wire.broker.api import Described, Received, api
+from fencepost.harness.wire.broker.call import Call, Refusal
+from fencepost.harness.wire.broker.partitions import Named, by_topic, current_leader, lookup_error, named
 from fencepost.harness.wire.codec import batches
 from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord
 from fencepost.harness.wire.codec.compression import ZSTD
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
-from fencepost.harness.wire.requests.partitions import Named, by_topic, current_leader, lookup_error, named
 from fencepost.model.kernel.scheduler import Timer, cancel
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
@@ -27,6 +29,39 @@ _FULL_FETCHES = (0, -1)
 _MOVED = (errors.NOT_LEADER_OR_FOLLOWER, errors.FENCED_LEADER_EPOCH)
 
 
+def _partitions_of(response: Values) -> Iterator[tuple[str, Values]]:
+    for topic in response.get("responses", ()):
+        for partition in topic["partitions"]:
+            yield f"{topic['topic']}-{partition['partition_index']}", partition
+
+
+def _reads(request: Message, response: Values) -> Iterator[Described]:
+    for key, partition in _partitions_of(response):
+        if partition.get("_batches"):
+            aborted = partition["aborted_transactions"] or ()
+            value = {
+                "offset": partition["_offset"],
+                "read_committed": bool(request.isolation_level),
+                "batches": [[_name(batch), batch.base_offset, batch.end_offset] for batch in partition["_batches"]],
+                "aborted": [[one["producer_id"], one["first_offset"]] for one in aborted],
+            }
+            yield key, value
+
+
+def _name(batch: RecordBatch) -> str | None:
+    if batch.marker is not None:
+        return "commit" if batch.marker.committed else "abort"
+    return None if batch.payload is None else batch.payload.name
+
+
+def _waits(_: Message, response: Values) -> Iterator[Described]:
+    """Yield the partitions that a connection fetches for the first time, and that have nothing to return."""
+    for key, partition in _partitions_of(response):
+        if partition.get("_is_first") and not partition["_batches"]:
+            yield key, {"offset": partition["_offset"]}
+
+
+@api(1, "Fetch", versions=(4, 18), records=[Received("app-fetch", _reads), Received("app-wait", _waits)])
 def handle(call: Call) -> None:
     """Respond when there are `min_bytes` or an error, or after `max_wait`."""
     if call.request.get("session_epoch", -1) in _FULL_FETCHES:
@@ -68,9 +103,9 @@ class _Fetch:
         ):
             self._respond(responses)
             return
-        self._timer = call.node.schedule(self._deadline_us - call.node.now_us, call.listener.run, self.read, call)
+        self._timer = call.node.schedule(self._deadline_us - call.node.now_us, call.run, self.read)
         for partition in self._wanted:
-            call.listener.watchers.setdefault(partition.key, {})[call] = self._wake
+            call.process.watchers.setdefault(partition.key, {})[call] = self._wake
 
     def _read_partition(self, partition: Named, wanted: Message, max_bytes: int, is_first: bool) -> FetchResponse:
         """Read up to `max_bytes`. Only the first batch of the whole response may be larger (KIP-74)."""
@@ -78,22 +113,21 @@ class _Fetch:
         request = call.request
         if request.get("replica_id", getattr(request.get("replica_state"), "replica_id", -1)) >= 0:
             return FetchResponse(errors.NOT_LEADER_OR_FOLLOWER)
-        response: FetchResponse = call.ask_now(
-            FetchRequest(
-                *partition.key,
-                call.context.topic_id_of(partition.uuid) or None,
-                -1,
-                -1,
-                max(-1, wanted.get("current_leader_epoch", -1)),
-                wanted.fetch_offset,
-                wanted.get("last_fetched_epoch", -1),
-                0,
-                0,
-                max(1, max_bytes),
-                PRINCIPAL,
-                bool(request.isolation_level),
-            )
+        fetch = FetchRequest(
+            *partition.key,
+            call.context.topic_id_of(partition.uuid) or None,
+            -1,
+            -1,
+            max(-1, wanted.get("current_leader_epoch", -1)),
+            wanted.fetch_offset,
+            wanted.get("last_fetched_epoch", -1),
+            0,
+            0,
+            max(1, max_bytes),
+            call.principal,
+            bool(request.isolation_level),
         )
+        response: FetchResponse = call.ask_now(fetch)
         if response.diverging and response.error is None:
             response.last_stable_offset = call.broker.replica_manager.partitions[partition.name].last_stable_offset
         if not is_first and response.batches and response.batches[0].size_bytes > max_bytes:
@@ -104,12 +138,12 @@ class _Fetch:
 
     def _wake(self) -> None:
         self._stop_waiting()
-        self._timer = self._call.node.schedule(0, self._call.listener.run, self.read, self._call)
+        self._timer = self._call.node.schedule(0, self._call.run, self.read)
 
     def _stop_waiting(self) -> None:
         if self._timer is not None:
             cancel(self._timer)
-            watchers = self._call.listener.watchers
+            watchers = self._call.process.watchers
             for partition in self._wanted:
                 if watchers.get(partition.key, {}).pop(self._call, None) and not watchers[partition.key]:
                     del watchers[partition.key]
@@ -132,11 +166,15 @@ class _Fetch:
                 "diverging_epoch": diverging and {"epoch": diverging[0], "end_offset": diverging[1]},
                 "aborted_transactions": aborted if call.request.isolation_level else None,
                 "records": b"".join([encoded_batch(call, batch) for batch in response.batches]),
-                "batches": response.batches,
-                "fetch_offset": self._wanted[partition].fetch_offset,
+                "_batches": response.batches,
+                "_offset": self._wanted[partition].fetch_offset,
+                "_is_first": partition.name not in call.frame.session.fetched,
             }
 
-        topics = by_topic(responses, "partitions", values_of)
+        topics = by_topic(responses, values_of, ("topic", "partitions", "partition_index"))
+        served = {partition: response for partition, response in responses.items() if response.error is None}
+        call.frame.session.fetched.update(partition.name for partition in served)
+        call.points["fetched"] = [partition.topic for partition, response in served.items() if response.batches]
         call.respond(responses=topics, node_endpoints=tuple(endpoints.values()))
 
 
@@ -165,23 +203,18 @@ def encoded_batch(call: Call, batch: RecordBatch) -> bytes:
         key = struct.pack(">hh", 0, batch.marker.committed)
         value = struct.pack(">hi", 0, batch.marker.coordinator_epoch)
         records = [ClientRecord(0, time_ms, key, value) for _ in batch.records]
-    return batches.encoded(
-        BatchHeader(
-            batch.base_offset,
-            0,
-            batch.leader_epoch,
-            batches.MAGIC,
-            0,
-            attributes,
-            batch.end_offset - batch.base_offset - 1,
-            time_ms,
-            time_ms,
-            batch.producer_id,
-            batch.producer_epoch,
-            batch.base_sequence,
-        ),
-        records,
+    header = BatchHeader(
+        base_offset=batch.base_offset,
+        leader_epoch=batch.leader_epoch,
+        attributes=attributes,
+        last_offset_delta=batch.end_offset - batch.base_offset - 1,
+        base_timestamp_ms=time_ms,
+        max_timestamp_ms=time_ms,
+        producer_id=batch.producer_id,
+        producer_epoch=batch.producer_epoch,
+        base_sequence=batch.base_sequence,
     )
+    return batches.encoded(header, records)
 
 
 def _text(value: object) -> bytes | None:

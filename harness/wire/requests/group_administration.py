@@ -1,8 +1,10 @@
 """DescribeGroups (15), ListGroups (16) and DeleteGroups (42)."""
 
-from fencepost.harness.wire.broker.call import PRINCIPAL, Call
+from fencepost.harness.wire.broker.api import Change, api
+from fencepost.harness.wire.broker.call import Call
 from fencepost.harness.wire.codec.writer import Values
 from fencepost.harness.wire.requests.acls import authorized_operations
+from fencepost.model.client.classification import GROUP_DELETION
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.consumer_group import (
     CLASSIC,
@@ -19,11 +21,11 @@ CLIENT_HOST = "/127.0.0.1"
 _NOT_FOUND_VERSION = 6
 
 
+@api(15, "DescribeGroups", versions=(0, 6), records=[])
 def handle_describe(call: Call) -> None:
     """Respond with the state and the members of each classic group."""
-    call.ask_all(
-        {group: DescribeGroupRequest(group, CLASSIC, PRINCIPAL) for group in call.request.groups}, _respond_describe
-    )
+    requests = {group: DescribeGroupRequest(group, CLASSIC, call.principal) for group in call.request.groups}
+    call.ask_all(requests, _respond_describe)
 
 
 def _respond_describe(call: Call, responses: dict[str, DescribeGroupResponse]) -> None:
@@ -57,30 +59,33 @@ def _group(call: Call, group: str, response: DescribeGroupResponse) -> Values:
     }
 
 
+@api(16, "ListGroups", versions=(0, 5), records=[])
 def handle_list(call: Call) -> None:
     """Respond with this broker's groups that have one of the given states and types."""
-    response: ListGroupsResponse = call.ask_now(ListGroupsRequest(PRINCIPAL))
-    states, types = (
-        [word.strip().lower() for word in call.request.get(name, ())] for name in ("states_filter", "types_filter")
-    )
-    call.respond(
-        error_code=response.error,
-        groups=[
-            {
-                "group_id": one.group,
-                "protocol_type": one.protocol_type,
-                "group_state": one.state,
-                "group_type": one.protocol,
-            }
-            for one in response.groups
-            if (not states or one.state.lower() in states) and (not types or one.protocol in types)
-        ],
-    )
+    response: ListGroupsResponse = call.ask_now(ListGroupsRequest(call.principal))
+    states = [word.strip().lower() for word in call.request.get("states_filter", ())]
+    types = [word.strip().lower() for word in call.request.get("types_filter", ())]
+    groups = [
+        {
+            "group_id": one.group,
+            "protocol_type": one.protocol_type,
+            "group_state": one.state,
+            "group_type": one.protocol,
+        }
+        for one in response.groups
+        if (not states or one.state.lower() in states) and (not types or one.protocol in types)
+    ]
+    call.respond(error_code=response.error, groups=groups)
 
 
+_DELETION = Change("delete-group", lambda request: (request.group, {}), GROUP_DELETION)
+
+
+@api(42, "DeleteGroups", versions=(0, 2), records=[_DELETION])
 def handle_delete(call: Call) -> None:
     """Delete each group that has no members, with its offsets."""
-    call.ask_all({group: DeleteGroupRequest(group, PRINCIPAL) for group in call.request.groups_names}, _respond_delete)
+    requests = {group: DeleteGroupRequest(group, call.principal) for group in call.request.groups_names}
+    call.ask_all(requests, _respond_delete)
 
 
 def _respond_delete(call: Call, responses: dict[str, DeletionResponse]) -> None:

@@ -1,20 +1,22 @@
-"""ListOffsets (2) and OffsetForLeaderEpoch (23). There is no tiered storage, so every offset is local."""
+"""ListOffsets (2), OffsetForLeaderEpoch (23) and DeleteRecords (21). Every offset is local: no tiered storage."""
 
 from collections import Counter
 from dataclasses import replace
 from typing import Any
 
-from fencepost.harness.wire.broker.call import PRINCIPAL, Call, Refusal
+from fencepost.harness.wire.broker.api import api
+from fencepost.harness.wire.broker.call import Call, Refusal
+from fencepost.harness.wire.broker.partitions import INTERNAL_TOPICS, Named, by_topic, lookup_error, named
 from fencepost.harness.wire.codec import batches
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
 from fencepost.harness.wire.requests.fetch import encoded_batch
-from fencepost.harness.wire.requests.partitions import Named, by_topic, lookup_error, named
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import (
     EARLIEST,
     LATEST,
     MAX_TIMESTAMP,
+    DeleteRecordsRequest,
     ListOffsetsRequest,
     ListOffsetsResponse,
     OffsetsForLeaderEpochRequest,
@@ -26,6 +28,7 @@ _SINCE = {LATEST: 1, EARLIEST: 1, MAX_TIMESTAMP: 7, _EARLIEST_LOCAL: 8, _LATEST_
 _NOT_AVAILABLE_VERSION = 5
 
 
+@api(2, "ListOffsets", versions=(1, 11), records=[])
 def handle(call: Call) -> None:
     """Respond with an offset for each partition. A partition that is named twice is refused."""
     asked = [
@@ -40,7 +43,7 @@ def handle(call: Call) -> None:
             return {"error_code": errors.UNSUPPORTED_VERSION}
         return _offset(call, partition, wanted)
 
-    call.respond(topics=by_topic(dict(asked), "partitions", values_of))
+    call.respond(topics=by_topic(dict(asked), values_of))
 
 
 def _offset(call: Call, partition: Named, wanted: Message) -> Values:
@@ -49,7 +52,7 @@ def _offset(call: Call, partition: Named, wanted: Message) -> Values:
         *partition.key,
         call.context.log_time_us(time) if time >= 0 else EARLIEST if time < MAX_TIMESTAMP else time,
         max(-1, wanted.get("current_leader_epoch", -1)),
-        PRINCIPAL,
+        call.principal,
         bool(call.request.get("isolation_level")),
     )
     response: ListOffsetsResponse = call.ask_now(request)
@@ -71,6 +74,7 @@ def _offset(call: Call, partition: Named, wanted: Message) -> Values:
     return {"offset": header.base_offset + header.last_offset_delta + 1, "leader_epoch": response.leader_epoch}
 
 
+@api(23, "OffsetForLeaderEpoch", versions=(2, 4), records=[])
 def handle_leader_epoch(call: Call) -> None:
     """Respond with the end offset of an epoch in each partition."""
     requests: dict[Named, OffsetsForLeaderEpochRequest | Refusal] = {}
@@ -84,14 +88,31 @@ def handle_leader_epoch(call: Call) -> None:
 
 
 def _respond_leader_epoch(call: Call, responses: dict[Named, Any]) -> None:
-    call.respond(
-        topics=by_topic(
-            responses,
-            "partitions",
-            lambda _, response: (
-                {"error_code": response.error}
-                if response.error
-                else {"leader_epoch": response.leader_epoch, "end_offset": response.end_offset}
-            ),
-        )
-    )
+    def values_of(_: Named, response: Any) -> Values:
+        if response.error:
+            return {"error_code": response.error}
+        return {"leader_epoch": response.leader_epoch, "end_offset": response.end_offset}
+
+    call.respond(topics=by_topic(responses, values_of, ("topic", "partitions", "partition")))
+
+
+@api(21, "DeleteRecords", versions=(0, 2), records=[])
+def handle_delete_records(call: Call) -> None:
+    """Raise the log start offset of each partition."""
+    requests: dict[Named, DeleteRecordsRequest | Refusal] = {}
+    for topic in call.request.topics:
+        for one in topic.partitions:
+            partition = Named(topic.name, one.partition_index)
+            requests[partition] = lookup_error(call, partition, "DELETE") or (
+                Refusal(errors.INVALID_TOPIC_EXCEPTION)
+                if topic.name in INTERNAL_TOPICS
+                else DeleteRecordsRequest(*partition.key, one.offset, call.request.timeout * 1000, call.principal)
+            )
+    call.ask_all(requests, _respond_delete_records)
+
+
+def _respond_delete_records(call: Call, responses: dict[Named, Any]) -> None:
+    def values_of(_: Named, response: Any) -> Values:
+        return {"error_code": response.error, "low_watermark": getattr(response, "low_watermark", -1)}
+
+    call.respond(topics=by_topic(responses, values_of))

@@ -1,25 +1,29 @@
-"""Metadata (3), DescribeCluster (60) and DescribeTopicPartitions (75), from the broker's metadata image."""
+"""Metadata (3), FindCoordinator (10), DescribeCluster (60) and DescribeTopicPartitions (75): where things are."""
 
 from typing import Any
 
-from fencepost.harness.wire.broker.call import Call
+from fencepost.harness.wire.broker.api import api
+from fencepost.harness.wire.broker.call import Call, Refusal
+from fencepost.harness.wire.broker.partitions import INTERNAL_TOPICS
 from fencepost.harness.wire.broker.shared import CLUSTER_ID
 from fencepost.harness.wire.codec.reader import Message
-from fencepost.harness.wire.codec.writer import Values
+from fencepost.harness.wire.codec.writer import Values, without
 from fencepost.harness.wire.requests.acls import authorized_operations
-from fencepost.harness.wire.requests.partitions import INTERNAL_TOPICS
-from fencepost.harness.wire.requests.topics import create_on_first_use
+from fencepost.harness.wire.requests.topics import CREATION, create_on_first_use
 from fencepost.model.controller.configuration_control import is_legal_topic_name
 from fencepost.model.metadata.records import CLUSTER_NAME
 from fencepost.model.protocol import errors
+from fencepost.model.protocol.group import FindCoordinatorRequest
 
 _BROKER_ENDPOINTS, _CONTROLLER_ENDPOINTS = 1, 2
+_GROUP, _TRANSACTION = 0, 1
 #: The first version in which a topic may be asked for by its id.
 _TOPIC_ID_VERSION = 12
 #: max.request.partition.size.limit
 _MAX_DESCRIBED_PARTITIONS = 2000
 
 
+@api(3, "Metadata", versions=(0, 13), records=[CREATION])
 def handle(call: Call) -> None:
     """Respond with the unfenced brokers and the topics. Begin to create the missing ones, if that is allowed."""
     request = call.request
@@ -38,32 +42,27 @@ def handle(call: Call) -> None:
             for topic in topics:
                 if topic["error_code"] == errors.UNKNOWN_TOPIC_OR_PARTITION:
                     topic["error_code"] = create_on_first_use(call, topic["name"])
-    call.respond(topics=topics, **_cluster(call, with_fenced=False))
+    call.respond(topics=topics, brokers=_brokers(call, with_fenced=False), **_cluster(call))
 
 
 def _visible_topics(call: Call) -> list[str]:
     return [name for name in sorted(call.image.topics) if call.may("DESCRIBE", "topic", name)]
 
 
-def _cluster(call: Call, with_fenced: bool) -> Values:
+def _brokers(call: Call, with_fenced: bool) -> list[Values]:
+    brokers = [broker_id for broker_id, one in sorted(call.image.brokers.items()) if with_fenced or not one.fenced]
+    return [endpoint for endpoint in map(call.endpoint, brokers) if endpoint["node_id"] >= 0]
+
+
+def _cluster(call: Call) -> Values:
     """As in Kafka, clients of a KRaft cluster get a broker as the controller, because every broker forwards."""
-    brokers = [
-        {**call.endpoint(broker_id), "is_fenced": broker.fenced}
-        for broker_id, broker in sorted(call.image.brokers.items())
-        if with_fenced or not broker.fenced
-    ]
-    live = [broker["node_id"] for broker in brokers if broker["node_id"] >= 0 and not broker["is_fenced"]]
+    live = [broker["node_id"] for broker in _brokers(call, with_fenced=False)]
     controller_id = call.broker.controller_id()
     if call.context.mode != "zk" and controller_id not in live:
         controller_id = call.node.node_id if call.node.node_id in live else next(iter(live), -1)
-    return {
-        "brokers": [broker for broker in brokers if broker["node_id"] >= 0],
-        "cluster_id": CLUSTER_ID,
-        "controller_id": controller_id,
-        "cluster_authorized_operations": authorized_operations(
-            call, call.request.get("include_cluster_authorized_operations", False), "cluster", CLUSTER_NAME
-        ),
-    }
+    is_asked = call.request.get("include_cluster_authorized_operations", False)
+    operations = authorized_operations(call, is_asked, "cluster", CLUSTER_NAME)
+    return {"cluster_id": CLUSTER_ID, "controller_id": controller_id, "cluster_authorized_operations": operations}
 
 
 def _topic_by_id(call: Call, topic: Message, with_operations: bool) -> dict[str, Any]:
@@ -87,12 +86,8 @@ def _topic(call: Call, name: str, with_operations: bool) -> dict[str, Any]:
     if topic_id is None:
         error = errors.UNKNOWN_TOPIC_OR_PARTITION if is_legal_topic_name(name) else errors.INVALID_TOPIC_EXCEPTION
         return {**values, "error_code": error}
-    return {
-        **values,
-        "error_code": None,
-        "topic_id": call.context.uuid_of(topic_id),
-        "partitions": _partitions(call, topic_id),
-    }
+    partitions = _partitions(call, topic_id)
+    return {**values, "error_code": None, "topic_id": call.context.uuid_of(topic_id), "partitions": partitions}
 
 
 def _partitions(call: Call, topic_id: str) -> list[Values]:
@@ -106,8 +101,6 @@ def _partitions(call: Call, topic_id: str) -> list[Values]:
             "leader_epoch": state.leader_epoch,
             "replica_nodes": state.replicas,
             "isr_nodes": state.isr,
-            "eligible_leader_replicas": state.eligible_leader_replicas,
-            "last_known_elr": state.last_known_elr,
             "offline_replicas": [
                 replica
                 for replica in state.replicas
@@ -118,16 +111,23 @@ def _partitions(call: Call, topic_id: str) -> list[Values]:
     ]
 
 
+@api(60, "DescribeCluster", versions=(0, 2), records=[])
 def handle_describe_cluster(call: Call) -> None:
     """Respond with the brokers. Clients cannot reach the controllers."""
     endpoint_type = call.request.get("endpoint_type", _BROKER_ENDPOINTS)
     if endpoint_type == _BROKER_ENDPOINTS:
-        call.respond(**_cluster(call, call.request.get("include_fenced_brokers", False)))
+        registered = call.image.brokers
+        brokers = [
+            {"broker_id": one["node_id"], "is_fenced": registered[one["node_id"]].fenced, **without(one, "node_id")}
+            for one in _brokers(call, call.request.get("include_fenced_brokers", False))
+        ]
+        call.respond(brokers=brokers, **_cluster(call))
     else:
         is_known = endpoint_type == _CONTROLLER_ENDPOINTS
         call.respond(error_code="MISMATCHED_ENDPOINT_TYPE" if is_known else "UNSUPPORTED_ENDPOINT_TYPE")
 
 
+@api(75, "DescribeTopicPartitions", versions=(0, 0), records=[], needs_kraft=True)
 def handle_describe_topic_partitions(call: Call) -> None:
     """Respond with one page of partitions, in the order of the topics' names (KIP-966)."""
     request, cursor = call.request, call.request.cursor
@@ -140,7 +140,7 @@ def handle_describe_topic_partitions(call: Call) -> None:
     for name in names if cursor is None else [name for name in names if name >= cursor.topic_name]:
         first = cursor.partition_index if cursor is not None and name == cursor.topic_name else 0
         topic = _topic(call, name, with_operations=True)
-        partitions = [{**partition, "error_code": None} for partition in topic.get("partitions", ())[first:]]
+        partitions = [_with_elr(call, name, partition) for partition in topic.get("partitions", ())[first:]]
         if left:
             topics.append({**topic, "partitions": partitions[:left]})
         if not left or len(partitions) > left:
@@ -148,3 +148,29 @@ def handle_describe_topic_partitions(call: Call) -> None:
             return
         left -= len(partitions)
     call.respond(topics=topics)
+
+
+def _with_elr(call: Call, topic: str, partition: Values) -> Values:
+    state = call.image.partitions[call.image.topics[topic], partition["partition_index"]]
+    elr = {"eligible_leader_replicas": state.eligible_leader_replicas, "last_known_elr": state.last_known_elr}
+    return {**partition, **elr, "error_code": None}
+
+
+@api(10, "FindCoordinator", versions=(0, 6), records=[])
+def handle_find_coordinator(call: Call) -> None:
+    """Respond with the coordinator of each key. Before version 4 there is one key."""
+    request, key_type = call.request, call.request.get("key_type", _GROUP)
+    keys = request.get("coordinator_keys", (request.get("key"),))
+    refusal = None if key_type in (_GROUP, _TRANSACTION) else Refusal(errors.INVALID_REQUEST)
+    requests = [refusal or FindCoordinatorRequest(key, call.principal, key_type == _TRANSACTION) for key in keys]
+    call.ask_all(dict(enumerate(requests)), _respond_find_coordinator, keys)
+
+
+def _respond_find_coordinator(call: Call, responses: dict[int, Any], keys: tuple[str, ...]) -> None:
+    found = []
+    for response in responses.values():
+        endpoint = call.endpoint(-1 if response.error else response.coordinator_id)
+        error = response.error or (errors.COORDINATOR_NOT_AVAILABLE if endpoint["node_id"] < 0 else None)
+        found.append({"error_code": error, **without(endpoint, "rack")})
+    coordinators = [{"key": key, **one} for key, one in zip(keys, found, strict=True)]
+    call.respond(coordinators=coordinators, **(found[0] if found else {}))

@@ -1,11 +1,17 @@
 """OffsetCommit (8), OffsetFetch (9) and OffsetDelete (47)."""
 
+from collections.abc import Iterator
 from typing import Any
 
-from fencepost.harness.wire.broker.call import PRINCIPAL, Call
+from fencepost.harness.wire.broker.api import Change, Described, Outcome, Received, Sent, api
+from fencepost.harness.wire.broker.call import Call
+from fencepost.harness.wire.broker.operations import FENCED
+from fencepost.harness.wire.broker.partitions import Named, by_topic, lookup_error, named
+from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
-from fencepost.harness.wire.requests.partitions import Named, by_topic, lookup_error, named
+from fencepost.histories.event import FAIL, INFO, OK
+from fencepost.model.client.classification import COMMIT, GROUP_DELETION, is_definite
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import (
     DeletionResponse,
@@ -14,14 +20,48 @@ from fencepost.model.protocol.group import (
     OffsetFetchRequest,
     OffsetFetchResponse,
     TopicPartition,
+    partition_name,
 )
 
 #: The first version of OffsetCommit for members of the consumer protocol.
 _MEMBER_EPOCH_VERSION = 9
 #: The first version of TxnOffsetCommit with TRANSACTION_ABORTABLE.
 _ABORTABLE_VERSION = 4
-#: The first version of OffsetFetch with an error for the whole group.
-_GROUP_ERROR_VERSION = 2
+#: The first versions of OffsetFetch with an error for the whole group, and with several groups.
+_GROUP_ERROR_VERSION, _GROUPS_VERSION = 2, 8
+
+
+def _commits(request: Message, context: SharedContext) -> Iterator[Described]:
+    transactional_id = request.get("transactional_id")
+    value = {
+        "offsets": {
+            f"{context.name_in(topic)}-{partition.partition_index}": partition.committed_offset
+            for topic in request.topics
+            for partition in topic.partitions
+        },
+        "member": request.get("member_id", ""),
+        "generation": request.get("generation_id_or_member_epoch", request.get("generation_id", -1)),
+        "producer": None if transactional_id is None else [request.producer_id, request.producer_epoch],
+        "transactional_id": transactional_id,
+    }
+    yield request.group_id, value
+
+
+def _by_partition(response: Values) -> dict[str, Values]:
+    topics = response["topics"]
+    return {f"{topic['name']}-{one['partition_index']}": one for topic in topics for one in topic["partitions"]}
+
+
+def _commit_outcome(value: Values, response: Values) -> Outcome:
+    refused = {name: one["error_code"] for name, one in _by_partition(response).items() if one["error_code"]}
+    if len(refused) < len(value["offsets"]) or not refused:
+        offsets = {name: offset for name, offset in value["offsets"].items() if name not in refused}
+        return Outcome(OK, None, {"offsets": offsets, "refused": refused})
+    is_failed = all(error in FENCED or is_definite(COMMIT, error) for error in refused.values())
+    return Outcome(FAIL if is_failed else INFO, next(iter(refused.values())))
+
+
+COMMITS = Sent("app-commit", _commits, _commit_outcome)
 
 
 class Commit:
@@ -31,6 +71,7 @@ class Commit:
     """
 
     def __init__(self, call: Call) -> None:
+        call.report("committing", [call.request.group_id])
         self.results: dict[Named, str | None] = {}
         self.metadata: dict[TopicPartition, str] = {}
         offsets = {}
@@ -54,70 +95,63 @@ class Commit:
         if self.offsets:
             call.ask(request, self._respond)
         else:
-            call.respond(topics=by_topic(self.results, "partitions"))
+            call.respond(topics=by_topic(self.results))
 
     def _respond(self, call: Call, response: Any) -> None:
         is_unknown = response.error == errors.TRANSACTION_ABORTABLE and call.version < _ABORTABLE_VERSION
         error = errors.INVALID_TXN_STATE if is_unknown else response.error
         results = {partition: own or error for partition, own in self.results.items()}
-        call.respond(topics=by_topic(results, "partitions"))
+        call.points["committed"] = [call.request.group_id] if None in results.values() else []
+        call.respond(topics=by_topic(results))
 
 
+@api(8, "OffsetCommit", versions=(2, 10), records=[COMMITS])
 def handle_commit(call: Call) -> None:
     """Commit the offsets of the partitions that exist."""
     request, commit = call.request, Commit(call)
     retention_ms = request.get("retention_time", -1)
-    commit.send(
-        call,
-        OffsetCommitRequest(
-            request.group_id,
-            request.generation_id_or_member_epoch,
-            request.member_id,
-            request.get("group_instance_id"),
-            commit.offsets,
-            PRINCIPAL,
-            None if retention_ms == -1 else retention_ms * 1000,
-            commit.metadata,
-            knows_member_epochs=call.version >= _MEMBER_EPOCH_VERSION,
-        ),
+    offsets = OffsetCommitRequest(
+        request.group_id,
+        request.generation_id_or_member_epoch,
+        request.member_id,
+        request.get("group_instance_id"),
+        commit.offsets,
+        call.principal,
+        None if retention_ms == -1 else retention_ms * 1000,
+        commit.metadata,
+        knows_member_epochs=call.version >= _MEMBER_EPOCH_VERSION,
     )
+    commit.send(call, offsets)
 
 
+def _reads(_: Message, response: Values) -> Iterator[Described]:
+    for group in response["groups"]:
+        if group["error_code"] is None:
+            found = {name: one for name, one in _by_partition(group).items() if not one["error_code"]}
+            yield group["group_id"], {"offsets": {name: one["committed_offset"] for name, one in found.items()}}
+
+
+@api(9, "OffsetFetch", versions=(1, 10), records=[Received("app-fetch-offsets", _reads)])
 def handle_fetch(call: Call) -> None:
     """Respond with the committed offsets of each group: those of the named partitions, or all."""
     groups = call.request.get("groups", (call.request,))
-    asked = [
-        None
-        if group.topics is None
-        else [named(call, topic, index) for topic in group.topics for index in topic.partition_indexes]
-        for group in groups
-    ]
-    call.ask_all(
-        {
-            position: OffsetFetchRequest(
-                group.group_id,
-                None if partitions is None else tuple(one.key for one in partitions if not one.is_unknown_id),
-                call.request.get("require_stable", False),
-                PRINCIPAL,
-                group.get("member_id"),
-                group.get("member_epoch", -1),
-            )
-            for position, (group, partitions) in enumerate(zip(groups, asked, strict=True))
-        },
-        _respond_fetch,
-        groups,
-        asked,
-    )
+    asked, requests = [], []
+    for group in groups:
+        partitions = [named(call, topic, index) for topic in group.topics or () for index in topic.partition_indexes]
+        asked.append(None if group.topics is None else partitions)
+        keys = None if group.topics is None else tuple(one.key for one in partitions if not one.is_unknown_id)
+        member = group.get("member_id"), group.get("member_epoch", -1)
+        is_stable = call.request.get("require_stable", False)
+        requests.append(OffsetFetchRequest(group.group_id, keys, is_stable, call.principal, *member))
+    call.ask_all(dict(enumerate(requests)), _respond_fetch, groups, asked)
 
 
 def _respond_fetch(
     call: Call, responses: dict[int, OffsetFetchResponse], groups: tuple[Message, ...], asked: list[list[Named] | None]
 ) -> None:
-    results = [
-        {"group_id": groups[position].group_id, **_fetched(call, response, asked[position])}
-        for position, response in responses.items()
-    ]
-    call.respond(groups=results, **(results[0] if results else {}))
+    results = [_fetched(call, response, asked[position]) for position, response in responses.items()]
+    of_groups = [{"group_id": group.group_id, **result} for group, result in zip(groups, results, strict=True)]
+    call.respond(groups=of_groups, **(results[0] if call.version < _GROUPS_VERSION else {}))
 
 
 def _fetched(call: Call, response: OffsetFetchResponse, asked: list[Named] | None) -> Values:
@@ -128,16 +162,12 @@ def _fetched(call: Call, response: OffsetFetchResponse, asked: list[Named] | Non
     if asked is None:
         topics = call.image.topics
         asked = [Named(topic, index, call.context.uuid_of(topics[topic])) for topic, index in found if topic in topics]
+        asked = asked if call.version >= _GROUPS_VERSION else [Named(*one.key) for one in asked]
 
     def values_of(partition: Named, _: None) -> Values:
         position = found.get(partition.key)
-        own_error = error or (
-            errors.UNKNOWN_TOPIC_ID
-            if partition.is_unknown_id
-            else errors.UNSTABLE_OFFSET_COMMIT
-            if partition.key in response.unstable
-            else None
-        )
+        unstable = errors.UNSTABLE_OFFSET_COMMIT if partition.key in response.unstable else None
+        own_error = error or (errors.UNKNOWN_TOPIC_ID if partition.is_unknown_id else unstable)
         if own_error is not None or position is None:
             return {"error_code": own_error, "committed_offset": -1, "metadata": ""}
         return {
@@ -147,12 +177,18 @@ def _fetched(call: Call, response: OffsetFetchResponse, asked: list[Named] | Non
             "metadata": response.metadata[position],
         }
 
-    return {"error_code": error, "topics": by_topic(dict.fromkeys(asked), "partitions", values_of)}
+    return {"error_code": error, "topics": by_topic(dict.fromkeys(asked), values_of)}
 
 
+def _deletion(request: OffsetDeleteRequest) -> Described:
+    return request.group, {"partitions": list(map(partition_name, request.partitions))}
+
+
+@api(47, "OffsetDelete", versions=(0, 0), records=[Change("delete-offsets", _deletion, GROUP_DELETION)])
 def handle_delete(call: Call) -> None:
     """Delete offsets. Each topic is a request of its own, because only those that the group reads are refused."""
-    if not call.request.group_id:
+    group = call.request.group_id
+    if not group:
         call.respond(error_code=errors.INVALID_GROUP_ID)
         return
     results: dict[Named, str | None] = {}
@@ -163,9 +199,9 @@ def handle_delete(call: Call) -> None:
             refusal = lookup_error(call, partition, "READ")
             results[partition] = refusal and refusal.error
             if refusal is None:
-                request = requests.setdefault(topic.name, OffsetDeleteRequest(call.request.group_id, (), PRINCIPAL))
+                request = requests.setdefault(topic.name, OffsetDeleteRequest(group, (), call.principal))
                 request.partitions += (partition.key,)
-    call.ask_all(requests or {"": OffsetDeleteRequest(call.request.group_id, (), PRINCIPAL)}, _respond_delete, results)
+    call.ask_all(requests or {"": OffsetDeleteRequest(group, (), call.principal)}, _respond_delete, results)
 
 
 def _respond_delete(call: Call, responses: dict[str, DeletionResponse], results: dict[Named, str | None]) -> None:
@@ -173,8 +209,4 @@ def _respond_delete(call: Call, responses: dict[str, DeletionResponse], results:
         if response.error not in (None, errors.GROUP_SUBSCRIBED_TO_TOPIC):
             call.respond(error_code=response.error)
             return
-    call.respond(
-        topics=by_topic(
-            {partition: error or responses[partition.topic].error for partition, error in results.items()}, "partitions"
-        )
-    )
+    call.respond(topics=by_topic({one: error or responses[one.topic].error for one, error in results.items()}))

@@ -3,17 +3,13 @@
 Not modelled: a topic's compression.type. A batch keeps the codec of its producer.
 """
 
+from collections.abc import Iterator
 from typing import Any
 
-from fencepost.harness.wire.broker.call import PRINCIPAL, Call, Refusal
-from fencepost.harness.wire.broker.points import report
-from fencepost.harness.wire.codec import batches
-from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, InvalidRecordsError
-from fencepost.harness.wire.codec.compression import ZSTD, DecompressionError, TooLargeError
-from fencepost.harness.wire.codec.reader import Message
-from fencepost.harness.wire.codec.writer import Values
-from fencepost.harness.wire.requests.configs import topic_config
-from fencepost.harness.wire.requests.partitions import (
+from fencepost.harness.wire.broker.api import Described, Outcome, Sent, api
+from fencepost.harness.wire.broker.call import Call, Refusal
+from fencepost.harness.wire.broker.operations import FENCED
+from fencepost.harness.wire.broker.partitions import (
     INTERNAL_TOPICS,
     Named,
     by_topic,
@@ -21,12 +17,22 @@ from fencepost.harness.wire.requests.partitions import (
     lookup_error,
     named,
 )
+from fencepost.harness.wire.broker.shared import SharedContext
+from fencepost.harness.wire.codec import batches
+from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord, InvalidRecordsError
+from fencepost.harness.wire.codec.compression import ZSTD, DecompressionError, TooLargeError
+from fencepost.harness.wire.codec.reader import Message
+from fencepost.harness.wire.codec.writer import Values
+from fencepost.harness.wire.requests.configs import topic_config
+from fencepost.histories.event import FAIL, INFO, OK
+from fencepost.model.client.classification import PRODUCE, is_definite
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import ProduceRequest
 from fencepost.model.protocol.records import Payload
 
 INVALID_RECORD = "INVALID_RECORD"
 _TOO_LARGE = "MESSAGE_TOO_LARGE"
+_WRONG_TIME = "INVALID_TIMESTAMP"
 _NO_TIMESTAMP = -1
 #: The first versions with zstd, with the leader in an error (KIP-951), with TRANSACTION_ABORTABLE, and with
 #: transaction protocol 2.
@@ -40,6 +46,34 @@ class _RefusedError(Exception):
         self.refusal = Refusal(error, message, records)
 
 
+def _batches(request: Message, context: SharedContext) -> Iterator[Described]:
+    """Describe each batch, and give it its name in the field `batch`."""
+    for topic in request.topic_data:
+        for partition in topic.partition_data:
+            partition.batch = f"b{len(context.batches)}"
+            data = context.batches[partition.batch] = partition.records or b""
+            header = batches.read_header(data.ljust(batches.HEADER_BYTES, b"\xff"))
+            producer = [header.producer_id, header.producer_epoch, header.base_sequence]
+            value = {
+                "batch": partition.batch,
+                "count": header.record_count,
+                "acks": request.acks,
+                "producer": producer if header.producer_id >= 0 else None,
+                "transactional_id": request.transactional_id,
+                "timeout_ms": request.timeout,
+            }
+            yield f"{context.name_in(topic)}-{partition.index}", value
+
+
+def _outcome(value: Values, response: Values) -> Outcome:
+    if value["acks"] == 0:
+        return Outcome(OK, None, {"base_offset": None})
+    # If the request names a partition twice, Kafka takes only the last batch.
+    outcome: Outcome = response["_outcomes"].get(value["batch"], Outcome(FAIL, errors.INVALID_REQUEST))
+    return outcome
+
+
+@api(0, "Produce", versions=(3, 13), records=[Sent("app-produce", _batches, _outcome)])
 def handle(call: Call) -> None:
     """Append each partition's batch. Without acks there is no response, and an error closes the connection."""
     sent = {
@@ -55,14 +89,7 @@ def handle(call: Call) -> None:
             requests[partition] = error.refusal
     if call.request.transactional_id is None and any(map(_is_transactional, sent.values())):
         requests = dict.fromkeys(requests, Refusal(errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED))
-    report(
-        call.node,
-        call.reply,
-        "producing",
-        []
-        if call.frame.is_own
-        else [partition.topic for partition, one in requests.items() if isinstance(one, ProduceRequest)],
-    )
+    call.report("producing", [one.topic for one, request in requests.items() if isinstance(request, ProduceRequest)])
     call.ask_all(requests, _respond, sent, requests)
 
 
@@ -83,7 +110,7 @@ def _request(call: Call, partition: Named, data: Message) -> ProduceRequest:
         (),
         request.acks or 1,
         max(0, request.timeout) * 1000,
-        PRINCIPAL,
+        call.principal,
         max(-1, header.producer_id),
         header.producer_epoch,
         header.base_sequence,
@@ -172,21 +199,15 @@ def _with_timestamps(call: Call, topic: str, batch: bytes, records: list[ClientR
     """Check the records' times. Return the batch with the topic's timestamp type and its maximum timestamp."""
     header, now_ms = batches.read_header(batch), call.context.real_ms(call.node.wall_us)
     if topic_config(call, topic, "message.timestamp.type") == "LogAppendTime":
-        _check_records(
-            "INVALID_TIMESTAMP",
-            "has the timestamp type LogAppendTime, which only a broker may set",
-            [bool(header.attributes & batches.LOG_APPEND_TIME)] * len(records),
-        )
+        are_marked = [bool(header.attributes & batches.LOG_APPEND_TIME)] * len(records)
+        _check_records(_WRONG_TIME, "has the timestamp type LogAppendTime, which only a broker may set", are_marked)
         wanted = header._replace(attributes=header.attributes | batches.LOG_APPEND_TIME, max_timestamp_ms=now_ms)
     else:
         first_ms = max(-(1 << 63), now_ms - int(topic_config(call, topic, "message.timestamp.before.max.ms")))
         last_ms = min((1 << 63) - 1, now_ms + int(topic_config(call, topic, "message.timestamp.after.max.ms")))
         times_ms = [record.timestamp_ms for record in records]
-        _check_records(
-            "INVALID_TIMESTAMP",
-            "has a timestamp outside the topic's range",
-            [not first_ms <= time_ms <= last_ms and time_ms != _NO_TIMESTAMP for time_ms in times_ms],
-        )
+        are_outside = [not first_ms <= time_ms <= last_ms and time_ms != _NO_TIMESTAMP for time_ms in times_ms]
+        _check_records(_WRONG_TIME, "has a timestamp outside the topic's range", are_outside)
         wanted = header._replace(
             attributes=header.attributes & ~batches.LOG_APPEND_TIME, max_timestamp_ms=max(_NO_TIMESTAMP, *times_ms)
         )
@@ -200,20 +221,22 @@ def _respond(call: Call, responses: dict[Named, Any], sent: dict[Named, Message]
         call.hang_up() if any(response.error for response in responses.values()) else call.end()
         return
     endpoints: dict[int, Values] = {}
-    topics = by_topic(
-        responses,
-        "partition_responses",
-        lambda partition, response: {
-            "batch": sent[partition].batch,
-            "is_refused": isinstance(response, Refusal),
-            **(
-                _error(call, partition, response, endpoints)
-                if response.error
-                else _success(call, partition, requests[partition], response.base_offset)
-            ),
-        },
-    )
-    call.respond(responses=topics, node_endpoints=tuple(endpoints.values()))
+    outcomes: dict[str, Outcome] = {}
+
+    def values_of(partition: Named, response: Any) -> Values:
+        if response.error is None:
+            outcomes[sent[partition].batch] = Outcome(OK, None, {"base_offset": response.base_offset})
+            return _success(call, partition, requests[partition], response.base_offset)
+        values = _error(call, partition, response, endpoints)
+        error = values["error_code"]
+        is_failed = isinstance(response, Refusal) or error in FENCED or is_definite(PRODUCE, error)
+        outcomes[sent[partition].batch] = Outcome(FAIL if is_failed else INFO, error)
+        return values
+
+    topics = by_topic(responses, values_of, ("name", "partition_responses", "index"))
+    written = call.points["acknowledged"] = [one.topic for one, response in responses.items() if not response.error]
+    call.points["acknowledged-in-transaction"] = written if call.request.transactional_id else []
+    call.respond(responses=topics, node_endpoints=tuple(endpoints.values()), _outcomes=outcomes)
 
 
 def _success(call: Call, partition: Named, request: ProduceRequest, base_offset: int) -> Values:
@@ -241,12 +264,6 @@ def _error(call: Call, partition: Named, response: Any, endpoints: dict[int, Val
     if error == errors.NOT_LEADER_OR_FOLLOWER and call.version >= _LEADER_VERSION:
         return {**values, **current_leader(call, partition, endpoints)}
     if isinstance(response, Refusal):
-        return {
-            **values,
-            "error_message": response.message,
-            "record_errors": [
-                {"batch_index": position, "batch_index_error_message": response.message}
-                for position in response.records
-            ],
-        }
+        wrong = [{"batch_index": one, "batch_index_error_message": response.message} for one in response.records]
+        return {**values, "error_message": response.message, "record_errors": wrong}
     return {**values, "log_start_offset": -1 if replica is None else replica.log.deleted_offset}

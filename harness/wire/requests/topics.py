@@ -4,14 +4,13 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.harness.wire.broker.call import PRINCIPAL, Call, Refusal
-from fencepost.harness.wire.broker.listener import WireListener
+from fencepost.harness.wire.broker.api import Change, Described, api
+from fencepost.harness.wire.broker.call import Call, Refusal, error_values
+from fencepost.harness.wire.broker.partitions import INTERNAL_TOPICS, METADATA_TOPIC
 from fencepost.harness.wire.codec.reader import Message
-from fencepost.harness.wire.codec.writer import Values
+from fencepost.harness.wire.codec.writer import Values, without
 from fencepost.harness.wire.requests.configs import described_topic_configs, topic_config_error
-from fencepost.harness.wire.requests.partitions import INTERNAL_TOPICS, METADATA_TOPIC
 from fencepost.model.controller.configuration_control import is_legal_topic_name
-from fencepost.model.metadata.records import CLUSTER_NAME
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest, AdminResponse
 
@@ -20,23 +19,35 @@ _TWICE = Refusal(errors.INVALID_REQUEST, "Duplicate topic name.")
 _EXISTS = "Topic '{}' already exists."
 
 
+def _creation(request: AdminRequest) -> Described | None:
+    given = request.arguments
+    value = {name: given.get(name, -1) for name in ("partitions", "replication_factor")}
+    value["configs"] = given.get("configs", {})
+    if given.get("assignments"):
+        value["assignments"] = given["assignments"]
+    return None if given.get("validate_only") else (given["name"], value)
+
+
+CREATION = Change("create-topic", _creation)
+_DELETION = Change("delete-topic", lambda request: (request.arguments["name"], {}))
+
+
 def create_on_first_use(call: Call, name: str) -> str:
     """Begin to create a topic with the broker's defaults, and return the error for this Metadata request."""
-    if not (call.may("CREATE", "cluster", CLUSTER_NAME) or call.may("CREATE", "topic", name)):
+    if not (call.may("CREATE") or call.may("CREATE", "topic", name)):
         return errors.TOPIC_AUTHORIZATION_FAILED
-    creating = call.listener.creating
+    creating = call.process.creating
     partitions = call.context.config.num_partitions * (len(creating) + 1)
     if name not in creating and name != METADATA_TOPIC and _limit_error(call, partitions) is None:
         creating.add(name)
         request = AdminRequest("create-topic", {"name": name})
-        process = call.listener.changes.invoke(call.reply.peer, request)
-        call.broker.administer(request, _on_created, call.listener, name, process)
+        call.broker.administer(request, _on_created, call, name, call.operations.begin_change(call.frame, request))
     return errors.UNKNOWN_TOPIC_OR_PARTITION
 
 
-def _on_created(response: AdminResponse | None, listener: WireListener, name: str, process: int) -> None:
-    listener.creating.discard(name)
-    listener.changes.complete(process, response or AdminResponse(errors.REQUEST_TIMED_OUT))
+def _on_created(response: AdminResponse | None, call: Call, name: str, process: int) -> None:
+    call.process.creating.discard(name)
+    call.operations.end_change(process, response or AdminResponse(errors.REQUEST_TIMED_OUT))
 
 
 def _limit_error(call: Call, added: int) -> Refusal | None:
@@ -54,32 +65,26 @@ def _by_name(topics: Sequence[Message]) -> dict[str, Message | None]:
     return {topic.name: topic if times[topic.name] == 1 else None for topic in topics}
 
 
+@api(19, "CreateTopics", versions=(2, 7), records=[CREATION])
 def handle_create(call: Call) -> None:
     """Create each topic, or only validate it."""
     topics = _by_name(call.request.topics)
     added = sum(_partition_count(call, topic) for topic in topics.values() if topic is not None)
-    call.ask_all(
-        {
-            name: _TWICE
-            if topic is None
-            else _creation_error(call, topic)
-            or _limit_error(call, added)
-            or AdminRequest(
-                "create-topic",
-                {
-                    "name": name,
-                    "partitions": topic.num_partitions,
-                    "replication_factor": topic.replication_factor,
-                    "configs": {config.name: config.value for config in topic.configs},
-                    "assignments": [list(one.broker_ids) for one in sorted(topic.assignments, key=_partition_index)],
-                    "validate_only": call.request.validate_only,
-                },
-                PRINCIPAL,
-            )
-            for name, topic in topics.items()
-        },
-        _respond_create,
-        topics,
+    requests = {name: _TWICE if topic is None else _request(call, topic, added) for name, topic in topics.items()}
+    call.ask_all(requests, _respond_create, topics)
+
+
+def _request(call: Call, topic: Message, added: int) -> AdminRequest | Refusal:
+    if refusal := _creation_error(call, topic) or _limit_error(call, added):
+        return refusal
+    return call.admin_request(
+        "create-topic",
+        name=topic.name,
+        partitions=topic.num_partitions,
+        replication_factor=topic.replication_factor,
+        configs={config.name: config.value for config in topic.configs},
+        assignments=[list(one.broker_ids) for one in sorted(topic.assignments, key=_partition_index)],
+        validate_only=call.request.validate_only,
     )
 
 
@@ -114,39 +119,32 @@ def _creation_error(call: Call, topic: Message) -> Refusal | None:
 
 
 def _respond_create(call: Call, responses: dict[str, Any], topics: dict[str, Message]) -> None:
-    results: list[Values] = []
-    for name, response in responses.items():
-        if response.error is not None:
-            exists = response.error == errors.TOPIC_ALREADY_EXISTS
-            results.append(
-                {"name": name, **error_values(response), **({"error_message": _EXISTS.format(name)} if exists else {})}
-            )
-            continue
-        topic, topic_id = topics[name], response.result.get("topic_id")
-        factor = len(topic.assignments[0].broker_ids) if topic.assignments else topic.replication_factor
-        results.append(
-            {
-                "name": name,
-                "topic_id": topic_id and call.context.uuid_of(topic_id),
-                "num_partitions": _partition_count(call, topic),
-                "replication_factor": call.context.config.default_replication_factor if factor == -1 else factor,
-                "configs": described_topic_configs(call, {config.name: config.value for config in topic.configs}),
-            }
-        )
+    results = [{"name": name, **_created(call, topics[name], response)} for name, response in responses.items()]
     call.respond_after_metadata(responses, topics=results)
 
 
-def error_values(response: Any) -> Values:
-    """Return the error of a `Refusal` or of a response of the model. A client has its own text for the latter."""
-    return {"error_code": response.error, "error_message": getattr(response, "message", None)}
+def _created(call: Call, topic: Message, response: Any) -> Values:
+    if response.error == errors.TOPIC_ALREADY_EXISTS:
+        return {"error_code": response.error, "error_message": _EXISTS.format(topic.name)}
+    if response.error is not None:
+        return error_values(response)
+    topic_id = response.result.get("topic_id")
+    factor = len(topic.assignments[0].broker_ids) if topic.assignments else topic.replication_factor
+    configs = described_topic_configs(call, {config.name: config.value for config in topic.configs})
+    return {
+        "topic_id": topic_id and call.context.uuid_of(topic_id),
+        "num_partitions": _partition_count(call, topic),
+        "replication_factor": call.context.config.default_replication_factor if factor == -1 else factor,
+        "configs": [without(config, "config_type", "synonyms") for config in configs],
+    }
 
 
+@api(20, "DeleteTopics", versions=(1, 6), records=[_DELETION])
 def handle_delete(call: Call) -> None:
     """Delete each topic, by its name or its id."""
     request = call.request
-    asked = [(name, None) for name in request.get("topic_names", ())] + [
-        (topic.name, topic.topic_id) for topic in request.get("topics", ())
-    ]
+    asked = [(name, None) for name in request.get("topic_names", ())]
+    asked += [(topic.name, topic.topic_id) for topic in request.get("topics", ())]
     times = Counter(asked)
     requests: dict[tuple[str | None, bytes | None], AdminRequest | Refusal] = {}
     for name, uuid in times:
@@ -160,24 +158,19 @@ def handle_delete(call: Call) -> None:
         elif found in INTERNAL_TOPICS:
             requests[name, uuid] = Refusal(errors.INVALID_REQUEST, "the simulated cluster keeps its internal topics")
         else:
-            requests[found, uuid] = AdminRequest("delete-topic", {"name": found}, PRINCIPAL)
+            requests[found, uuid] = call.admin_request("delete-topic", name=found)
     call.ask_all(requests, _respond_delete)
 
 
 def _respond_delete(call: Call, responses: dict[tuple[str | None, bytes | None], Any]) -> None:
-    call.respond_after_metadata(
-        responses,
-        responses=[
-            {
-                "name": name,
-                "topic_id": uuid if response.error else call.context.uuid_of(response.result["topic_id"]),
-                **error_values(response),
-            }
-            for (name, uuid), response in responses.items()
-        ],
-    )
+    results = []
+    for (name, uuid), response in responses.items():
+        topic_id = uuid if response.error else call.context.uuid_of(response.result["topic_id"])
+        results.append({"name": name, "topic_id": topic_id, **error_values(response)})
+    call.respond_after_metadata(responses, responses=results)
 
 
+@api(37, "CreatePartitions", versions=(0, 3), records=[])
 def handle_create_partitions(call: Call) -> None:
     """Raise the number of partitions of each topic, or only validate that."""
     image, requests = call.image, dict[str, AdminRequest | Refusal]()
@@ -192,20 +185,12 @@ def handle_create_partitions(call: Call) -> None:
             requests[name] = Refusal(errors.INVALID_REPLICA_ASSIGNMENT)
         else:
             added += max(0, topic.count - (present or 0))
-            requests[name] = _limit_error(call, added) or AdminRequest(
-                "create-partitions",
-                {
-                    "name": name,
-                    "count": topic.count,
-                    "validate_only": call.request.validate_only,
-                    "assignments": [list(one.broker_ids) for one in topic.assignments or ()],
-                },
-                PRINCIPAL,
-            )
+            assignments = [list(one.broker_ids) for one in topic.assignments or ()]
+            given = {"count": topic.count, "validate_only": call.request.validate_only, "assignments": assignments}
+            requests[name] = _limit_error(call, added) or call.admin_request("create-partitions", name=name, **given)
     call.ask_all(requests, _respond_create_partitions)
 
 
 def _respond_create_partitions(call: Call, responses: dict[str, Any]) -> None:
-    call.respond_after_metadata(
-        responses, results=[{"name": name, **error_values(response)} for name, response in responses.items()]
-    )
+    results = [{"name": name, **error_values(response)} for name, response in responses.items()]
+    call.respond_after_metadata(responses, results=results)

@@ -1,9 +1,10 @@
 """DescribeProducers (61), DescribeTransactions (65) and ListTransactions (66), from the broker's memory (KIP-664)."""
 
+from fencepost.harness.wire.broker.api import api
 from fencepost.harness.wire.broker.call import Call
+from fencepost.harness.wire.broker.partitions import Named, by_topic, lookup_error
 from fencepost.harness.wire.codec.consumer_protocol import indexes_by_topic
 from fencepost.harness.wire.codec.writer import Values
-from fencepost.harness.wire.requests.partitions import Named, by_topic, lookup_error
 from fencepost.model.broker.transactions import state
 from fencepost.model.broker.transactions.apis import TRANSACTIONAL_ID
 from fencepost.model.controller.configuration_control import is_legal_topic_name
@@ -12,10 +13,11 @@ from fencepost.model.protocol import errors
 _STATES = (state.EMPTY, state.ONGOING, *state.PREPARED, *state.COMPLETED, state.DEAD, "PrepareEpochFence")
 
 
+@api(61, "DescribeProducers", versions=(0, 0), records=[])
 def handle_describe_producers(call: Call) -> None:
     """Respond with the producers that each partition's replica on this broker knows."""
     partitions = [Named(topic.name, index) for topic in call.request.topics for index in topic.partition_indexes]
-    call.respond(topics=by_topic(dict.fromkeys(partitions), "partitions", lambda one, _: _producers(call, one)))
+    call.respond(topics=by_topic(dict.fromkeys(partitions), lambda one, _: _producers(call, one)))
 
 
 def _producers(call: Call, partition: Named) -> Values:
@@ -39,14 +41,12 @@ def _producers(call: Call, partition: Named) -> Values:
     }
 
 
+@api(65, "DescribeTransactions", versions=(0, 0), records=[])
 def handle_describe(call: Call) -> None:
     """Respond with the state of each transactional id."""
-    call.respond(
-        transaction_states=[
-            {"transactional_id": name, "transaction_start_time": 0, **_transaction(call, name)}
-            for name in call.request.transactional_ids
-        ]
-    )
+    names = call.request.transactional_ids
+    states = [{"transactional_id": name, "transaction_start_time": 0, **_transaction(call, name)} for name in names]
+    call.respond(transaction_states=states)
 
 
 def _transaction(call: Call, name: str) -> Values:
@@ -68,6 +68,7 @@ def _transaction(call: Call, name: str) -> Values:
     }
 
 
+@api(66, "ListTransactions", versions=(0, 1), records=[])
 def handle_list(call: Call) -> None:
     """Respond with this coordinator's transactional ids that pass the filters."""
     request, coordinator = call.request, call.broker.transactions
@@ -75,19 +76,13 @@ def handle_list(call: Call) -> None:
         call.respond(error_code=errors.COORDINATOR_LOAD_IN_PROGRESS)
         return
     min_duration_us = request.get("duration_filter", -1) * 1000
-    call.respond(
-        unknown_state_filters=[name for name in request.state_filters if name not in _STATES],
-        transaction_states=[
-            {
-                "transactional_id": one.transactional_id,
-                "producer_id": value.producer_id,
-                "transaction_state": value.state,
-            }
-            for one in coordinator.served()
-            for value in (one.value,)
-            if value.state in (request.state_filters or _STATES)
-            and value.producer_id in (request.producer_id_filters or (value.producer_id,))
-            and (min_duration_us < 0 or value.start_us < 0 or call.node.wall_us - value.start_us > min_duration_us)
-            and call.may("DESCRIBE", TRANSACTIONAL_ID, one.transactional_id)
-        ],
-    )
+    states = [
+        {"transactional_id": name, "producer_id": value.producer_id, "transaction_state": value.state}
+        for name, value in ((one.transactional_id, one.value) for one in coordinator.served())
+        if value.state in (request.state_filters or _STATES)
+        and value.producer_id in (request.producer_id_filters or (value.producer_id,))
+        and (min_duration_us < 0 or value.start_us < 0 or call.node.wall_us - value.start_us > min_duration_us)
+        and call.may("DESCRIBE", TRANSACTIONAL_ID, name)
+    ]
+    unknown = [name for name in request.state_filters if name not in _STATES]
+    call.respond(unknown_state_filters=unknown, transaction_states=states)

@@ -3,11 +3,18 @@
 The model uses the errors of the newest versions. Old versions get the errors that their clients know.
 """
 
+from collections.abc import Iterator
 from typing import Any
 
-from fencepost.harness.wire.broker.call import PRINCIPAL, Call
-from fencepost.harness.wire.requests.offsets import Commit
-from fencepost.harness.wire.requests.partitions import Named, by_topic
+from fencepost.harness.wire.broker.api import Described, Outcome, Sent, api
+from fencepost.harness.wire.broker.call import Call
+from fencepost.harness.wire.broker.operations import FENCED
+from fencepost.harness.wire.broker.partitions import Named, by_topic
+from fencepost.harness.wire.broker.shared import SharedContext
+from fencepost.harness.wire.codec.reader import Message
+from fencepost.harness.wire.codec.writer import Values
+from fencepost.harness.wire.requests.offsets import COMMITS, Commit
+from fencepost.histories.event import FAIL, INFO, OK
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import InitProducerIdRequest, InitProducerIdResponse
 from fencepost.model.protocol.transaction import (
@@ -25,7 +32,7 @@ _TRANSACTION_2_VERSION = 5
 
 
 def _error(call: Call, error: str | None) -> str | None:
-    is_unknown = error == errors.PRODUCER_FENCED and call.version < _FENCED_VERSIONS[call.frame.api]
+    is_unknown = error == errors.PRODUCER_FENCED and call.version < _FENCED_VERSIONS[call.frame.api.name]
     return errors.INVALID_PRODUCER_EPOCH if is_unknown else error
 
 
@@ -33,6 +40,27 @@ def _transaction_version(call: Call) -> int:
     return 2 if call.version >= _TRANSACTION_2_VERSION else 1
 
 
+def _producer(request: Message) -> tuple[str, int, int]:
+    return request.transactional_id, request.producer_id, request.producer_epoch
+
+
+def _outcome(_: Values, response: Values) -> Outcome:
+    error = response["error_code"]
+    return Outcome(OK if error is None else FAIL if error in FENCED else INFO, error)
+
+
+def _inits(request: Message, _: SharedContext) -> Iterator[Described]:
+    if request.transactional_id is not None:
+        yield request.transactional_id, {"timeout_ms": request.transaction_timeout}
+
+
+def _init_outcome(value: Values, response: Values) -> Outcome:
+    if response["error_code"] is not None:
+        return _outcome(value, response)
+    return Outcome(OK, None, {"producer": [response["producer_id"], response["producer_epoch"]]})
+
+
+@api(22, "InitProducerId", versions=(0, 5), records=[Sent("app-init-producer", _inits, _init_outcome)])
 def handle_init_producer_id(call: Call) -> None:
     """Respond with a producer id and epoch."""
     request = call.request
@@ -40,101 +68,79 @@ def handle_init_producer_id(call: Call) -> None:
     if (producer_id == -1) != (epoch == -1):
         _respond_producer(call, InitProducerIdResponse(errors.INVALID_REQUEST))
         return
-    call.ask(
-        InitProducerIdRequest(
-            PRINCIPAL, request.transactional_id, request.transaction_timeout * 1000, producer_id, epoch
-        ),
-        _respond_producer,
-    )
+    timeout_us = request.transaction_timeout * 1000
+    init = InitProducerIdRequest(call.principal, request.transactional_id, timeout_us, producer_id, epoch)
+    call.ask(init, _respond_producer)
 
 
 def _respond_producer(call: Call, response: Any) -> None:
-    call.respond(
-        error_code=_error(call, response.error),
-        producer_id=response.producer_id,
-        producer_epoch=response.producer_epoch,
-    )
+    error = _error(call, response.error)
+    call.respond(error_code=error, producer_id=response.producer_id, producer_epoch=response.producer_epoch)
 
 
+@api(24, "AddPartitionsToTxn", versions=(0, 3), records=[])
 def handle_add_partitions(call: Call) -> None:
     """Add partitions to a transaction. Only brokers use the versions from 4."""
     request = call.request
     partitions = tuple((topic.name, index) for topic in request.v3_and_below_topics for index in topic.partitions)
-    call.ask(
-        AddPartitionsToTxnRequest(
-            request.v3_and_below_transactional_id,
-            request.v3_and_below_producer_id,
-            request.v3_and_below_producer_epoch,
-            partitions,
-            principal=PRINCIPAL,
-        ),
-        _respond_add_partitions,
-        partitions,
+    producer = request.v3_and_below_producer_id, request.v3_and_below_producer_epoch
+    add = AddPartitionsToTxnRequest(
+        request.v3_and_below_transactional_id, *producer, partitions, principal=call.principal
     )
+    call.ask(add, _respond_add_partitions, partitions)
 
 
 def _respond_add_partitions(
     call: Call, response: AddPartitionsToTxnResponse, partitions: tuple[tuple[str, int], ...]
 ) -> None:
     results = {Named(*key): response.refused.get(key) if response.refused else response.error for key in partitions}
-    call.respond(
-        results_by_topic_v3_and_below=by_topic(
-            results, "results_by_partition", lambda _, error: {"partition_error_code": _error(call, error)}
-        )
-    )
+    fields = ("name", "results_by_partition", "partition_index")
+    topics = by_topic(results, lambda _, error: {"partition_error_code": _error(call, error)}, fields)
+    call.respond(results_by_topic_v3_and_below=topics)
 
 
+@api(25, "AddOffsetsToTxn", versions=(0, 4), records=[])
 def handle_add_offsets(call: Call) -> None:
     """Add a group's partition of __consumer_offsets to a transaction."""
-    request = call.request
-    call.ask(
-        AddOffsetsToTxnRequest(
-            request.transactional_id,
-            request.producer_id,
-            request.producer_epoch,
-            request.group_id,
-            PRINCIPAL,
-        ),
-        _respond_add_offsets,
-    )
+    add = AddOffsetsToTxnRequest(*_producer(call.request), call.request.group_id, call.principal)
+    call.ask(add, _respond_add_offsets)
 
 
 def _respond_add_offsets(call: Call, response: Any) -> None:
     call.respond(error_code=_error(call, response.error))
 
 
+def _ends(request: Message, _: SharedContext) -> Iterator[Described]:
+    producer = [request.producer_id, request.producer_epoch]
+    yield request.transactional_id, {"producer": producer, "commit": request.committed}
+
+
+@api(26, "EndTxn", versions=(0, 5), records=[Sent("app-end-transaction", _ends, _outcome)])
 def handle_end(call: Call) -> None:
     """Commit or abort a transaction."""
-    request = call.request
-    call.ask(
-        EndTxnRequest(
-            request.transactional_id,
-            request.producer_id,
-            request.producer_epoch,
-            request.committed,
-            _transaction_version(call),
-            PRINCIPAL,
-        ),
-        _respond_producer,
-    )
+    call.report("ending-transaction", [call.request.transactional_id])
+    end = EndTxnRequest(*_producer(call.request), call.request.committed, _transaction_version(call), call.principal)
+    call.ask(end, _respond_end)
 
 
+def _respond_end(call: Call, response: Any) -> None:
+    call.points["ended-transaction"] = [] if response.error else [call.request.transactional_id]
+    _respond_producer(call, response)
+
+
+@api(28, "TxnOffsetCommit", versions=(0, 5), records=[COMMITS])
 def handle_offset_commit(call: Call) -> None:
     """Commit offsets as a part of a transaction."""
     request, commit = call.request, Commit(call)
-    commit.send(
-        call,
-        TxnOffsetCommitRequest(
-            request.transactional_id,
-            request.producer_id,
-            request.producer_epoch,
-            request.group_id,
-            commit.offsets,
-            request.get("generation_id", -1),
-            request.get("member_id", ""),
-            request.get("group_instance_id"),
-            _transaction_version(call),
-            PRINCIPAL,
-            metadata=commit.metadata,
-        ),
+    offsets = TxnOffsetCommitRequest(
+        *_producer(request),
+        request.group_id,
+        commit.offsets,
+        request.get("generation_id", -1),
+        request.get("member_id", ""),
+        request.get("group_instance_id"),
+        _transaction_version(call),
+        call.principal,
+        metadata=commit.metadata,
     )
+    commit.send(call, offsets)

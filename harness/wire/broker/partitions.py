@@ -51,17 +51,23 @@ def lookup_error(call: Call, partition: Named, operation: str) -> Refusal | None
 
 
 def by_topic(
-    results: Mapping[Named, Any], field: str, values_of: Callable[[Named, Any], Values] | None = None
+    results: Mapping[Named, Any],
+    values_of: Callable[[Named, Any], Values] | None = None,
+    fields: tuple[str, str, str] = ("name", "partitions", "partition_index"),
 ) -> list[Values]:
-    """Return a response's topics, with their partitions under `field`. Without `values_of`, each result is an error."""
+    """Return a response's topics with their partitions. Without `values_of`, each result is an error.
+
+    fields: what this response calls a topic's name, its partitions, and a partition's number.
+    """
+    name_field, partitions_field, number_field = fields
     topics: dict[tuple[str, bytes | None], list[Values]] = {}
     for partition, result in results.items():
         values = {"error_code": result} if values_of is None else values_of(partition, result)
-        number = partition.number
-        topics.setdefault((partition.topic, partition.uuid), []).append(
-            {"partition_index": number, "partition": number, "index": number, **values}
-        )
-    return [{"name": name, "topic": name, "topic_id": uuid, field: listed} for (name, uuid), listed in topics.items()]
+        topics.setdefault((partition.topic, partition.uuid), []).append({number_field: partition.number, **values})
+    return [
+        {name_field: name, partitions_field: listed, **({"topic_id": uuid} if uuid else {})}
+        for (name, uuid), listed in topics.items()
+    ]
 
 
 def current_leader(call: Call, partition: Named, endpoints: dict[int, Values]) -> Values:

@@ -1,0 +1,151 @@
+"""The declaration of a request, and its frames on the simulated network.
+
+Each API has its own classes of frames, named like the model's messages. So a fault can wait for
+`received:ProduceRequest` or `sent:JoinGroupResponse` with real clients too, and the debugger shows these names.
+"""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, ClassVar, NamedTuple, TypeVar
+
+from fencepost.harness.wire.broker.shared import Session, SharedContext
+from fencepost.harness.wire.codec.reader import Header, Message
+from fencepost.harness.wire.codec.schemas import schema_name
+from fencepost.harness.wire.codec.writer import Values
+from fencepost.model.client.classification import ADMINISTRATION
+
+T = TypeVar("T")
+Handler = TypeVar("Handler", bound=Callable[[Any], None])
+#: The key and the value of an operation.
+Described = tuple[str, dict[str, Any]]
+
+#: The client id under which Fencepost writes for a test. These requests are not the application's.
+OWN_CLIENT_ID = "fencepost-input"
+#: The APIs whose messages have other names in the model.
+_MODEL_NAMES = {"Heartbeat": "GroupHeartbeat", "OffsetForLeaderEpoch": "OffsetsForLeaderEpoch"}
+
+
+class Outcome(NamedTuple):
+    """How an operation ends. results: what the completion adds to the value of the invocation."""
+
+    type: str
+    error: str | None = None
+    results: Mapping[str, Any] = {}
+
+
+class Sent(NamedTuple):
+    """Operations that are invoked when the request leaves the application's host.
+
+    complete: gets an operation's value and the response, when that has arrived there. The operation is `info` if the
+    connection ends first. Without `complete`, it is `ok` at once.
+    """
+
+    f: str
+    describe: Callable[[Message, SharedContext], Iterable[Described]]
+    complete: Callable[[Values, Values], Outcome] | None = None
+
+
+class Received(NamedTuple):
+    """Reads, from the request and its response. They change nothing, so both events have the time of the response."""
+
+    f: str
+    describe: Callable[[Message, Values], Iterable[Described]]
+
+
+class Change(NamedTuple):
+    """A change that the handler asks of the model, recorded at the broker like the operation of a simulated client.
+
+    describe: gets the model's request, and may return None. kind: selects the errors that are definite.
+    """
+
+    f: str
+    describe: Callable[[Any], Described | None]
+    kind: str = ADMINISTRATION
+
+
+Recorded = Sent | Received | Change
+
+
+@dataclass(frozen=True, slots=True)
+class Api:
+    """A request as `api` has declared it. title: Kafka's name, such as `ListOffsets`. name: kio's, `list_offsets`."""
+
+    key: int
+    title: str
+    name: str
+    versions: range
+    records: Sequence[Recorded]
+    needs_kraft: bool
+    handle: Callable[[Any], None]
+
+
+#: All declared requests by their keys. Importing the package `requests` fills it.
+APIS: dict[int, Api] = {}
+
+
+@dataclass(slots=True, eq=False)
+class RequestFrame:
+    """A decoded request."""
+
+    api: ClassVar[Api]
+    session: Session
+    header: Header
+    message: Message
+
+    @property
+    def is_own(self) -> bool:
+        """Whether Fencepost has sent it for a test, so that it is not the application's."""
+        return self.header.client_id == OWN_CLIENT_ID
+
+
+@dataclass(slots=True, eq=False)
+class ResponseFrame:
+    """A response that is not encoded yet."""
+
+    request: RequestFrame
+    values: Values
+
+
+@dataclass(slots=True, eq=False)
+class MalformedFrame:
+    """Bytes that are no request. The broker closes the connection when it has answered the requests before them."""
+
+    session: Session
+
+
+_REQUEST_FRAMES: dict[int, type[RequestFrame]] = {}
+RESPONSE_FRAMES: dict[int, type[ResponseFrame]] = {}
+
+
+def api(
+    key: int, title: str, *, versions: tuple[int, int], records: Sequence[Recorded], needs_kraft: bool = False
+) -> Callable[[Handler], Handler]:
+    """Declare the decorated function as the handler of a request. Raises ValueError if Kafka has no such request.
+
+    versions: the first and the last. records: what the request adds to the history.
+    needs_kraft: Kafka on ZooKeeper does not have the request.
+    """
+    offered = range(versions[0], versions[1] + 1)
+    name = schema_name(key, title, offered)
+    if key in APIS or not all(isinstance(one, Recorded) for one in records):
+        raise ValueError(f"{title}: declare it once, with records that are each a Sent, a Received or a Change")
+
+    def declare(handle: Handler) -> Handler:
+        APIS[key] = Api(key, title, name, offered, records, needs_kraft, handle)
+        stem = _MODEL_NAMES.get(title, title)
+        _REQUEST_FRAMES[key] = _frame_class(f"{stem}Request", RequestFrame, api=APIS[key])
+        RESPONSE_FRAMES[key] = _frame_class(f"{stem}Response", ResponseFrame)
+        return handle
+
+    return declare
+
+
+def request_frames(mode: str) -> dict[int, type[RequestFrame]]:
+    """Return the class of each request that a cluster supports, in the order of the keys."""
+    return {key: _REQUEST_FRAMES[key] for key in sorted(APIS) if mode == "kraft" or not APIS[key].needs_kraft}
+
+
+def _frame_class(name: str, base: type[T], **attributes: Any) -> type[T]:
+    named: type[T] = type(name, (base,), {"__slots__": (), "__module__": __name__, **attributes})
+    globals()[name] = named  # pickle looks it up by name
+    return named
