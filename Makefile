@@ -14,7 +14,7 @@ help:
 	@echo "make test       run the linters and the tests, with one short run each of real Kafka and ZooKeeper"
 	@echo "make test-latest  run all tests with the newest dependencies, then with the oldest allowed"
 	@echo "make conformance  run the other tests that need a JVM: 500 request sequences, all scenarios, runs of real clusters"
-	@echo "make lint       check formatting, ruff's rules, strict types, import layers, determinism and generated pages"
+	@echo "make lint       check formatting, ruff's rules, strict types, import layers and cycles, determinism and generated pages"
 	@echo "make format     format all code with ruff"
 	@echo "make soak       run the long tests, check $(SOAK_EXAMPLES) small histories with every engine, then run $(SOAK_SEEDS) new seeds of each mode (5 s, 30 s, 120 s)"
 	@echo "make bench      measure the cost of runs, and compare the history checker with other checkers"

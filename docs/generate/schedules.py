@@ -1,9 +1,9 @@
 """Generates `schedules.md`."""
 
 from docs.generate.markdown import names_in_code, page
+from fencepost.nemesis.core.cluster import MODE_WORDS
 from fencepost.nemesis.core.failpoints import OFTEN, POINTS
 from fencepost.nemesis.core.fields import FIELDS
-from fencepost.nemesis.core.modes import MODE_WORDS
 from fencepost.nemesis.core.targets import ROLE_NEEDS, ROLES
 from fencepost.nemesis.kinds import KINDS, Kind
 from fencepost.nemesis.kinds.kind import PLANES

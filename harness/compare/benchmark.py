@@ -11,7 +11,7 @@ from fencepost.model.cluster.initial_topics.ensemble import write_zookeeper_topi
 from fencepost.model.cluster.initial_topics.quorum import write_kraft_topics
 from fencepost.model.cluster.initial_topics.topics import striped_topics
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
-from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
 from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.configuration.modelled import ClientConfig, OldConsumerConfig
 from fencepost.model.configuration.shape import Shape
@@ -182,13 +182,15 @@ def _make_cluster(mode: str, partitions: int, seed: int, watch: ListeningRecorde
     if mode == "zk":
         shape = Shape(brokers=assumptions.BROKERS, clients=0, zookeepers=assumptions.VOTERS)
         on_zookeeper = ZkCluster(
-            seed, shape, kafka, client, assumptions.zookeeper_config(), OldConsumerConfig(), world, Composer(), watch
+            ClusterSetup(seed, shape, kafka, client, world, Composer(), watch),
+            assumptions.zookeeper_config(),
+            OldConsumerConfig(),
         )
         for server in on_zookeeper.ensemble.values():
             server.on_committed = None  # only checkers need this callback
         write_zookeeper_topics(on_zookeeper, topics)
         return on_zookeeper
     shape = Shape(controllers=assumptions.VOTERS, brokers=assumptions.BROKERS, clients=0, combined=True)
-    on_quorum = KRaftCluster(seed, shape, kafka, client, world, Composer(), watch)
+    on_quorum = KRaftCluster(ClusterSetup(seed, shape, kafka, client, world, Composer(), watch))
     write_kraft_topics(on_quorum, topics)
     return on_quorum

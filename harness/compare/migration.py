@@ -17,12 +17,14 @@ from fencepost.harness.compare.benchmark import SECOND_US, TIMEOUT_US, Listening
 from fencepost.histories.errors import FencepostError
 from fencepost.model.cluster.initial_topics.ensemble import write_zookeeper_topics
 from fencepost.model.cluster.initial_topics.topics import striped_topics
+from fencepost.model.cluster.simulated_cluster import ClusterSetup
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig, OldConsumerConfig, ZooKeeperConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.migration.driver import BECOME_CONTROLLER, DUAL_WRITE
 from fencepost.model.migration.migration_cluster import MigrationCluster
-from fencepost.model.migration.steps import FINALISE, HYBRID, KRAFT, START
+from fencepost.model.migration.mixed_cluster import HYBRID, KRAFT
+from fencepost.model.migration.steps import FINALISE, START
 
 STEPS = ("start", "enable", "take-over", "restart", "finalise")
 #: the operator's action -> the step that it starts. The take-over starts automatically.
@@ -80,15 +82,9 @@ class Migration:
             }
         )
         self.cluster = MigrationCluster(
-            setup.seed,
-            setup.shape,
-            setup.kafka,
-            ClientConfig(),
+            ClusterSetup(setup.seed, setup.shape, setup.kafka, ClientConfig(), assumptions.world(), Composer(), watch),
             setup.zookeeper,
             OldConsumerConfig(),
-            assumptions.world(),
-            Composer(),
-            watch,
             0,
         )
         for server in self.cluster.ensemble.values():

@@ -16,7 +16,7 @@ from fencepost.harness.debugger.cluster_state import ClusterState, topic_in
 from fencepost.harness.debugger.transactions import coordinated
 from fencepost.histories.errors import InputError
 from fencepost.model.broker.groups.consumer.conversion import by_name
-from fencepost.model.broker.groups.consumer.state import ConsumerGroup
+from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.protocol.group import partition_name
 from fencepost.model.raft.metadata_log import LOG_FILE

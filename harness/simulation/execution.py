@@ -40,7 +40,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOP
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
-from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
 from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.configuration.effective import SHORTENED, SHORTENED_BY, EffectiveConfig
 from fencepost.model.kernel.randomness import Stream
@@ -142,32 +142,12 @@ def fault_timing_of(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Fa
 def make_cluster(spec: RunSpec, config: EffectiveConfig, recorder: Recorder) -> SimulatedCluster:
     """Build the cluster of the spec's mode, with the spec's bugs enabled."""
     composer, world = composer_with(spec.bugs, spec.mode), physics(spec.profile, spec.steady)
+    setup = ClusterSetup(spec.seed, spec.shape, config.kafka, config.client, world, composer, recorder)
     if spec.mode == "zk":
-        return ZkCluster(
-            spec.seed,
-            spec.shape,
-            config.kafka,
-            config.client,
-            config.zookeeper,
-            config.consumer,
-            world,
-            composer,
-            recorder,
-        )
+        return ZkCluster(setup, config.zookeeper, config.consumer)
     if spec.mode == "migration":
-        return MigrationCluster(
-            spec.seed,
-            spec.shape,
-            config.kafka,
-            config.client,
-            config.zookeeper,
-            config.consumer,
-            world,
-            composer,
-            recorder,
-            spec.duration_us,
-        )
-    return KRaftCluster(spec.seed, spec.shape, config.kafka, config.client, world, composer, recorder)
+        return MigrationCluster(setup, config.zookeeper, config.consumer, spec.duration_us)
+    return KRaftCluster(setup)
 
 
 _CLUSTERS: dict[str, type[SimulatedCluster]] = {"kraft": KRaftCluster, "zk": ZkCluster, "migration": MigrationCluster}

@@ -18,12 +18,12 @@ from typing import Any
 from fencepost.harness.simulation.life_workload import thinned
 from fencepost.harness.simulation.timing import Phases
 from fencepost.harness.simulation.workload import EXTRA_TOPICS, GROUPS, PARTITIONS, TOPICS, Operations, membership
-from fencepost.model.client.groups.settings import COOPERATIVE_STICKY, RANGE
+from fencepost.model.client.groups.membership import COOPERATIVE_STICKY, RANGE
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.modelled import assignor_names
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.protocol.consumer_group import CLASSIC
-from fencepost.nemesis.core.distributions import log_uniform
+from fencepost.nemesis.core.fault_timing import log_uniform
 
 #: The mean time between two episodes, in heartbeat intervals.
 _INTERVALS = (2, 4, 8)

@@ -8,7 +8,7 @@ from collections.abc import Collection, Mapping
 
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD
 from fencepost.model.kernel.randomness import Stream
-from fencepost.nemesis.core.distributions import log_uniform
+from fencepost.nemesis.core.fault_timing import log_uniform
 
 #: The lowest and the highest value of each setting.
 Ranges = Mapping[str, tuple[int, int]]

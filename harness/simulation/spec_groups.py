@@ -3,7 +3,7 @@
 from typing import Any
 
 from fencepost.histories.errors import InputError
-from fencepost.model.client.groups.settings import SETTING_FIELDS
+from fencepost.model.client.groups.membership import SETTING_FIELDS
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.known import GROUP_PROTOCOLS
 from fencepost.model.configuration.modelled import CLIENT_ASSIGNORS, assignor_names

@@ -7,8 +7,7 @@ for one partition.
 Source: ReplicaManager.fetchMessages, fetchOffset, lastOffsetForLeaderEpoch.
 """
 
-from typing import TYPE_CHECKING
-
+from fencepost.model.broker.directories import HostedPartitions
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.kernel.connection import Reply
@@ -27,25 +26,22 @@ from fencepost.model.protocol.data import (
     OffsetsForLeaderEpochResponse,
 )
 
-if TYPE_CHECKING:
-    from fencepost.model.broker.replica_manager import ReplicaManager
-
 
 class ConsumerRequests:
     """Serves consumers from the partitions that this broker hosts."""
 
-    def __init__(self, node: Node, manager: "ReplicaManager") -> None:
+    def __init__(self, node: Node, hosted: HostedPartitions) -> None:
         self._node = node
-        self._manager = manager
+        self._hosted = hosted
         #: topic-partition -> the fetches that wait, in the order of their arrival
         self._waiting: dict[str, list[tuple[FetchRequest, Reply, Timer]]] = {}
 
     def handle_fetch(self, request: FetchRequest, reply: Reply) -> None:
         """Answer a consumer's fetch, or make it wait if there are no records yet."""
         name = request.name
-        partition = self._manager.partitions.get(name)
+        partition = self._hosted.partitions.get(name)
         if partition is None:
-            reply.send(FetchResponse(self._manager.missing_error(request.topic, request.partition, request.topic_id)))
+            reply.send(FetchResponse(self._hosted.missing_error(request.topic, request.partition, request.topic_id)))
             return
         answer = partition.fetch(request, False)
         if answer.error is not None or answer.batches or answer.diverging is not None or request.max_wait_us <= 0:
@@ -73,9 +69,9 @@ class ConsumerRequests:
         for index, (request, other, _) in enumerate(waiting):
             if other is reply:
                 del waiting[index]
-                partition = self._manager.partitions.get(name)
+                partition = self._hosted.partitions.get(name)
                 if partition is None:
-                    error = self._manager.missing_error(request.topic, request.partition, request.topic_id)
+                    error = self._hosted.missing_error(request.topic, request.partition, request.topic_id)
                     reply.send(FetchResponse(error))
                 else:
                     self._send(partition, request, self.read_after_wait(partition, request), reply)
@@ -110,9 +106,9 @@ class ConsumerRequests:
 
         The end is not available until the high watermark reaches the start of the leader's epoch (KIP-207).
         """
-        partition = self._manager.partitions.get(f"{request.topic}-{request.partition}")
+        partition = self._hosted.partitions.get(f"{request.topic}-{request.partition}")
         if partition is None:
-            reply.send(ListOffsetsResponse(self._manager.missing_error(request.topic, request.partition)))
+            reply.send(ListOffsetsResponse(self._hosted.missing_error(request.topic, request.partition)))
             return
         error = partition.epoch_error(request.current_leader_epoch)
         if error is None and partition.role != LEADER:
@@ -143,9 +139,9 @@ class ConsumerRequests:
 
     def handle_offsets_for_leader_epoch(self, request: OffsetsForLeaderEpochRequest, reply: Reply) -> None:
         """Answer with the end offset of an epoch in the leader's log."""
-        partition = self._manager.partitions.get(f"{request.topic}-{request.partition}")
+        partition = self._hosted.partitions.get(f"{request.topic}-{request.partition}")
         if partition is None:
-            reply.send(OffsetsForLeaderEpochResponse(self._manager.missing_error(request.topic, request.partition)))
+            reply.send(OffsetsForLeaderEpochResponse(self._hosted.missing_error(request.topic, request.partition)))
             return
         error = partition.epoch_error(request.current_leader_epoch)
         if error is None and partition.role != LEADER:

@@ -49,16 +49,6 @@ class ControllerChannel:
     retry_timeout_us: for how long a request is retried; None for no limit.
     """
 
-    __slots__ = (
-        "_backoff_us",
-        "_controller_id",
-        "_locator",
-        "_name",
-        "_node",
-        "_request_timeout_us",
-        "_retry_timeout_us",
-    )
-
     def __init__(
         self, node: Node, config: KafkaConfig, locator: ControllerLocator, name: str, retry_timeout_us: int | None
     ) -> None:

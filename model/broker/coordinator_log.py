@@ -5,15 +5,14 @@ epoch writes nothing. Kafka does not check the epoch here, because it handles a 
 commits in order from one queue. Reads do not verify checksums and never wait.
 """
 
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
+from fencepost.model.broker.directories import HostedPartitions
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER, VerificationGuard
+from fencepost.model.broker.verification import TransactionVerifier
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.records import Marker, Record, RecordBatch
-
-if TYPE_CHECKING:
-    from fencepost.model.broker.replica_manager import ReplicaManager
 
 
 class TransactionalWrite(NamedTuple):
@@ -27,10 +26,9 @@ class TransactionalWrite(NamedTuple):
 class CoordinatorLog:
     """Gives coordinators access to the logs of the partitions that this broker leads."""
 
-    __slots__ = ("_manager",)
-
-    def __init__(self, manager: "ReplicaManager") -> None:
-        self._manager = manager
+    def __init__(self, hosted: HostedPartitions, verifier: TransactionVerifier) -> None:
+        self._verifier = verifier
+        self._hosted = hosted
 
     def append_records(
         self,
@@ -116,7 +114,7 @@ class CoordinatorLog:
         if hosted is None:
             callback(errors.NOT_LEADER_OR_FOLLOWER, None, *context)
         else:
-            self._manager.verifier.verify(
+            self._verifier.verify(
                 hosted, transactional_id, producer_id, producer_epoch, -1, transaction_version, callback, *context
             )
 
@@ -145,7 +143,7 @@ class CoordinatorLog:
         return None, records, end_offset
 
     def _led(self, topic: str, partition: int, required_leader_epoch: int | None) -> Partition | None:
-        hosted = self._manager.partitions.get(f"{topic}-{partition}")
+        hosted = self._hosted.partitions.get(f"{topic}-{partition}")
         if hosted is None or hosted.role != LEADER or required_leader_epoch not in (None, hosted.leader_epoch):
             return None
         return hosted

@@ -14,17 +14,14 @@ something changes (`kernel.long_poll`).
 """
 
 from operator import attrgetter
-from typing import TYPE_CHECKING
 
+from fencepost.model.broker.directories import HostedPartitions
 from fencepost.model.broker.partition import Partition
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.long_poll import IdlePoll
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer, cancel
 from fencepost.model.protocol.data import FetchRequest, FetchResponse, FollowerFetchRequest, FollowerFetchResponse
-
-if TYPE_CHECKING:
-    from fencepost.model.broker.replica_manager import ReplicaManager
 
 #: The request and response for each partition that has changed.
 Answers = list[tuple[FetchRequest, FetchResponse]]
@@ -54,11 +51,11 @@ class ParkedFetch:
 class FollowerFetches:
     """Serves the followers of the partitions that this broker leads."""
 
-    __slots__ = ("_manager", "_node", "_parked")
+    __slots__ = ("_hosted", "_node", "_parked")
 
-    def __init__(self, node: Node, manager: "ReplicaManager") -> None:
+    def __init__(self, node: Node, hosted: HostedPartitions) -> None:
         self._node = node
-        self._manager = manager
+        self._hosted = hosted
         #: follower's broker id -> its parked fetch
         self._parked: dict[int, ParkedFetch] = {}
 
@@ -95,7 +92,7 @@ class FollowerFetches:
 
         If not, each fetch must be simulated, because it could add the follower to an ISR.
         """
-        partitions = self._manager.partitions
+        partitions = self._hosted.partitions
         for part in request.partitions:  # noqa: SIM110 - a generator costs twice as much
             if request.replica_id not in partitions[part.name].isr:
                 return False
@@ -116,7 +113,7 @@ class FollowerFetches:
 
     def _note_skipped_fetches(self, parked: ParkedFetch, arrived_us: int) -> None:
         """Account for the fetches that an idle long poll skipped; the last one arrived at `arrived_us`."""
-        partitions, wall_us = self._manager.partitions, arrived_us + self._node.wall_offset_us
+        partitions, wall_us = self._hosted.partitions, arrived_us + self._node.wall_offset_us
         for part in parked.request.partitions:
             partition = partitions.get(part.name)
             if partition is not None and (follower := partition.followers.get(part.replica_id)) is not None:
@@ -141,16 +138,16 @@ class FollowerFetches:
         """
         answers: Answers = []
         urgent = False
-        manager, replica_id, connection = self._manager, request.replica_id, reply.connection
-        partitions, count = manager.partitions, changed is None
+        hosted, replica_id, connection = self._hosted, request.replica_id, reply.connection
+        partitions, count = hosted.partitions, changed is None
         now_us = self._node.wall_us if count else 0
-        is_stale = count and manager.image.is_stale_incarnation(replica_id, request.replica_epoch)
+        is_stale = count and hosted.image.is_stale_incarnation(replica_id, request.replica_epoch)
         for part in request.partitions:
             if changed is not None and part.name not in changed:
                 continue
             partition = partitions.get(part.name)
             if partition is None:
-                answers.append((part, FetchResponse(manager.missing_error(part.topic, part.partition, part.topic_id))))
+                answers.append((part, FetchResponse(hosted.missing_error(part.topic, part.partition, part.topic_id))))
                 urgent = True
                 continue
             follower = partition.followers.get(replica_id)
@@ -178,7 +175,7 @@ class FollowerFetches:
     def _answer(self, reply: Reply, answers: Answers) -> None:
         for part, answer in answers:
             if answer.error is None:
-                follower = self._manager.partitions[part.name].followers[part.replica_id]
+                follower = self._hosted.partitions[part.name].followers[part.replica_id]
                 follower.last_sent = (reply.connection, answer.high_watermark)
         reply.send(FollowerFetchResponse(tuple(answers)))
 

@@ -5,17 +5,15 @@ have failed. Brokers trust each other, so the request is not authorised.
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
+from fencepost.model.broker.coordinator_log import CoordinatorLog
+from fencepost.model.broker.directories import HostedPartitions
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import TopicPartition
 from fencepost.model.protocol.records import Marker
 from fencepost.model.protocol.transaction import TxnMarker, WriteTxnMarkersRequest, WriteTxnMarkersResponse
-
-if TYPE_CHECKING:
-    from fencepost.model.broker.replica_manager import ReplicaManager
 
 #: The errors of a coordinator that appends markers. The sender gets NOT_LEADER_OR_FOLLOWER instead, and retries.
 _COORDINATOR_ERRORS = (errors.NOT_COORDINATOR, errors.COORDINATOR_NOT_AVAILABLE, errors.COORDINATOR_LOAD_IN_PROGRESS)
@@ -42,9 +40,10 @@ class MarkerRequests:
     `callback(error or None, *context)`.
     """
 
-    def __init__(self, config: KafkaConfig, manager: "ReplicaManager") -> None:
+    def __init__(self, config: KafkaConfig, hosted: HostedPartitions, log: CoordinatorLog) -> None:
+        self._log = log
         self._config = config
-        self._manager = manager
+        self._hosted = hosted
         self.writers: dict[str, Callable[..., None]] = {}
 
     def handle(self, request: WriteTxnMarkersRequest, reply: Reply) -> None:
@@ -60,12 +59,12 @@ class MarkerRequests:
         topic, index = topic_partition
         fields = (sent.producer_id, sent.producer_epoch, Marker(sent.commit, sent.coordinator_epoch))
         context = (results, number, topic_partition)
-        if f"{topic}-{index}" not in self._manager.partitions:
+        if f"{topic}-{index}" not in self._hosted.partitions:
             self._on_result(errors.UNKNOWN_TOPIC_OR_PARTITION, *context)
         elif topic in self.writers:
             self.writers[topic](index, *fields, sent.transaction_version, self._on_result, *context)
         else:
-            self._manager.coordinator_log.append_marker(
+            self._log.append_marker(
                 topic,
                 index,
                 *fields,

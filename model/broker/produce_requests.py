@@ -5,16 +5,14 @@ duplicate batch of an idempotent producer is not appended again, and gets the of
 of a transaction waits for its verification, and all checks of the append come after that.
 """
 
-from typing import TYPE_CHECKING
-
+from fencepost.model.broker.directories import HostedPartitions
+from fencepost.model.broker.log_cleaner import LogCleaner
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER, VerificationGuard
+from fencepost.model.broker.verification import TransactionVerifier
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import ProduceRequest, ProduceResponse
-
-if TYPE_CHECKING:
-    from fencepost.model.broker.replica_manager import ReplicaManager
 
 #: Errors of a verification that the producer gets as NOT_ENOUGH_REPLICAS, which every client retries.
 _COORDINATOR_UNAVAILABLE = (
@@ -27,18 +25,18 @@ _COORDINATOR_UNAVAILABLE = (
 class ProduceRequests:
     """Appends to the partitions that this broker leads."""
 
-    __slots__ = ("_manager",)
-
-    def __init__(self, manager: "ReplicaManager") -> None:
-        self._manager = manager
+    def __init__(self, hosted: HostedPartitions, verifier: TransactionVerifier, cleaner: LogCleaner) -> None:
+        self._verifier = verifier
+        self._cleaner = cleaner
+        self._hosted = hosted
 
     def handle(self, request: ProduceRequest, reply: Reply) -> None:
         """Append the records and answer as `acks` requires. A produce request has no leader epoch."""
-        partition = self._manager.partitions.get(f"{request.topic}-{request.partition}")
+        partition = self._hosted.partitions.get(f"{request.topic}-{request.partition}")
         if request.transactional_id is None or partition is None or partition.role != LEADER:
             self._append(partition, request, reply, None)
         else:
-            self._manager.verifier.verify(
+            self._verifier.verify(
                 partition,
                 request.transactional_id,
                 request.producer_id,
@@ -54,7 +52,7 @@ class ProduceRequests:
         self, error: str | None, guard: VerificationGuard | None, request: ProduceRequest, reply: Reply
     ) -> None:
         if error is None:
-            self._append(self._manager.partitions.get(f"{request.topic}-{request.partition}"), request, reply, guard)
+            self._append(self._hosted.partitions.get(f"{request.topic}-{request.partition}"), request, reply, guard)
             return
         if error in _COORDINATOR_UNAVAILABLE or (
             error == errors.CONCURRENT_TRANSACTIONS and request.transaction_version < 2
@@ -103,12 +101,12 @@ class ProduceRequests:
 
     def _refusal(self, partition: Partition | None, request: ProduceRequest) -> str | None:
         if partition is None:
-            return self._manager.missing_error(request.topic, request.partition)
+            return self._hosted.missing_error(request.topic, request.partition)
         if partition.role != LEADER:
             return errors.NOT_LEADER_OR_FOLLOWER
         if request.acks == -1 and not partition.has_enough_replicas():
             return errors.NOT_ENOUGH_REPLICAS
-        if request.keys is not None and None in request.keys and self._manager.cleaner.is_compacted(request.topic):
+        if request.keys is not None and None in request.keys and self._cleaner.is_compacted(request.topic):
             return errors.INVALID_RECORD
         return None
 

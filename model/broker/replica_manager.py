@@ -10,12 +10,11 @@ from typing import Any, Protocol
 from fencepost.model.broker.consumer_requests import ConsumerRequests
 from fencepost.model.broker.controller_channel import RequestChannel
 from fencepost.model.broker.coordinator_log import CoordinatorLog
+from fencepost.model.broker.directories import HighWatermarkCheckpoint, HostedPartitions, LogDirectory
 from fencepost.model.broker.fetcher import ReplicaFetcher
 from fencepost.model.broker.follower_fetches import FollowerFetches
-from fencepost.model.broker.high_watermark_checkpoint import HighWatermarkCheckpoint
 from fencepost.model.broker.legacy_fetcher import LegacyFetcher
 from fencepost.model.broker.log_cleaner import LogCleaner
-from fencepost.model.broker.log_directory import LogDirectory
 from fencepost.model.broker.marker_requests import MarkerRequests
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import LEADER
@@ -25,7 +24,6 @@ from fencepost.model.configuration.modelled import NEVER, KafkaConfig
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage, PartitionRegistration
-from fencepost.model.protocol import errors
 
 
 class PartitionListener(Protocol):
@@ -41,7 +39,7 @@ class PartitionListener(Protocol):
         """The replica's high watermark changed, as leader or as follower in that epoch."""
 
 
-class ReplicaManager:
+class ReplicaManager(HostedPartitions):
     """The replicas of one broker."""
 
     def __init__(
@@ -52,27 +50,25 @@ class ReplicaManager:
         image: MetadataImage,
         controller_channel: RequestChannel,
     ) -> None:
+        self._logs = LogDirectory(node, config.log_directories)
+        super().__init__(image, self._logs.directories)
         self._node = node
         self._config = config
         self._composer = composer
-        self.image = image
         self.controller_channel = controller_channel
         self.broker_epoch = -1
         self.partition_listeners: list[PartitionListener] = []
-        self.partitions: dict[str, Partition] = {}
         #: (topic id, partition) -> name, for the hosted replicas
         self._hosted: dict[tuple[str, int], str] = {}
-        self._logs = LogDirectory(node, config.log_directories)
-        self.directories = self._logs.directories
         self._fetchers: dict[int, ReplicaFetcher] = {}
         self._checkpoint = HighWatermarkCheckpoint(node)
         self.cleaner = composer(LogCleaner)(node, config, composer, image, self.partitions)
         self.follower_fetches = FollowerFetches(node, self)
         self.consumer_requests = composer(ConsumerRequests)(node, self)
-        self.produce_requests = ProduceRequests(self)
-        self.verifier = composer(TransactionVerifier)(node, config, self)
-        self.marker_requests = MarkerRequests(config, self)
-        self.coordinator_log = CoordinatorLog(self)
+        verifier = composer(TransactionVerifier)(node, config, self)
+        self.produce_requests = ProduceRequests(self, verifier, self.cleaner)
+        self.coordinator_log = CoordinatorLog(self, verifier)
+        self.marker_requests = MarkerRequests(config, self, self.coordinator_log)
 
     def delete_stray_logs(self) -> None:
         """Delete the logs that metadata does not assign to this broker, before any log is opened.
@@ -132,16 +128,6 @@ class ReplicaManager:
         """Return whether this broker believes that it leads the topic-partition."""
         partition = self.partitions.get(name)
         return partition is not None and partition.role == LEADER
-
-    def missing_error(self, topic: str, partition: int, topic_id: str | None = None) -> str:
-        """Return the error for a topic-partition that this broker does not host."""
-        if topic_id is not None and topic_id not in self.image.topic_names:
-            return errors.UNKNOWN_TOPIC_ID
-        topic_id = self.image.topics.get(topic, "")
-        if self.directories.is_offline(f"{topic}-{partition}/{topic_id}"):
-            return errors.KAFKA_STORAGE_ERROR
-        known = (topic_id, partition) in self.image.partitions
-        return errors.NOT_LEADER_OR_FOLLOWER if known else errors.UNKNOWN_TOPIC_OR_PARTITION
 
     def on_registered(self, broker_epoch: int) -> None:
         """Use this broker epoch in all further requests."""

@@ -10,18 +10,16 @@ Source: ReplicaManager.handleProduceAppend, AddPartitionsToTxnManager.
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC, group_partition
+from fencepost.model.broker.directories import HostedPartitions
 from fencepost.model.broker.partition import Partition
 from fencepost.model.broker.partition_core import VerificationGuard
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.transaction import AddPartitionsToTxnRequest, AddPartitionsToTxnResponse
-
-if TYPE_CHECKING:
-    from fencepost.model.broker.replica_manager import ReplicaManager
 
 
 class _Question(NamedTuple):
@@ -38,10 +36,10 @@ class _Question(NamedTuple):
 class TransactionVerifier:
     """Verifies transactional batches for the partitions that this broker leads."""
 
-    def __init__(self, node: Node, config: KafkaConfig, manager: "ReplicaManager") -> None:
+    def __init__(self, node: Node, config: KafkaConfig, hosted: HostedPartitions) -> None:
         self._node = node
         self._config = config
-        self._manager = manager
+        self._hosted = hosted
         #: (partition, producer id) with an open question -> the arguments of the calls of `verify` that wait for it
         self._queues: dict[tuple[str, int], list[tuple[Any, ...]]] = {}
 
@@ -114,7 +112,7 @@ class TransactionVerifier:
 
     def _coordinator_of(self, transactional_id: str) -> int:
         """Return the id's coordinator according to this broker's metadata, or -1."""
-        image = self._manager.image
+        image = self._hosted.image
         topic_id = image.topics.get(TRANSACTIONS_TOPIC, "")
         count = image.partition_counts.get(topic_id, 0)
         state = image.partitions.get((topic_id, group_partition(transactional_id, count))) if count else None

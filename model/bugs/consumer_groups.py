@@ -2,10 +2,10 @@
 
 from collections.abc import Mapping
 
-from fencepost.model.broker.groups.classic.state import Group
+from fencepost.model.broker.groups.classic_state import Group
 from fencepost.model.broker.groups.consumer.groups import ConsumerGroups
-from fencepost.model.broker.groups.consumer.records import MEMBER, ConsumerKey, CurrentAssignment, SubscribedTopic
-from fencepost.model.broker.groups.consumer.state import ConsumerGroup
+from fencepost.model.broker.groups.consumer_records import MEMBER, ConsumerKey, CurrentAssignment, SubscribedTopic
+from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.partition import GroupPartition, ReplayError
 from fencepost.model.bugs.registry import KnownBug
 from fencepost.model.client.consumer import Consumer, PollFetches

@@ -1,6 +1,6 @@
 """Known bugs of the group coordinator: real ones, and checks that are removed on purpose."""
 
-from fencepost.model.broker.groups.classic.state import Group
+from fencepost.model.broker.groups.classic_state import Group
 from fencepost.model.broker.groups.coordinator import GroupCoordinator
 from fencepost.model.broker.groups.partition import GroupPartition
 from fencepost.model.bugs.registry import KnownBug

@@ -9,17 +9,15 @@ Before a voter change the client describes the quorum through the same broker (k
 makes the broker find the current leader. Without it, the broker would keep sending the change to the old leader.
 """
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fencepost.histories.event import FAIL, OK
 from fencepost.model.client.classification import ADMINISTRATION, BY_STATE
+from fencepost.model.client.client_process import ClientProcess
 from fencepost.model.client.operation import Operation
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest, AdminResponse
 from fencepost.model.protocol.data import DescribeRequest, DescribeResponse, MetadataRequest, MetadataResponse
-
-if TYPE_CHECKING:
-    from fencepost.model.client.client_node import ClientNode
 
 #: The operations that the quorum itself decides.
 _VOTER_CHANGES = ("add-controller", "remove-controller")
@@ -51,7 +49,7 @@ class Administrator:
         "create-partitions",
     )
 
-    def __init__(self, client: "ClientNode") -> None:
+    def __init__(self, client: ClientProcess) -> None:
         self._client = client
 
     def run(self, operation: Operation) -> None:

@@ -9,10 +9,10 @@ In Kafka, producer, consumer and admin client have separate connections. Here th
 
 from collections import defaultdict
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from fencepost.model.client.client_node import ClientNode
+from fencepost.model.configuration.modelled import ClientConfig
+from fencepost.model.kernel.node import Node
+from fencepost.model.kernel.randomness import Stream
 
 
 class _Peer:
@@ -37,7 +37,9 @@ class _Peer:
 class Connections:
     """The state of one client's connections to the brokers."""
 
-    def __init__(self, client: "ClientNode") -> None:
+    def __init__(self, client: Node, config: ClientConfig, stream: Stream) -> None:
+        self._config = config
+        self._stream = stream
         self._client = client
         self._peers: defaultdict[int, _Peer] = defaultdict(_Peer)
 
@@ -57,12 +59,12 @@ class Connections:
         if answered:
             peer.failures = 0
         else:
-            peer.retry_us = self._client.now_us + self._client.config.backoff_us(peer.failures) // 2
+            peer.retry_us = self._client.now_us + self._config.backoff_us(peer.failures) // 2
             peer.failures += 1
 
     def least_loaded(self, brokers: Sequence[int]) -> int:
         """Return the best of the brokers. Ties are broken by order, from a random start."""
-        first = self._client.stream.below(len(brokers))
+        first = self._stream.below(len(brokers))
         order = [*brokers[first:], *brokers[:first]]
         peers = self._peers
         best = None

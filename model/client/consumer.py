@@ -10,17 +10,17 @@ Not modelled: fetching from followers (KIP-392).
 
 from dataclasses import replace
 from itertools import filterfalse
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fencepost.histories.event import FAIL, OK
 from fencepost.model.client.classification import AUTHORISATION_FAILED, COMMIT
+from fencepost.model.client.client_process import ClientProcess
 from fencepost.model.client.fetched_records import MAX_FETCH_BYTES, visible_records
 from fencepost.model.client.groups.classic_member import ClassicMember
 from fencepost.model.client.groups.heartbeat_member import HeartbeatMember
 from fencepost.model.client.groups.listening_member import ListeningMember
-from fencepost.model.client.groups.membership import NO_GENERATION, Membership
+from fencepost.model.client.groups.membership import NO_GENERATION, Membership, member_settings
 from fencepost.model.client.groups.rebalancing_member import RebalancingMember
-from fencepost.model.client.groups.settings import member_settings
 from fencepost.model.client.operation import Operation
 from fencepost.model.client.read_epochs import ReadEpochs
 from fencepost.model.protocol import errors
@@ -28,9 +28,6 @@ from fencepost.model.protocol import group as messages
 from fencepost.model.protocol.consumer_group import CONSUMER
 from fencepost.model.protocol.data import FetchRequest, FetchResponse, OffsetsForLeaderEpochResponse
 from fencepost.model.protocol.group import TopicPartition, partition_name
-
-if TYPE_CHECKING:
-    from fencepost.model.client.client_node import ClientNode
 
 
 class PollFetches:
@@ -63,7 +60,7 @@ class Consumer:
     and `unsubscribe` with `keep` leaves it open.
     """
 
-    def __init__(self, client: "ClientNode") -> None:
+    def __init__(self, client: ClientProcess) -> None:
         self._client = client
         self.member: Membership | None = None
         self.read_epochs = ReadEpochs()
@@ -172,16 +169,7 @@ class Consumer:
         )
         if member.settings.protocol == CONSUMER and member.generation != NO_GENERATION:
             request.member_id, request.member_epoch = member.member_id, member.generation
-        client.request(
-            coordinator,
-            "group",
-            request,
-            client.config.request_timeout_us // 3,
-            self._on_positions,
-            coordinator,
-            operation,
-            member,
-        )
+        client.ask(coordinator, "group", request, self._on_positions, coordinator, operation, member)
 
     def _on_positions(
         self, response: messages.OffsetFetchResponse | None, coordinator: int, operation: Operation, member: Membership
@@ -219,16 +207,8 @@ class Consumer:
             if validation is None:
                 self._fetch_from(leader, epoch, fetches, tp)
             else:
-                client.request(
-                    leader,
-                    f"fetch {partition_name(tp)}",
-                    validation,
-                    client.config.request_timeout_us // 3,
-                    self._on_checked,
-                    leader,
-                    epoch,
-                    fetches,
-                    tp,
+                client.ask(
+                    leader, f"fetch {partition_name(tp)}", validation, self._on_checked, leader, epoch, fetches, tp
                 )
 
     def _on_checked(
@@ -269,16 +249,7 @@ class Consumer:
             client.principal,
             fetches.operation.is_read_committed,
         )
-        client.request(
-            leader,
-            f"fetch {partition_name(tp)}",
-            request,
-            client.config.request_timeout_us // 3,
-            self._on_fetched,
-            fetches,
-            tp,
-            position,
-        )
+        client.ask(leader, f"fetch {partition_name(tp)}", request, self._on_fetched, fetches, tp, position)
 
     def _on_fetched(
         self, response: FetchResponse | None, fetches: PollFetches, tp: TopicPartition, position: int
@@ -431,15 +402,7 @@ class Consumer:
         request = messages.OffsetFetchRequest(
             data["group"], tuple(map(tuple, data["partitions"])), data.get("require_stable", True), principal
         )
-        client.request(
-            coordinator,
-            "group",
-            request,
-            client.config.request_timeout_us // 3,
-            self._on_offsets,
-            coordinator,
-            operation,
-        )
+        client.ask(coordinator, "group", request, self._on_offsets, coordinator, operation)
 
     def _ask_offsets_later(self, operation: Operation) -> None:
         client = self._client

@@ -4,9 +4,8 @@ They use the admin principal, so that ACLs of the workload cannot hide records. 
 for the transactions that are open below the high watermark. If one stays open, it reports how far it got.
 """
 
-from typing import TYPE_CHECKING
-
 from fencepost.histories.event import FAIL, OK
+from fencepost.model.client.client_process import ClientProcess
 from fencepost.model.client.fetched_records import MAX_FETCH_BYTES, visible_records
 from fencepost.model.client.operation import Operation
 from fencepost.model.protocol import errors
@@ -18,9 +17,6 @@ from fencepost.model.protocol.data import (
     ListOffsetsRequest,
     ListOffsetsResponse,
 )
-
-if TYPE_CHECKING:
-    from fencepost.model.client.client_node import ClientNode
 
 
 class _Reading:
@@ -43,7 +39,7 @@ class LogReader:
     An `isolation_level` of the operation replaces that of the consumer's configuration.
     """
 
-    def __init__(self, client: "ClientNode") -> None:
+    def __init__(self, client: ClientProcess) -> None:
         self._client = client
         #: When the open `final-read` stops waiting for the last stable offset, in time to complete.
         self._wait_until_us = 0
@@ -64,7 +60,7 @@ class LogReader:
         request = ListOffsetsRequest(
             data["topic"], data["partition"], LATEST, leader_epoch, client.administrator, operation.is_read_committed
         )
-        client.request(leader, "admin", request, client.config.request_timeout_us // 3, self._on_latest, operation)
+        client.ask(leader, "admin", request, self._on_latest, operation)
 
     def _on_latest(self, response: ListOffsetsResponse | None, operation: Operation) -> None:
         client = self._client
@@ -101,9 +97,7 @@ class LogReader:
         request = ListOffsetsRequest(
             data["topic"], data["partition"], timestamp, reading.leader_epoch, client.administrator
         )
-        client.request(
-            reading.leader, "final", request, client.config.request_timeout_us // 3, self._on_offset, reading, timestamp
-        )
+        client.ask(reading.leader, "final", request, self._on_offset, reading, timestamp)
 
     def _on_offset(self, response: ListOffsetsResponse | None, reading: _Reading, timestamp: int) -> None:
         """Handle ListOffsets. A new leader answers OFFSET_NOT_AVAILABLE until it knows the high watermark."""
@@ -136,9 +130,7 @@ class LogReader:
             client.administrator,
             reading.operation.is_read_committed,
         )
-        client.request(
-            reading.leader, "final", request, client.config.request_timeout_us // 3, self._on_fetched, reading
-        )
+        client.ask(reading.leader, "final", request, self._on_fetched, reading)
 
     def _on_fetched(self, response: FetchResponse | None, reading: _Reading) -> None:
         client, read_committed = self._client, reading.operation.is_read_committed

@@ -17,11 +17,10 @@ Not modelled: several batches in flight without idempotence, so retries never re
 a broker handles the next request of a connection before it has answered the previous one.
 """
 
-from typing import TYPE_CHECKING
-
 from fencepost.histories.event import OK
 from fencepost.model.client.batches import ACKNOWLEDGED, IN_FLIGHT, PREPARING, WAITING, ProducerBatch, ProducerBatches
 from fencepost.model.client.classification import PRODUCE
+from fencepost.model.client.client_process import ClientProcess
 from fencepost.model.client.operation import Operation
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import (
@@ -30,9 +29,6 @@ from fencepost.model.protocol.data import (
     ProduceRequest,
     ProduceResponse,
 )
-
-if TYPE_CHECKING:
-    from fencepost.model.client.client_node import ClientNode
 
 #: Definite errors that are temporary.
 _RETRIABLE = (errors.NOT_ENOUGH_REPLICAS,)
@@ -50,7 +46,7 @@ class Producer:
     first replaces this one; with {restart: "bump"} the producer first starts its next epoch.
     """
 
-    def __init__(self, client: "ClientNode") -> None:
+    def __init__(self, client: ClientProcess) -> None:
         self._client = client
         self._producer_id = -1
         self._producer_epoch = -1

@@ -3,14 +3,9 @@
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.histories.recorder import Recorder
 from fencepost.histories.vocabulary import OBSERVATIONS
 from fencepost.model.cluster.kafka_node import KafkaNode
-from fencepost.model.cluster.simulated_cluster import SimulatedCluster
-from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
-from fencepost.model.configuration.shape import Shape
-from fencepost.model.kernel.composition import Composer
-from fencepost.model.kernel.simulation import Physics
+from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
 from fencepost.model.protocol.raft import VoterSet
 from fencepost.model.raft.metadata_log import LOG_FILE
 
@@ -31,38 +26,18 @@ class KRaftCluster(SimulatedCluster):
         "stale-request",
     )
 
-    def __init__(
-        self,
-        seed: int,
-        shape: Shape,
-        config: KafkaConfig,
-        client_config: ClientConfig,
-        physics: Physics,
-        composer: Composer,
-        recorder: Recorder,
-    ) -> None:
-        super().__init__(seed, shape, config, client_config, physics, recorder)
-        self.controllers = shape.controller_ids()
-        self._composer = composer
-        for client in self.clients:
-            client.composer = composer
+    def __init__(self, setup: ClusterSetup) -> None:
+        super().__init__(setup)
+        self.controllers = setup.shape.controller_ids()
         #: The controllers in the properties files. The list grows if the quorum is dynamic.
-        self._configured: Sequence[int] = list(self.controllers) if config.quorum_dynamic else self.controllers
+        self._configured: Sequence[int] = list(self.controllers) if setup.config.quorum_dynamic else self.controllers
+        world = self.simulation, self.network, self.config, self._composer, self._configured
         self.nodes: dict[int, KafkaNode] = {
-            node_id: KafkaNode(
-                node_id,
-                self.simulation,
-                self.network,
-                config,
-                composer,
-                self._configured,
-                node_id in self.controllers,
-                node_id in self.brokers,
-            )
+            node_id: KafkaNode(node_id, *world, node_id in self.controllers, node_id in self.brokers)
             for node_id in sorted({*self.controllers, *self.brokers})
         }
         self.servers.update(self.nodes)
-        if config.quorum_dynamic:
+        if self.config.quorum_dynamic:
             self._format_controllers()
 
     def _format_controllers(self) -> None:

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import fields
-from typing import Any
+from typing import Any, NamedTuple, cast
 
 from fencepost.histories.recorder import Recorder
 from fencepost.histories.vocabulary import OBSERVATIONS
@@ -11,17 +11,30 @@ from fencepost.model.client.client_node import ClientNode
 from fencepost.model.cluster.disk_faults import DiskFaults
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
 from fencepost.model.configuration.shape import FIRST_CLIENT_ID, Shape
+from fencepost.model.kernel.composition import Composer
 from fencepost.model.kernel.connection import Connection
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.probes import ProbeHook, Probes
+from fencepost.model.kernel.process import Stalls
 from fencepost.model.kernel.scheduler import Timer
 from fencepost.model.kernel.simulation import Physics, Simulation
-from fencepost.model.kernel.stalls import Stalls
 from fencepost.model.metadata.placement import Placement
 
 #: The first process id of the operator client, which runs the admin operations of the nemesis.
 OPERATORS_PROCESS = 1_000_000
+
+
+class ClusterSetup(NamedTuple):
+    """What a cluster of any mode is built from. The composer adds the run's known bugs."""
+
+    seed: int
+    shape: Shape
+    config: KafkaConfig
+    client_config: ClientConfig
+    physics: Physics
+    composer: Composer
+    recorder: Recorder
 
 
 class SimulatedCluster(DiskFaults):
@@ -39,17 +52,11 @@ class SimulatedCluster(DiskFaults):
     #: Observations that this mode never makes.
     ABSENT_OBSERVATIONS: tuple[str, ...] = ()
 
-    def __init__(
-        self,
-        seed: int,
-        shape: Shape,
-        config: KafkaConfig,
-        client_config: ClientConfig,
-        physics: Physics,
-        recorder: Recorder,
-    ) -> None:
+    def __init__(self, setup: ClusterSetup) -> None:
+        seed, shape, config, client_config, physics, composer, recorder = setup
         self.shape = shape
         self.config = config
+        self._composer = composer
         self.simulation = Simulation(seed, physics, recorder)
         self.racks = self.simulation.shared(Placement).racks = shape.node_racks()
         self.network = Network(self.simulation)
@@ -63,20 +70,12 @@ class SimulatedCluster(DiskFaults):
         ]
         for client in self.clients:
             client.administrator = config.administrator
+            client.composer = composer
 
     def make_client(self, index: int, node_id: int, client_config: ClientConfig) -> ClientNode:
         """Create a client; its index is its first process id."""
-        return ClientNode(
-            node_id,
-            f"client {index}",
-            self.simulation,
-            self.network,
-            index,
-            client_config,
-            self.brokers,
-            self.recorder,
-            self.shape.clients,
-        )
+        host = node_id, f"client {index}", self.simulation, self.network
+        return ClientNode(*host, index, client_config, self.brokers, self.recorder, self.shape.clients)
 
     # --- time -----------------------------------------------------------------------------------------------------
 
@@ -112,7 +111,7 @@ class SimulatedCluster(DiskFaults):
 
     def node(self, node_id: int) -> Node:
         """Any node by its id, clients included."""
-        return self.network.nodes[node_id]
+        return cast(Node, self.network.nodes[node_id])
 
     def is_running(self, node_id: int) -> bool:
         """Return whether the process is running or paused."""
@@ -271,18 +270,9 @@ class SimulatedCluster(DiskFaults):
     def administer(self, operation: dict[str, Any]) -> None:
         """Queue an admin operation on the operator client, which no fault hits. It runs one operation at a time."""
         if self._operators is None:
-            node_id = max(self.network.nodes) + 1
-            self._operators = ClientNode(
-                node_id,
-                "operators",
-                self.simulation,
-                self.network,
-                OPERATORS_PROCESS,
-                self.clients[0].config,
-                self.brokers,
-                self.recorder,
-                1,
-            )
+            host = max(self.network.nodes) + 1, "operators", self.simulation, self.network
+            config = self.clients[0].config
+            self._operators = ClientNode(*host, OPERATORS_PROCESS, config, self.brokers, self.recorder, 1)
             self._operators.administrator = self.config.administrator
             self._operators.start()
         self._operators.do({**operation, "at_us": self.now_us})

@@ -2,23 +2,18 @@
 
 from typing import Any
 
-from fencepost.histories.recorder import Recorder
 from fencepost.histories.vocabulary import OBSERVATIONS
 from fencepost.model.client.client_node import ClientNode
-from fencepost.model.cluster.ensemble_metadata import EnsembleMetadata
-from fencepost.model.cluster.ensemble_offsets import EnsembleOffsets
-from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.model.cluster.ensemble_commits import EnsembleCommits
+from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
 from fencepost.model.cluster.zk_kafka_node import ZkKafkaNode
-from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig, OldConsumerConfig, ZooKeeperConfig
-from fencepost.model.configuration.shape import Shape
-from fencepost.model.kernel.composition import Composer
+from fencepost.model.configuration.modelled import ClientConfig, OldConsumerConfig, ZooKeeperConfig
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.simulation import Physics
 from fencepost.model.zk_client.client_node import ZkClientNode
+from fencepost.model.zk_client.consumer import ZkConsumer
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zookeeper.server import ZooKeeperServer
 from fencepost.model.zookeeper.storage import LOG_FILE
-from fencepost.model.zookeeper.transactions import Transaction
 
 
 class ZkCluster(SimulatedCluster):
@@ -33,41 +28,22 @@ class ZkCluster(SimulatedCluster):
         "stale-request",
     )
 
-    def __init__(
-        self,
-        seed: int,
-        shape: Shape,
-        config: KafkaConfig,
-        client_config: ClientConfig,
-        zookeeper: ZooKeeperConfig,
-        consumer_config: OldConsumerConfig,
-        physics: Physics,
-        composer: Composer,
-        recorder: Recorder,
-    ) -> None:
+    def __init__(self, setup: ClusterSetup, zookeeper: ZooKeeperConfig, consumer_config: OldConsumerConfig) -> None:
         self._zookeeper = zookeeper
         self._consumer_config = consumer_config
-        super().__init__(seed, shape, config, client_config, physics, recorder)
-        self.zookeepers = shape.zookeeper_ids()
-        self._composer = composer
-        for client in self.clients:
-            client.composer = composer
+        super().__init__(setup)
+        self.zookeepers = setup.shape.zookeeper_ids()
         self.ensemble: dict[int, ZooKeeperServer] = {
-            node_id: ZooKeeperServer(node_id, self.simulation, self.network, zookeeper, composer, self.zookeepers)
+            node_id: ZooKeeperServer(node_id, self.simulation, self.network, zookeeper, self._composer, self.zookeepers)
             for node_id in self.zookeepers
         }
-        self._metadata = EnsembleMetadata(self.ensemble[self.zookeepers[0]])
-        self._offsets = EnsembleOffsets()
+        self._commits = EnsembleCommits(self.ensemble[self.zookeepers[0]])
         for server in self.ensemble.values():
-            server.on_committed = self._on_committed
+            server.on_committed = self._commits.on_committed
         self.nodes: dict[int, ZkKafkaNode] = {}
         self.servers.update(self.ensemble)
         for node_id in self.brokers:
             self.servers[node_id] = self.make_broker(node_id)
-
-    def _on_committed(self, node: Node, transaction: Transaction) -> None:
-        self._metadata.on_committed(node, transaction)
-        self._offsets.on_committed(node, transaction)
 
     def make_client(self, index: int, node_id: int, client_config: ClientConfig) -> ClientNode:
         if not self._consumer_config.is_used:
@@ -84,6 +60,7 @@ class ZkCluster(SimulatedCluster):
             self.shape.zookeeper_ids(),
             self.recorder,
             self.shape.clients,
+            ZkConsumer,
         )
 
     def make_broker(self, node_id: int) -> Node:

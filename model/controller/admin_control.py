@@ -3,8 +3,7 @@
 from typing import Any
 
 from fencepost.model.configuration.modelled import KafkaConfig
-from fencepost.model.controller.acl_control import AclControl
-from fencepost.model.controller.client_control import ClientControl
+from fencepost.model.controller.client_control import AclControl, ClientControl
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.configuration_control import MIN_INSYNC_REPLICAS, ConfigurationControl
 from fencepost.model.controller.replication_control import ReplicationControl

@@ -1,14 +1,26 @@
-"""Quotas and SCRAM credentials (ClientQuotaControlManager, ScramControlManager). They are stored but not enforced.
+"""What the controller stores about clients: ACLs, quotas and SCRAM credentials.
+
+An access control entry is identified by its five fields. Each broker enforces those in its own metadata image. Quotas
+and credentials are not enforced.
 
 Not modelled: quotas per IP address, and per pair of user and client id. Kafka refuses to remove a credential that does
 not exist; here the removal succeeds and changes nothing, as for a quota.
+
+Source: AclControlManager, ClientQuotaControlManager, ScramControlManager.
 """
 
 from typing import Any
 
-from fencepost.model.controller.result import Result, refused
+from fencepost.model.controller.result import ApiError, Result, refused
 from fencepost.model.metadata.image import MetadataImage
-from fencepost.model.metadata.records import CLIENT_ENTITIES, SCRAM_MECHANISMS, setting_record
+from fencepost.model.metadata.records import (
+    CLIENT_ENTITIES,
+    CLUSTER_NAME,
+    SCRAM_MECHANISMS,
+    AccessControlEntryRecord,
+    RemoveAccessControlEntryRecord,
+    setting_record,
+)
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminResponse
 
@@ -37,3 +49,31 @@ class ClientControl:
             return refused(errors.INVALID_REQUEST)
         is_new = self._image.config(*setting[:3]) != setting[3]
         return Result([setting_record(*setting)] if is_new else [], AdminResponse(None))
+
+
+class AclControl:
+    """Adds and removes entries; both are idempotent."""
+
+    def __init__(self, image: MetadataImage) -> None:
+        self._image = image
+
+    def is_resource(self, resource_type: str, resource_name: str) -> bool:
+        """Return whether the resource is valid: it has a name, and a cluster has the fixed one (AclApis)."""
+        return bool(resource_name) and (resource_type != "cluster" or resource_name == CLUSTER_NAME)
+
+    def exists(self, entry: tuple[str, ...]) -> bool:
+        return tuple(entry) in self._image.acls
+
+    def create(self, arguments: dict[str, Any]) -> Result:
+        """Handle create-acl; an existing entry needs no record. Raises ApiError INVALID_REQUEST."""
+        if not self.is_resource(arguments["resource_type"], arguments["resource_name"]):
+            raise ApiError(errors.INVALID_REQUEST)
+        entry = AccessControlEntryRecord(*(arguments[name] for name in AccessControlEntryRecord._fields))
+        exists = self.exists(entry)
+        return Result([] if exists else [entry], AdminResponse(None, {"created": not exists}))
+
+    def delete(self, arguments: dict[str, Any]) -> Result:
+        """Handle delete-acl; a missing entry needs no record."""
+        entry = RemoveAccessControlEntryRecord(*(arguments[name] for name in AccessControlEntryRecord._fields))
+        exists = self.exists(entry)
+        return Result([entry] if exists else [], AdminResponse(None, {"deleted": exists}))

@@ -21,14 +21,12 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from fencepost.model.configuration.modelled import KafkaConfig
-from fencepost.model.controller.acl_control import AclControl
 from fencepost.model.controller.admin_control import AdminControl
-from fencepost.model.controller.client_control import ClientControl
+from fencepost.model.controller.client_control import AclControl, ClientControl
 from fencepost.model.controller.cluster_control import ClusterControl
 from fencepost.model.controller.configuration_control import ELR_FEATURE, ConfigurationControl
 from fencepost.model.controller.event_queue import EventQueue
 from fencepost.model.controller.late_requests import LateRequests
-from fencepost.model.controller.metadata_quorum import MetadataQuorum
 from fencepost.model.controller.optimistic_state import OptimisticState
 from fencepost.model.controller.periodic_tasks import PeriodicTask, PeriodicTasks
 from fencepost.model.controller.replication_control import ReplicationControl
@@ -58,6 +56,7 @@ from fencepost.model.protocol.controller import (
 from fencepost.model.protocol.raft import LeaderChange, RaftBatch, SnapshotId, Voter
 from fencepost.model.raft.core import LEADER
 from fencepost.model.raft.leader import NotLeaderError
+from fencepost.model.raft.listener import MetadataQuorum
 
 #: metadata.version 4.0-IV3.
 METADATA_VERSION_LEVEL = 25

@@ -11,15 +11,14 @@ Not modelled: TLS.
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from functools import partial
+from typing import Any
 
 from fencepost.model.kernel.links import Links
 from fencepost.model.kernel.long_poll import IdlePoll, OnIdleEnd, OnWake
-from fencepost.model.kernel.scheduler import CALLBACK, Timer, cancel
+from fencepost.model.kernel.process import Process
+from fencepost.model.kernel.scheduler import CALLBACK, TIME_US, Timer, cancel
 from fencepost.model.kernel.transport import TO_CLIENT, TO_SERVER, Item, Transport
-
-if TYPE_CHECKING:
-    from fencepost.model.kernel.node import Node
 
 #: Special correlation ids: a message that is not a response, the server's close, and the client's close of a stream.
 MESSAGE, END, _CLOSED = -1, -2, -3
@@ -84,7 +83,7 @@ class Connection(Transport):
 
     __slots__ = ("correlation", "idle_poll", "on_idle_end", "pending", "stream", "stuck", "unanswered")
 
-    def __init__(self, links: Links, client: "Node", server: "Node") -> None:
+    def __init__(self, links: Links, client: Process, server: Process) -> None:
         super().__init__(links, client, server)
         self.correlation = 0
         #: correlation id -> (callback, context, timeout timer)
@@ -118,7 +117,7 @@ class Connection(Transport):
         correlation, message = item
         probes = scheduler.probes
         if probes is not None and type(message).__name__ in probes.receipts and self._has_reader(direction):
-            probes.received(self, direction, item)
+            probes.received(message, *self.routes[direction])
         if direction == TO_SERVER:
             server = self.server
             if self.server_incarnation != server.incarnation:
@@ -178,9 +177,24 @@ class Connection(Transport):
             or not self.links.are_healthy(client.node_id, server.node_id)
         ):
             return None
-        self.idle_poll = IdlePoll(self, correlation, self.on_idle_end, wait_us, on_wake, context)
+        scheduler, timer = self.links.scheduler, self.pending[correlation][2]
+        on_end = partial(self._end_idle, correlation, timer[TIME_US] - scheduler.now_us, self.on_idle_end)
+        cancel(timer)
+        round_us = wait_us + 2 * self.links.latency_us
+        self.idle_poll = IdlePoll(scheduler, scheduler.now_us, wait_us, round_us, on_end, on_wake, context)
         self.links.idle_polls[self.idle_poll] = None
         return self.idle_poll
+
+    def _end_idle(self, correlation: int, timeout_us: int, notify: OnIdleEnd, poll: IdlePoll, arrived_us: int) -> None:
+        """Restart the client's timeout, and notify the client if a round was skipped."""
+        self.idle_poll = None
+        del self.links.idle_polls[poll]
+        entry = self.pending.get(correlation)
+        if entry is not None:
+            left_us = max(0, arrived_us + timeout_us - self.links.scheduler.now_us)
+            self.pending[correlation] = (entry[0], entry[1], self.client.schedule(left_us, self.time_out, correlation))
+            if arrived_us > poll.began_us:
+                notify(arrived_us - self.links.latency_us)
 
     def leave(self) -> None:
         if self.idle_poll is not None:

@@ -332,7 +332,7 @@ class Disk:
             latency_us += self._stream.below(latency_us + 1)
         latency_us += self.slowdown_us
         if self._scheduler.probes is not None:
-            self._scheduler.probes.fsync(file, self.node_id, False)
+            self._scheduler.probes.fsync(file.CONTENT, self.node_id, False)
         if self.failure is not None:
             self.write_fails(next((name for name, other in self.files.items() if other is file), ""))
         elif self._stalls:
@@ -354,7 +354,7 @@ class Disk:
     def _synced(self, file: DurableFile, token: Any) -> None:
         file.synced(token)
         if self._scheduler.probes is not None:
-            self._scheduler.probes.fsync(file, self.node_id, True)
+            self._scheduler.probes.fsync(file.CONTENT, self.node_id, True)
 
     # --- faults -------------------------------------------------------------------------------------------------------
 

@@ -10,14 +10,11 @@ it.
 
 from collections.abc import Callable, Sequence
 from itertools import accumulate
-from typing import TYPE_CHECKING
+from typing import Protocol
 
+from fencepost.model.kernel.long_poll import IdlePoll
 from fencepost.model.kernel.randomness import Stream
-
-if TYPE_CHECKING:
-    from fencepost.model.kernel.long_poll import IdlePoll
-    from fencepost.model.kernel.simulation import Simulation
-    from fencepost.model.kernel.transport import Transport
+from fencepost.model.kernel.simulation import Simulation
 
 #: (source, destination), by node ids.
 Link = tuple[int, int]
@@ -27,6 +24,14 @@ Pair = tuple[tuple[Link, Link], tuple[Callable[[int], int], Callable[[int], int]
 RETRIES = 15
 #: The longest retransmission timeout, as a multiple of the first (TCP_RTO_MAX / TCP_RTO_MIN).
 _MAX_TIMEOUT_FACTOR = 600
+
+
+class Sender(Protocol):
+    """A connection whose data waits for a cut to end."""
+
+    def resend(self, direction: int) -> None: ...
+
+    def abort(self) -> None: ...
 
 
 class Links:
@@ -52,7 +57,7 @@ class Links:
         "scheduler",
     )
 
-    def __init__(self, simulation: "Simulation") -> None:
+    def __init__(self, simulation: Simulation) -> None:
         self._simulation = simulation
         self.scheduler = simulation.scheduler
         self.physics = simulation.physics
@@ -69,7 +74,7 @@ class Links:
         self.extra_latency_us: dict[Link, int] = {}
         self._pairs: dict[Link, Pair] = {}
         #: link -> the connections, each with a direction, that wait for its cut to end. Oldest first.
-        self._waiting: dict[Link, dict[Transport, int]] = {}
+        self._waiting: dict[Link, dict[Sender, int]] = {}
         #: The idle long polls, oldest first.
         self.idle_polls: dict[IdlePoll, None] = {}
 
@@ -108,11 +113,11 @@ class Links:
     def is_cut(self, source: int, destination: int) -> bool:
         return (source, destination) in self.cuts
 
-    def wait(self, link: Link, connection: "Transport", direction: int) -> None:
+    def wait(self, link: Link, connection: Sender, direction: int) -> None:
         """Make the connection retransmit its blocked data in this direction when the link is no longer cut."""
         self._waiting.setdefault(link, {})[connection] = direction
 
-    def waiting(self, *links: Link) -> list["Transport"]:
+    def waiting(self, *links: Link) -> list[Sender]:
         """Return the connections that wait for a cut of one of these links to end."""
         return [connection for link in links for connection in self._waiting.get(link, ())]
 

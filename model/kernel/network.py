@@ -8,16 +8,14 @@ of a process.
 
 from collections.abc import Callable, Sequence
 from heapq import heappush
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fencepost.model.kernel.connection import END, MESSAGE, Connection
 from fencepost.model.kernel.links import Link, Links
 from fencepost.model.kernel.long_poll import OnIdleEnd
+from fencepost.model.kernel.process import Process
+from fencepost.model.kernel.simulation import Simulation
 from fencepost.model.kernel.transport import TO_CLIENT, TO_SERVER
-
-if TYPE_CHECKING:
-    from fencepost.model.kernel.node import Node
-    from fencepost.model.kernel.simulation import Simulation
 
 
 class Network:
@@ -25,8 +23,8 @@ class Network:
 
     __slots__ = ("_connections", "_holds", "_stuck", "links", "nodes")
 
-    def __init__(self, simulation: "Simulation") -> None:
-        self.nodes: dict[int, Node] = {}
+    def __init__(self, simulation: Simulation) -> None:
+        self.nodes: dict[int, Process] = {}
         self.links = Links(simulation)
         #: (client's node id, destination, channel) -> the latest connection
         self._connections: dict[tuple[int, int, str], Connection] = {}
@@ -34,7 +32,7 @@ class Network:
         self._holds: dict[Link, int] = {}
         self._stuck: dict[Link, list[tuple[Connection, int]]] = {}
 
-    def add(self, node: "Node") -> None:
+    def add(self, node: Process) -> None:
         """Make a node reachable."""
         self.nodes[node.node_id] = node
 
@@ -42,7 +40,7 @@ class Network:
 
     def request(
         self,
-        client: "Node",
+        client: Process,
         destination: int,
         channel: str,
         request: Any,
@@ -74,7 +72,7 @@ class Network:
 
     def open(
         self,
-        client: "Node",
+        client: Process,
         destination: int,
         channel: str,
         on_message: Callable[[Any], None],
@@ -93,7 +91,7 @@ class Network:
         connection.stream = (on_message, on_end)
         return connection
 
-    def wake(self, client: "Node", destination: int, channel: str) -> None:
+    def wake(self, client: Process, destination: int, channel: str) -> None:
         """Wake the client's idle long poll, if any, because the client would now send a different request.
 
         A request that is still on its way must not become idle either.
@@ -104,12 +102,12 @@ class Network:
             if connection.idle_poll is not None:
                 connection.idle_poll.wake()
 
-    def is_idle(self, client: "Node", destination: int, channel: str) -> bool:
+    def is_idle(self, client: Process, destination: int, channel: str) -> bool:
         """Return whether the client has an idle long poll. If so, it got a response within the last round."""
         connection = self._connections.get((client.node_id, destination, channel))
         return connection is not None and connection.idle_poll is not None
 
-    def disconnect(self, client: "Node", destination: int, channel: str) -> None:
+    def disconnect(self, client: Process, destination: int, channel: str) -> None:
         """Close the client's connection for `channel`. The callbacks of pending requests get None at once."""
         connection = self._connections.get((client.node_id, destination, channel))
         if connection is not None and connection.alive:
@@ -145,17 +143,17 @@ class Network:
     def reset(self, one: int, other: int) -> None:
         """Reset all connections between two nodes. Data in flight is lost."""
         links = ((one, other), (other, one))
-        for connection in [*self._connections.values(), *self.links.waiting(*links)]:
-            if connection.routes[TO_SERVER] in links:
-                connection.abort()
+        latest = [connection for connection in self._connections.values() if connection.routes[TO_SERVER] in links]
+        for connection in [*latest, *self.links.waiting(*links)]:
+            connection.abort()
 
-    def node_replaced(self, former: "Node", node: "Node") -> None:
+    def node_replaced(self, former: Process, node: Process) -> None:
         """Point connections to the node that replaces `former` on its host, so that the new node resets them."""
         for connection in self._connections.values():
             if connection.server is former:
                 connection.server = node
 
-    def node_stopped(self, node: "Node", closes_sockets: bool) -> None:
+    def node_stopped(self, node: Process, closes_sockets: bool) -> None:
         """Close the connections of a process that has ended. Data that it sent before still arrives.
 
         closes_sockets: False after a power loss. Then the peers are not notified.

@@ -10,88 +10,40 @@ A paused node (GC pause, SIGSTOP) handles nothing. Its due timers and incoming m
 resumes, a random choice decides whether timers or messages run first. If timers run first, the node acts on stale
 state. It reads its sockets in random order, but keeps the order within each socket.
 
-A slow node needs extra time for each message, so messages queue up. Its timers are not slowed.
-
 If the disk fails, the process ends at its next write, as Kafka and ZooKeeper do. A broker halts when its only log
 directory fails (LogManager.handleLogDirFailure), a Raft replica calls its fatal fault handler, and a ZooKeeper server
 treats a failed log write as unrecoverable. The model does not restart the process until the disk is repaired. A real
 supervisor would restart it, and it would fail again.
-
-The monotonic clock of a node is the simulation's clock. Its wall clock differs from that by `wall_offset_us`.
 """
 
 from collections import deque
 from collections.abc import Callable
-from heapq import heappush
-from operator import attrgetter
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fencepost.model.kernel.connection import Connection, Reply
 from fencepost.model.kernel.disk import BROKEN, Disk
 from fencepost.model.kernel.long_poll import OnIdleEnd
 from fencepost.model.kernel.network import Network
+from fencepost.model.kernel.process import Process
 from fencepost.model.kernel.scheduler import ARGS, CALLBACK, Timer
 from fencepost.model.kernel.simulation import Simulation
-from fencepost.model.kernel.stalls import Stalls
 
 #: A process ends within this time after its disk fails. It may still send responses until then.
 HALT_US = 4_000
 
 
-class Node:
-    """A process with an id. Subclasses build their in-memory state in `on_start` and drop it in `on_stop`.
+class Node(Process):
+    """A process with an id. Subclasses build their in-memory state in `on_start` and drop it in `on_stop`."""
 
-    incarnation: grows with every start and stop. Timers and connections of an earlier incarnation are dead.
-    running: the process is alive, even if `paused`. powered: the host has power.
-    power_losses: how often the host has lost power.
-    address: the address that the process advertises. It changes when the process moves to another host.
-    """
-
-    __slots__ = (
-        "_disk_has_failed",
-        "address",
-        "backlog",
-        "disk",
-        "handlers",
-        "incarnation",
-        "message_us",
-        "name",
-        "network",
-        "node_id",
-        "overdue",
-        "paused",
-        "power_losses",
-        "powered",
-        "running",
-        "scheduler",
-        "simulation",
-        "stalls",
-        "waiting",
-        "wall_offset_us",
-    )
+    __slots__ = ("_disk_has_failed", "disk", "handlers", "name", "network", "simulation")
 
     def __init__(self, node_id: int, name: str, simulation: Simulation, network: Network) -> None:
-        self.node_id = node_id
+        super().__init__(node_id, simulation.scheduler)
         self.name = name
         self.simulation = simulation
-        self.scheduler = simulation.scheduler
         self.network = network
         self.disk: Disk = simulation.disk(node_id)
-        self.incarnation = 0
-        self.running = False
-        self.paused = False
-        self.powered = True
-        self.power_losses = 0
-        self.address = ""
-        self.wall_offset_us = 0
-        #: On a slow node: the time for each message, and the queue. The queue is None if the node is not slow.
-        self.message_us = 0
-        self.waiting: deque[tuple[Callable[..., None], tuple[Any, ...]]] | None = None
-        self.stalls: Stalls | None = None
-        self.backlog: list[Timer] = []
         self.handlers: dict[type, Callable[[Any, Reply], None]] = {}
-        #: (connection, correlation id, time) of each request that timed out while a process of this node had it
-        self.overdue: list[tuple[Connection, int, int]] = []
         self._disk_has_failed = False
         self.disk.on_failure = self._on_disk_failure
         network.add(self)
@@ -104,36 +56,6 @@ class Node:
         self.wall_offset_us, self.message_us, self.waiting = former.wall_offset_us, former.message_us, former.waiting
         self.stalls = former.stalls
         self.network.node_replaced(former, self)
-
-    # --- time -----------------------------------------------------------------------------------------------------
-
-    def schedule(self, delay_us: int, callback: Callable[..., None], *args: Any) -> Timer:
-        """Run `callback(*args)` after `delay_us`, unless this incarnation has ended. `cancel` takes the result.
-
-        The callback waits while the node is paused.
-        """
-        if self.stalls is not None:
-            delay_us = self.stalls.delayed_us(delay_us)
-        scheduler = self.scheduler
-        sequence = scheduler.sequence = scheduler.sequence + 1
-        entry: Timer = [scheduler.now_us + delay_us, sequence, callback, args, self, self.incarnation]
-        heappush(scheduler.heap, entry)
-        return entry
-
-    if TYPE_CHECKING:
-
-        @property
-        def now_us(self) -> int:
-            """Monotonic time."""
-            return self.scheduler.now_us
-
-    else:
-        now_us = property(attrgetter("scheduler.now_us"))  # the most frequent call of a run; this form needs no frame
-
-    @property
-    def wall_us(self) -> int:
-        """Wall-clock time, which may be skewed and may jump."""
-        return self.scheduler.now_us + self.wall_offset_us
 
     # --- lifecycle ------------------------------------------------------------------------------------------------
 
@@ -222,22 +144,6 @@ class Node:
             self.waiting = deque()
         elif not self.message_us and not self.waiting:
             self.waiting = None
-
-    def enqueue_message(self, callback: Callable[..., None], *args: Any) -> None:
-        """Queue a message on a slow node."""
-        assert self.waiting is not None
-        self.waiting.append((callback, args))
-        if len(self.waiting) == 1:
-            self.schedule(self.message_us, self._take_next)
-
-    def _take_next(self) -> None:
-        assert self.waiting is not None
-        callback, args = self.waiting.popleft()
-        if self.waiting:
-            self.schedule(self.message_us, self._take_next)
-        elif not self.message_us:
-            self.waiting = None
-        callback(*args)
 
     def move_clock(self, by_us: int) -> None:
         """Move the wall clock forward, or backward if `by_us` is negative."""

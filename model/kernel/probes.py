@@ -1,24 +1,21 @@
-"""Probes: they report messages, fsyncs and observations to the nemesis, so that a fault can wait for one.
+"""The two ways to watch a run from outside. Neither may change it.
 
-A run without such a fault has no probes, and pays one comparison for each event. `fencepost.nemesis.core.events`
-defines the names of the points.
+Probes report messages, fsyncs and observations to the nemesis, so that a fault can wait for one. A run without such a
+fault has no probes, and pays one comparison for each event. `fencepost.nemesis.core.events` defines the names of the
+points. A tracer shows the debugger every callback and message.
 """
 
 from collections.abc import Callable, Collection
-from typing import TYPE_CHECKING
+from typing import Any, Protocol
 
-if TYPE_CHECKING:
-    from fencepost.model.kernel.disk import DurableFile
-    from fencepost.model.kernel.transport import Item, Transport
-
-#: One direction of a connection.
-Socket = tuple["Transport", int]
+#: A `Connection` and one of its directions.
+Socket = tuple[Any, int]
 #: Called with the point, the node, and for a message the node at the other end and the receiver's socket.
 ProbeHook = Callable[[str, int, int | None, Socket | None], None]
 
 
 class Probes:
-    """Calls the hook at each of the given points. It must not change the run.
+    """Calls the hook at each of the given points.
 
     sends, receipts, observations: the name of a message type or an observation -> its point. Callers report only those.
     """
@@ -34,15 +31,13 @@ class Probes:
             family, _, name = point.partition(":")
             families.get(family, {})[name] = point
 
-    def sent(self, connection: "Transport", direction: int, item: "Item") -> None:
+    def sent(self, message: object, sender: int, receiver: int, socket: Socket) -> None:
         """Report a message that leaves its sender."""
-        sender, receiver = connection.routes[direction]
-        self._hook(self.sends[type(item[1]).__name__], sender, receiver, (connection, direction))
+        self._hook(self.sends[type(message).__name__], sender, receiver, socket)
 
-    def received(self, connection: "Transport", direction: int, item: "Item") -> None:
+    def received(self, message: object, sender: int, receiver: int) -> None:
         """Report a message that has reached the process that it was meant for."""
-        sender, receiver = connection.routes[direction]
-        self._hook(self.receipts[type(item[1]).__name__], receiver, sender, None)
+        self._hook(self.receipts[type(message).__name__], receiver, sender, None)
 
     def observed(self, name: str, node_id: int) -> None:
         """Report an observation that the node has recorded."""
@@ -53,9 +48,22 @@ class Probes:
         if point in self._points:
             self._hook(point, node_id, peer, socket)
 
-    def fsync(self, file: "DurableFile", node_id: int, is_done: bool) -> None:
-        """Report the beginning or the end of an fsync."""
+    def fsync(self, content: str, node_id: int, is_done: bool) -> None:
+        """Report the beginning or the end of the fsync of a file with this kind of content."""
         points = self._synced if is_done else self._syncing
-        for name in (file.CONTENT, "any"):
+        for name in (content, "any"):
             if name in points:
                 self._hook(points[name], node_id, None, None)
+
+
+class Tracer(Protocol):
+    """Set as `Scheduler.tracer`. A connection is a `Transport`, and an item is (correlation id, message)."""
+
+    def ran(self, entry: list[Any]) -> Any:
+        """Called before the callback of a scheduled entry runs."""
+
+    def sent(self, connection: Any, direction: int, item: tuple[int, Any]) -> Any:
+        """Called when an item is sent."""
+
+    def arrived(self, connection: Any, direction: int, item: tuple[int, Any]) -> Any:
+        """Called when an item reaches the receiver's socket."""

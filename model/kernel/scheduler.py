@@ -6,8 +6,8 @@ pause, its old sequence number is appended. Sequence numbers are unique, so the 
 Callbacks are bound methods with plain arguments and never closures, so that a whole run can be copied.
 
 An entry is dropped if its node's incarnation has ended, and moves to the node's backlog if the node is paused. The run
-loop checks both inline, which saves one function call per event. For the same reason `Node.schedule`, `Network.request`
-and `Transport.transmit` build their entries themselves.
+loop checks both inline, which saves one function call per event. For the same reason `Process.schedule`,
+`Network.request` and `Transport.transmit` build their entries themselves.
 
 Nearly every request is answered long before its timeout. Timeouts that are due after the *horizon* therefore wait in a
 list, and only those that are not cancelled when the clock reaches the horizon go into the heap.
@@ -15,11 +15,9 @@ list, and only those that are not cancelled when the clock reaches the horizon g
 
 from collections.abc import Callable
 from heapq import heappop, heappush
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from fencepost.model.kernel.probes import Probes
-    from fencepost.model.kernel.tracer import Tracer
+from fencepost.model.kernel.probes import Probes, Tracer
 
 #: A scheduled entry. Outside the kernel, treat it as a handle for `cancel`.
 Timer = list[Any]

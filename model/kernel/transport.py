@@ -14,12 +14,10 @@ The subclass in `connection` defines the items and what the receiver does with t
 """
 
 from heapq import heappush
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fencepost.model.kernel.links import RETRIES, Links
-
-if TYPE_CHECKING:
-    from fencepost.model.kernel.node import Node
+from fencepost.model.kernel.process import Process
 
 TO_SERVER, TO_CLIENT = 0, 1
 
@@ -58,7 +56,7 @@ class Transport:
         "server_incarnation",
     )
 
-    def __init__(self, links: Links, client: "Node", server: "Node") -> None:
+    def __init__(self, links: Links, client: Process, server: Process) -> None:
         self.links = links
         self.client = client
         self.client_incarnation = client.incarnation
@@ -132,7 +130,7 @@ class Transport:
         if scheduler.tracer is not None:
             scheduler.tracer.sent(self, direction, item)
         if scheduler.probes is not None and type(item[1]).__name__ in scheduler.probes.sends:
-            scheduler.probes.sent(self, direction, item)
+            scheduler.probes.sent(item[1], *self.routes[direction], (self, direction))
         arrival_us = scheduler.now_us + links.latency_us + self._random_bits[direction](links.jitter_bits)
         if links.extra_latency_us:
             arrival_us += links.extra_latency_us.get(self.routes[direction], 0)

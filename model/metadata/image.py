@@ -11,27 +11,7 @@ import hashlib
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from fencepost.model.metadata.records import (
-    NO_LEADER_CHANGE,
-    AccessControlEntryRecord,
-    BrokerRegistrationChangeRecord,
-    ClientQuotaRecord,
-    ConfigRecord,
-    FeatureLevelRecord,
-    OfflineReplicasRecord,
-    PartitionChangeRecord,
-    PartitionRecord,
-    ProducerIdsRecord,
-    RegisterBrokerRecord,
-    RemoveAccessControlEntryRecord,
-    RemoveTopicRecord,
-    RemoveUserScramCredentialRecord,
-    TopicRecord,
-    UnregisterBrokerRecord,
-    UserScramCredentialRecord,
-    ZkBrokerRecord,
-    ZkMigrationStateRecord,
-)
+from fencepost.model.metadata import records
 
 #: The key in `scalars` for the state of the migration from ZooKeeper.
 MIGRATION_STATE = "zk migration state"
@@ -71,9 +51,9 @@ class PartitionRegistration(NamedTuple):
     eligible_leader_replicas: tuple[int, ...]
     last_known_elr: tuple[int, ...]
 
-    def merge(self, change: PartitionChangeRecord) -> "PartitionRegistration":
+    def merge(self, change: records.PartitionChangeRecord) -> "PartitionRegistration":
         """Return the state after applying a change record (PartitionRegistration.merge)."""
-        leader_changes = change.leader != NO_LEADER_CHANGE
+        leader_changes = change.leader != records.NO_LEADER_CHANGE
         return PartitionRegistration(
             self.replicas if change.replicas is None else change.replicas,
             self.isr if change.isr is None else change.isr,
@@ -243,7 +223,7 @@ class MetadataImage:
         if self._track_changes:
             self._changes.append((table, key))
 
-    def _register_broker(self, record: RegisterBrokerRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _register_broker(self, record: records.RegisterBrokerRecord, offset: int, undo: list[Undo] | None) -> None:
         registration = BrokerRegistration(
             record.broker_id,
             record.incarnation_id,
@@ -257,10 +237,14 @@ class MetadataImage:
             self._set("offline_replicas", record.broker_id, None, undo)
         self._set("brokers", record.broker_id, registration, undo)
 
-    def _set_offline_replicas(self, record: OfflineReplicasRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _set_offline_replicas(
+        self, record: records.OfflineReplicasRecord, offset: int, undo: list[Undo] | None
+    ) -> None:
         self._set("offline_replicas", record.broker_id, record.replicas, undo)
 
-    def _change_broker(self, record: BrokerRegistrationChangeRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _change_broker(
+        self, record: records.BrokerRegistrationChangeRecord, offset: int, undo: list[Undo] | None
+    ) -> None:
         broker = self.brokers[record.broker_id]
         self._set(
             "brokers",
@@ -276,15 +260,15 @@ class MetadataImage:
             undo,
         )
 
-    def _unregister_broker(self, record: UnregisterBrokerRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _unregister_broker(self, record: records.UnregisterBrokerRecord, offset: int, undo: list[Undo] | None) -> None:
         self._set("brokers", record.broker_id, None, undo)
 
-    def _add_topic(self, record: TopicRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _add_topic(self, record: records.TopicRecord, offset: int, undo: list[Undo] | None) -> None:
         self._set("topics", record.name, record.topic_id, undo)
         self._set("topic_names", record.topic_id, record.name, undo)
         self._set("partition_counts", record.topic_id, 0, undo)
 
-    def _remove_topic(self, record: RemoveTopicRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _remove_topic(self, record: records.RemoveTopicRecord, offset: int, undo: list[Undo] | None) -> None:
         name = self.topic_names[record.topic_id]
         for index in range(self.partition_counts[record.topic_id]):
             self._set("partitions", (record.topic_id, index), None, undo)
@@ -294,40 +278,46 @@ class MetadataImage:
         self._set("topic_names", record.topic_id, None, undo)
         self._set("topics", name, None, undo)
 
-    def _add_partition(self, record: PartitionRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _add_partition(self, record: records.PartitionRecord, offset: int, undo: list[Undo] | None) -> None:
         self._set("partitions", (record.topic_id, record.partition), PartitionRegistration(*record[2:]), undo)
         count = max(self.partition_counts.get(record.topic_id, 0), record.partition + 1)
         self._set("partition_counts", record.topic_id, count, undo)
 
-    def _change_partition(self, record: PartitionChangeRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _change_partition(self, record: records.PartitionChangeRecord, offset: int, undo: list[Undo] | None) -> None:
         key = (record.topic_id, record.partition)
         self._set("partitions", key, _merged(self.partitions[key], record), undo)
 
-    def _change_config(self, record: ConfigRecord | ClientQuotaRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _change_config(
+        self, record: records.ConfigRecord | records.ClientQuotaRecord, offset: int, undo: list[Undo] | None
+    ) -> None:
         self._set("configs", record[:3], record.value, undo)
 
-    def _set_credential(self, record: UserScramCredentialRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _set_credential(self, record: records.UserScramCredentialRecord, offset: int, undo: list[Undo] | None) -> None:
         self._set("configs", ("user", record.name, record.mechanism), record.salt, undo)
 
-    def _remove_credential(self, record: RemoveUserScramCredentialRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _remove_credential(
+        self, record: records.RemoveUserScramCredentialRecord, offset: int, undo: list[Undo] | None
+    ) -> None:
         self._set("configs", ("user", record.name, record.mechanism), None, undo)
 
-    def _add_acl(self, record: AccessControlEntryRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _add_acl(self, record: records.AccessControlEntryRecord, offset: int, undo: list[Undo] | None) -> None:
         self._set("acls", tuple(record), True, undo)
 
-    def _remove_acl(self, record: RemoveAccessControlEntryRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _remove_acl(self, record: records.RemoveAccessControlEntryRecord, offset: int, undo: list[Undo] | None) -> None:
         self._set("acls", tuple(record), None, undo)
 
-    def _allocate_producer_ids(self, record: ProducerIdsRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _allocate_producer_ids(self, record: records.ProducerIdsRecord, offset: int, undo: list[Undo] | None) -> None:
         self._set("scalars", "next_producer_id", record.next_producer_id, undo)
 
-    def _set_feature(self, record: FeatureLevelRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _set_feature(self, record: records.FeatureLevelRecord, offset: int, undo: list[Undo] | None) -> None:
         self._set("scalars", f"feature {record.name}", record.level, undo)
 
-    def _note_zk_broker(self, record: ZkBrokerRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _note_zk_broker(self, record: records.ZkBrokerRecord, offset: int, undo: list[Undo] | None) -> None:
         self._set("scalars", f"zk broker {record.broker_id}", 1 if record.is_migrating else None, undo)
 
-    def _set_migration_state(self, record: ZkMigrationStateRecord, offset: int, undo: list[Undo] | None) -> None:
+    def _set_migration_state(
+        self, record: records.ZkMigrationStateRecord, offset: int, undo: list[Undo] | None
+    ) -> None:
         self._set("scalars", MIGRATION_STATE, record.zk_migration_state, undo)
 
 
@@ -342,22 +332,22 @@ def _entry_hash(table: str, key: Any, value: Any) -> int:
 
 
 _HANDLERS: dict[type, Any] = {
-    RegisterBrokerRecord: MetadataImage._register_broker,
-    BrokerRegistrationChangeRecord: MetadataImage._change_broker,
-    UnregisterBrokerRecord: MetadataImage._unregister_broker,
-    OfflineReplicasRecord: MetadataImage._set_offline_replicas,
-    TopicRecord: MetadataImage._add_topic,
-    RemoveTopicRecord: MetadataImage._remove_topic,
-    PartitionRecord: MetadataImage._add_partition,
-    PartitionChangeRecord: MetadataImage._change_partition,
-    ConfigRecord: MetadataImage._change_config,
-    ClientQuotaRecord: MetadataImage._change_config,
-    UserScramCredentialRecord: MetadataImage._set_credential,
-    RemoveUserScramCredentialRecord: MetadataImage._remove_credential,
-    AccessControlEntryRecord: MetadataImage._add_acl,
-    RemoveAccessControlEntryRecord: MetadataImage._remove_acl,
-    ProducerIdsRecord: MetadataImage._allocate_producer_ids,
-    FeatureLevelRecord: MetadataImage._set_feature,
-    ZkBrokerRecord: MetadataImage._note_zk_broker,
-    ZkMigrationStateRecord: MetadataImage._set_migration_state,
+    records.RegisterBrokerRecord: MetadataImage._register_broker,
+    records.BrokerRegistrationChangeRecord: MetadataImage._change_broker,
+    records.UnregisterBrokerRecord: MetadataImage._unregister_broker,
+    records.OfflineReplicasRecord: MetadataImage._set_offline_replicas,
+    records.TopicRecord: MetadataImage._add_topic,
+    records.RemoveTopicRecord: MetadataImage._remove_topic,
+    records.PartitionRecord: MetadataImage._add_partition,
+    records.PartitionChangeRecord: MetadataImage._change_partition,
+    records.ConfigRecord: MetadataImage._change_config,
+    records.ClientQuotaRecord: MetadataImage._change_config,
+    records.UserScramCredentialRecord: MetadataImage._set_credential,
+    records.RemoveUserScramCredentialRecord: MetadataImage._remove_credential,
+    records.AccessControlEntryRecord: MetadataImage._add_acl,
+    records.RemoveAccessControlEntryRecord: MetadataImage._remove_acl,
+    records.ProducerIdsRecord: MetadataImage._allocate_producer_ids,
+    records.FeatureLevelRecord: MetadataImage._set_feature,
+    records.ZkBrokerRecord: MetadataImage._note_zk_broker,
+    records.ZkMigrationStateRecord: MetadataImage._set_migration_state,
 }

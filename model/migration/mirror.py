@@ -19,8 +19,7 @@ from fencepost.model.migration.migration_zk import Write
 from fencepost.model.migration.zookeeper_metadata import Found
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zk_controller import znodes
-from fencepost.model.zk_controller.context import ReplicaAssignment
-from fencepost.model.zk_controller.topic_znodes import encode_assignments
+from fencepost.model.zk_controller.context import ReplicaAssignment, encode_assignments
 
 #: path -> data
 Znodes = dict[str, Any]

@@ -15,24 +15,19 @@ quorum (see `rollback`), and restart each broker without the migration.
 The operator pauses between steps until `until_us`. After that, the remaining steps follow without pauses.
 """
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fencepost.model.kernel.composition import Composer
+from fencepost.model.migration.mixed_cluster import HYBRID, KRAFT, ZOOKEEPER, MixedCluster
 from fencepost.model.migration.steps import (
     AWAIT,
     DELETE,
     FINALISE,
-    HYBRID,
-    KRAFT,
     REMOVE,
     REMOVE_ALL,
     START,
-    ZOOKEEPER,
     Steps,
 )
-
-if TYPE_CHECKING:
-    from fencepost.model.migration.migration_cluster import MigrationCluster
 
 PHASES = (START, HYBRID, AWAIT, KRAFT, FINALISE)
 EARLY_ROLLBACK = (ZOOKEEPER, REMOVE)
@@ -52,7 +47,7 @@ _PAUSES = 16
 class Operator(Steps):
     """Works through the phases, in each of them node by node."""
 
-    def __init__(self, cluster: "MigrationCluster", until_us: int, composer: Composer) -> None:
+    def __init__(self, cluster: MixedCluster, until_us: int, composer: Composer) -> None:
         super().__init__(cluster, composer)
         self._until_us = until_us
         self._stream = cluster.simulation.streams("operator")

@@ -10,23 +10,19 @@ it deletes /controller, so that the brokers elect a controller, and finally /mig
 Kafka 3.9's manual lets the controllers stop in any order, which can lose the last ISR changes.
 """
 
-from typing import TYPE_CHECKING
-
+from fencepost.model.migration.controller_node import MigrationControllerNode
 from fencepost.model.migration.driver import DUAL_WRITE
+from fencepost.model.migration.mixed_cluster import MixedCluster
 from fencepost.model.protocol.zookeeper import DeleteOp, SetDataOp
 from fencepost.model.raft.core import ElectionState
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zookeeper.data_tree import DataTree
 
-if TYPE_CHECKING:
-    from fencepost.model.migration.controller_node import MigrationControllerNode
-    from fencepost.model.migration.migration_cluster import MigrationCluster
-
 
 class QuorumRemoval:
     """One rollback. Each public step advances as far as it can, and returns whether it is finished."""
 
-    def __init__(self, cluster: "MigrationCluster") -> None:
+    def __init__(self, cluster: MixedCluster) -> None:
         self._cluster = cluster
         #: The controller that stops last.
         self._last: int | None = None
@@ -105,7 +101,7 @@ class QuorumRemoval:
         return SetDataOp(znodes.CONTROLLER_EPOCH, str(migration.data.kraft_controller_epoch + 1))
 
 
-def _epoch(node: "MigrationControllerNode") -> int:
+def _epoch(node: MigrationControllerNode) -> int:
     """Return the quorum epoch stored on the node's disk."""
     state: ElectionState = node.disk.cell("quorum-state", ElectionState()).value
     return state.leader_epoch

@@ -5,19 +5,12 @@ after a timeout. A process that does not stop in time is killed. A process that 
 while it is down, and starts whenever it would have started anyway.
 """
 
-from typing import TYPE_CHECKING
-
 from fencepost.model.broker.lifecycle import RUNNING
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.migration.driver import DUAL_WRITE
+from fencepost.model.migration.mixed_cluster import HYBRID, KRAFT, ZOOKEEPER, MixedCluster
 from fencepost.model.migration.rollback import QuorumRemoval
-
-if TYPE_CHECKING:
-    from fencepost.model.migration.migration_cluster import MigrationCluster
-
-#: The modes of a broker's host.
-ZOOKEEPER, HYBRID, KRAFT = "zookeeper", "hybrid", "kraft"
 
 #: The other steps. A broker's step has the name of its target mode.
 START, AWAIT, FINALISE = "start-controller", "await-dual-writes", "finalise-controller"
@@ -27,7 +20,7 @@ REMOVE, REMOVE_ALL, DELETE = "remove-controller", "remove-quorum", "delete-znode
 class Steps:
     """Performs single steps. `Operator` decides their order."""
 
-    def __init__(self, cluster: "MigrationCluster", composer: Composer) -> None:
+    def __init__(self, cluster: MixedCluster, composer: Composer) -> None:
         self._cluster = cluster
         config = cluster.config
         #: After this time the operator continues with the next node in any case.

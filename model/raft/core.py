@@ -16,8 +16,7 @@ from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.raft import RaftBatch, Voter, VoterSet
-from fencepost.model.raft.listener import RaftListener
-from fencepost.model.raft.listener_progress import ListenerProgress
+from fencepost.model.raft.listener import ListenerProgress, RaftListener
 from fencepost.model.raft.metadata_log import MetadataLog
 from fencepost.model.raft.thread import Deadline, RaftThread
 from fencepost.model.raft.voters import BOOTSTRAP_OFFSET, Membership, format_voters

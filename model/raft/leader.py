@@ -12,20 +12,7 @@ from fencepost.model.kernel.connection import Connection, Reply
 from fencepost.model.kernel.long_poll import IdlePoll
 from fencepost.model.kernel.scheduler import Timer, cancel
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.raft import (
-    BeginQuorumEpochRequest,
-    FetchSnapshotRequest,
-    FetchSnapshotResponse,
-    KRaftVersionRecord,
-    LeaderChange,
-    RaftBatch,
-    RaftFetchRequest,
-    RaftFetchResponse,
-    SnapshotId,
-    Voter,
-    VoterSet,
-    VotersRecord,
-)
+from fencepost.model.protocol import raft as messages
 from fencepost.model.raft.core import LEADER, Role
 from fencepost.model.raft.election import ElectionRole
 from fencepost.model.raft.metadata_log import EpochEnd, make_batch
@@ -41,7 +28,7 @@ class ParkedFetch:
 
     __slots__ = ("high_watermark", "idle_poll", "reply", "request", "timer")
 
-    def __init__(self, request: RaftFetchRequest, reply: Reply, high_watermark: int | None) -> None:
+    def __init__(self, request: messages.RaftFetchRequest, reply: Reply, high_watermark: int | None) -> None:
         self.request = request
         self.reply = reply
         self.high_watermark = high_watermark
@@ -100,7 +87,7 @@ class LeaderState:
         self.fetched: dict[int, bool] = {}
         self.fetched_us: dict[int, int] = {}
         self.observed_us: dict[int, int] = {}
-        self.pending: list[RaftBatch] = []
+        self.pending: list[messages.RaftBatch] = []
         self.last_response: dict[int, tuple[Connection, int | None]] = {}
 
     def majority_end_offset(self) -> int:
@@ -152,7 +139,7 @@ class LeaderRole(ElectionRole):
         if self.depends_on_others():
             self._reset_check_quorum()
         self._begin_epoch.reset(0)
-        change = LeaderChange(self.node_id, self.voters, granting_voters)
+        change = messages.LeaderChange(self.node_id, self.voters, granting_voters)
         records = (change, *self.bootstrap_records())
         self._leader.pending.append(make_batch(self.log.end_offset, self.epoch, records))
         self._notify_own_leadership()
@@ -166,13 +153,13 @@ class LeaderRole(ElectionRole):
         """
         if self.membership is None or (self.log.voters.latest is not None and not self.has_moved):
             return ()
-        return KRaftVersionRecord(1), VotersRecord(self.updated_voters(self.own))
+        return messages.KRaftVersionRecord(1), messages.VotersRecord(self.updated_voters(self.own))
 
-    def updated_voters(self, voter: Voter) -> VoterSet:
+    def updated_voters(self, voter: messages.Voter) -> messages.VoterSet:
         """Return the voter set with this voter's entry replaced."""
         return tuple(voter if each.node_id == voter.node_id else each for each in self.voter_set)
 
-    def _on_voters_changed(self, before: VoterSet) -> None:
+    def _on_voters_changed(self, before: messages.VoterSet) -> None:
         """Switch to the new voter set and keep the known log end offsets (updateVoterAndObserverStates)."""
         if self.state != LEADER:
             return
@@ -190,7 +177,7 @@ class LeaderRole(ElectionRole):
         elif self._check_quorum.remaining_us() is None:
             self._reset_check_quorum()
 
-    def _follower(self, voter: Voter) -> Follower | None:
+    def _follower(self, voter: messages.Voter) -> Follower | None:
         return None if voter.directory_id is None else self._leader.followers.get((voter.node_id, voter.directory_id))
 
     def _leave_leadership(self) -> None:
@@ -215,7 +202,7 @@ class LeaderRole(ElectionRole):
             is_fetching = node_id in fetched_us and self.node.now_us - fetched_us[node_id] < period_us
             if not is_fetching or self.node.network.nodes[node_id].wall_offset_us:
                 voter = self._voter(node_id)
-                request = BeginQuorumEpochRequest(self.node_id, self.epoch, node_id, voter.directory_id)
+                request = messages.BeginQuorumEpochRequest(self.node_id, self.epoch, node_id, voter.directory_id)
                 self._ask_voter(voter, request, self._on_quorum_response)
         self._begin_epoch.reset(period_us)
 
@@ -359,7 +346,7 @@ class LeaderRole(ElectionRole):
 
     # --- serving fetches ------------------------------------------------------------------------------------------
 
-    def _take_fetch_request(self, request: RaftFetchRequest, reply: Reply) -> None:
+    def _take_fetch_request(self, request: messages.RaftFetchRequest, reply: Reply) -> None:
         error = self._fetch_error(request.current_leader_epoch)
         if request.last_fetched_epoch > request.current_leader_epoch:
             error = errors.INVALID_REQUEST
@@ -419,7 +406,7 @@ class LeaderRole(ElectionRole):
             return errors.NOT_LEADER_OR_FOLLOWER
         return errors.BROKER_NOT_AVAILABLE if self._shutting_down else None
 
-    def _note_valid_fetch(self, request: RaftFetchRequest) -> None:
+    def _note_valid_fetch(self, request: messages.RaftFetchRequest) -> None:
         """Note the replica's progress. It has all records below the fetch offset, and a voter has synced them."""
         replica_id, directory_id = request.replica_id, request.directory_id
         if directory_id is not None:
@@ -430,7 +417,7 @@ class LeaderRole(ElectionRole):
             self._leader.end_offsets[replica_id] = request.fetch_offset
             self._advance_high_watermark()
 
-    def _read(self, request: RaftFetchRequest) -> tuple[RaftBatch, ...]:
+    def _read(self, request: messages.RaftFetchRequest) -> tuple[messages.RaftBatch, ...]:
         return self.log.read(request.fetch_offset, self.log.end_offset, self.config.raft_max_fetch_records)
 
     def _complete_parked(self) -> None:
@@ -449,34 +436,38 @@ class LeaderRole(ElectionRole):
     def _answer_fetch(
         self,
         reply: Reply,
-        batches: tuple[RaftBatch, ...],
+        batches: tuple[messages.RaftBatch, ...],
         high_watermark: int | None,
         diverging: EpochEnd | None = None,
-        snapshot_id: SnapshotId | None = None,
+        snapshot_id: messages.SnapshotId | None = None,
     ) -> None:
         self._leader.last_response[reply.connection.client.node_id] = reply.connection, high_watermark
-        reply.send(RaftFetchResponse(None, self.leader_id, self.epoch, high_watermark, batches, diverging, snapshot_id))
+        reply.send(
+            messages.RaftFetchResponse(
+                None, self.leader_id, self.epoch, high_watermark, batches, diverging, snapshot_id
+            )
+        )
 
     def _refuse_fetch(self, reply: Reply, error: str) -> None:
-        reply.send(RaftFetchResponse(error, self.leader_id, self.epoch))
+        reply.send(messages.RaftFetchResponse(error, self.leader_id, self.epoch))
 
     # --- serving snapshots ----------------------------------------------------------------------------------------
 
-    def _take_snapshot_request(self, request: FetchSnapshotRequest, reply: Reply) -> None:
+    def _take_snapshot_request(self, request: messages.FetchSnapshotRequest, reply: Reply) -> None:
         error = self._fetch_error(request.current_leader_epoch)
         snapshot = self.log.snapshots.get(request.snapshot_id)
         if error is None and snapshot is None:
             error = errors.SNAPSHOT_NOT_FOUND
         if error is not None or snapshot is None:
-            reply.send(FetchSnapshotResponse(error, self.leader_id, self.epoch))
+            reply.send(messages.FetchSnapshotResponse(error, self.leader_id, self.epoch))
             return
         size, position = len(snapshot.entries), request.position
         if position < 0 or position > size or (position == size and size > 0):
-            reply.send(FetchSnapshotResponse(errors.POSITION_OUT_OF_RANGE, self.leader_id, self.epoch))
+            reply.send(messages.FetchSnapshotResponse(errors.POSITION_OUT_OF_RANGE, self.leader_id, self.epoch))
             return
         entries = snapshot.entries[position : position + request.max_entries]
         reply.send(
-            FetchSnapshotResponse(
+            messages.FetchSnapshotResponse(
                 None, self.leader_id, self.epoch, request.snapshot_id, position, size, entries, snapshot.voters
             )
         )

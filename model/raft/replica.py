@@ -22,16 +22,7 @@ from typing import Any
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
-from fencepost.model.protocol.raft import (
-    ApiVersionsRequest,
-    BeginQuorumEpochRequest,
-    EndQuorumEpochRequest,
-    FetchSnapshotRequest,
-    RaftFetchRequest,
-    SnapshotId,
-    UpdateVoterRequest,
-    VoteRequest,
-)
+from fencepost.model.protocol import raft as messages
 from fencepost.model.raft.core import CANDIDATE, FOLLOWER, LEADER, RESIGNED, UNATTACHED
 from fencepost.model.raft.follower import READY, FollowerRole
 from fencepost.model.raft.leader import NotLeaderError
@@ -55,13 +46,13 @@ class RaftReplica(VoterChanges, FollowerRole):
         self._parked = {}
         self._on_shut_down: tuple[Callable[..., None], tuple[Any, ...]] | None = None
         self._shutdown_timed_out = False
-        node.handlers[VoteRequest] = self._handle_vote
-        node.handlers[BeginQuorumEpochRequest] = self._handle_begin_quorum_epoch
-        node.handlers[EndQuorumEpochRequest] = self._handle_end_quorum_epoch
-        node.handlers[RaftFetchRequest] = partial(self.thread.run, self._take_fetch_request)
-        node.handlers[FetchSnapshotRequest] = partial(self.thread.run, self._take_snapshot_request)
-        node.handlers[ApiVersionsRequest] = self._handle_api_versions
-        node.handlers[UpdateVoterRequest] = self._handle_update_voter
+        node.handlers[messages.VoteRequest] = self._handle_vote
+        node.handlers[messages.BeginQuorumEpochRequest] = self._handle_begin_quorum_epoch
+        node.handlers[messages.EndQuorumEpochRequest] = self._handle_end_quorum_epoch
+        node.handlers[messages.RaftFetchRequest] = partial(self.thread.run, self._take_fetch_request)
+        node.handlers[messages.FetchSnapshotRequest] = partial(self.thread.run, self._take_snapshot_request)
+        node.handlers[messages.ApiVersionsRequest] = self._handle_api_versions
+        node.handlers[messages.UpdateVoterRequest] = self._handle_update_voter
 
     # --- public state ---------------------------------------------------------------------------------------------
 
@@ -75,7 +66,7 @@ class RaftReplica(VoterChanges, FollowerRole):
         return self.log.file.end_offset
 
     @property
-    def latest_snapshot_id(self) -> SnapshotId | None:
+    def latest_snapshot_id(self) -> messages.SnapshotId | None:
         """The latest durable snapshot."""
         return self.log.snapshots.latest_id
 
@@ -174,7 +165,7 @@ class RaftReplica(VoterChanges, FollowerRole):
 
     # --- snapshots of the state machine ---------------------------------------------------------------------------
 
-    def freeze_snapshot(self, snapshot_id: SnapshotId, entries: tuple[Any, ...], digest: str) -> bool:
+    def freeze_snapshot(self, snapshot_id: messages.SnapshotId, entries: tuple[Any, ...], digest: str) -> bool:
         """Write a snapshot of the committed state up to `snapshot_id`. Return False if it is no longer needed.
 
         The snapshot is written on the caller's thread. When it is durable, the log before the previous snapshot is
@@ -190,7 +181,7 @@ class RaftReplica(VoterChanges, FollowerRole):
         self.node.disk.fsync(cell, self.node.schedule, self.thread.run, self._on_snapshot_durable, snapshot, digest)
         return True
 
-    def is_valid_snapshot(self, snapshot_id: SnapshotId) -> bool:
+    def is_valid_snapshot(self, snapshot_id: messages.SnapshotId) -> bool:
         """Return whether the snapshot's end offset and epoch match the log and are committed."""
         committed = self.high_watermark is not None and snapshot_id.end_offset <= self.high_watermark
         return committed and self.log.validate(snapshot_id.end_offset, snapshot_id.epoch) == (None, None)
@@ -213,7 +204,7 @@ class RaftReplica(VoterChanges, FollowerRole):
             self._observe_log_start()
             self.observe_derived_state()
 
-    def delete_old_records(self, latest: SnapshotId) -> bool:
+    def delete_old_records(self, latest: messages.SnapshotId) -> bool:
         """Delete the records that the previous snapshot covers. Return False if there is nothing to delete.
 
         Records that no snapshot covers must never be deleted (KAFKA-14238).
@@ -223,7 +214,7 @@ class RaftReplica(VoterChanges, FollowerRole):
 
     # --- BeginQuorumEpoch and EndQuorumEpoch ----------------------------------------------------------------------
 
-    def _handle_begin_quorum_epoch(self, request: BeginQuorumEpochRequest, reply: Reply) -> None:
+    def _handle_begin_quorum_epoch(self, request: messages.BeginQuorumEpochRequest, reply: Reply) -> None:
         self.thread.run(
             self._take_quorum_request,
             request.leader_id,
@@ -234,7 +225,7 @@ class RaftReplica(VoterChanges, FollowerRole):
             reply,
         )
 
-    def _handle_end_quorum_epoch(self, request: EndQuorumEpochRequest, reply: Reply) -> None:
+    def _handle_end_quorum_epoch(self, request: messages.EndQuorumEpochRequest, reply: Reply) -> None:
         self.thread.run(
             self._take_quorum_request,
             request.leader_id,

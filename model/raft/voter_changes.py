@@ -22,15 +22,7 @@ from typing import Any
 
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.raft import (
-    ApiVersionsRequest,
-    ApiVersionsResponse,
-    QuorumEpochResponse,
-    UpdateVoterRequest,
-    Voter,
-    VoterSet,
-    VotersRecord,
-)
+from fencepost.model.protocol import raft as messages
 from fencepost.model.raft.core import LEADER
 from fencepost.model.raft.leader import LeaderRole
 from fencepost.model.raft.metadata_log import make_batch
@@ -47,7 +39,7 @@ class VoterChange:
 
     __slots__ = ("answer", "args", "offset", "voter")
 
-    def __init__(self, voter: Voter, answer: Answer, args: tuple[Any, ...]) -> None:
+    def __init__(self, voter: messages.Voter, answer: Answer, args: tuple[Any, ...]) -> None:
         self.voter = voter
         self.answer = answer
         self.args = args
@@ -61,11 +53,11 @@ class VoterChanges(LeaderRole):
 
     # --- requests, from any thread --------------------------------------------------------------------------------
 
-    def add_voter(self, voter: Voter, answer: Answer, *args: Any) -> None:
+    def add_voter(self, voter: messages.Voter, answer: Answer, *args: Any) -> None:
         """Add a replica as a voter, then call `answer(error or None, *args)`."""
         self.thread.schedule(0, self._take_addition, VoterChange(voter, answer, args))
 
-    def remove_voter(self, voter: Voter, answer: Answer, *args: Any) -> None:
+    def remove_voter(self, voter: messages.Voter, answer: Answer, *args: Any) -> None:
         """Turn a voter into an observer, then call `answer(error or None, *args)`."""
         self.thread.schedule(0, self._take_removal, VoterChange(voter, answer, args))
 
@@ -94,7 +86,7 @@ class VoterChanges(LeaderRole):
         latest, high_watermark = self.log.voters.latest, self._leader.high_watermark
         return latest is not None and high_watermark is not None and latest.offset < high_watermark
 
-    def has_caught_up(self, voter: Voter) -> bool:
+    def has_caught_up(self, voter: messages.Voter) -> bool:
         """Return whether a replica has reached the leader's log end and still fetches."""
         follower = self._follower(voter)
         return (
@@ -113,12 +105,12 @@ class VoterChanges(LeaderRole):
             change.answer(error, *change.args)
             return
         self._begin_change(change)
-        self._ask_voter(change.voter, ApiVersionsRequest(), self._on_versions, change)
+        self._ask_voter(change.voter, messages.ApiVersionsRequest(), self._on_versions, change)
 
-    def _on_versions(self, response: ApiVersionsResponse | None, change: VoterChange) -> None:
+    def _on_versions(self, response: messages.ApiVersionsResponse | None, change: VoterChange) -> None:
         self.thread.run(self._add, response, change)
 
-    def _add(self, response: ApiVersionsResponse | None, change: VoterChange) -> None:
+    def _add(self, response: messages.ApiVersionsResponse | None, change: VoterChange) -> None:
         """Append the new voter set if the new voter responded to ApiVersions and has caught up."""
         if change is not self._change:
             return
@@ -142,12 +134,12 @@ class VoterChanges(LeaderRole):
         self._change = change
         self.thread.schedule(self.config.controller_quorum_request_timeout_us, self._expire_change, change)
 
-    def _append_voters(self, change: VoterChange | None, voters: VoterSet) -> None:
+    def _append_voters(self, change: VoterChange | None, voters: messages.VoterSet) -> None:
         """Write the voter set without lingering, after the pending batches."""
         offset = self.next_offset
         if change is not None:
             change.offset = offset
-        self._leader.pending.append(make_batch(offset, self.epoch, (VotersRecord(voters),)))
+        self._leader.pending.append(make_batch(offset, self.epoch, (messages.VotersRecord(voters),)))
         self._drain(self.epoch)
 
     # --- completing a change --------------------------------------------------------------------------------------
@@ -184,18 +176,18 @@ class VoterChanges(LeaderRole):
 
     # --- UpdateRaftVoter ------------------------------------------------------------------------------------------
 
-    def _handle_api_versions(self, request: ApiVersionsRequest, reply: Reply) -> None:
-        reply.send(ApiVersionsResponse())
+    def _handle_api_versions(self, request: messages.ApiVersionsRequest, reply: Reply) -> None:
+        reply.send(messages.ApiVersionsResponse())
 
-    def _handle_update_voter(self, request: UpdateVoterRequest, reply: Reply) -> None:
+    def _handle_update_voter(self, request: messages.UpdateVoterRequest, reply: Reply) -> None:
         self.thread.run(self._take_update, request, reply)
 
-    def _take_update(self, request: UpdateVoterRequest, reply: Reply) -> None:
+    def _take_update(self, request: messages.UpdateVoterRequest, reply: Reply) -> None:
         """Update a voter's address. The response does not wait for the commit."""
         voter = request.voter
         error = self._fetch_error(request.current_leader_epoch) or self._refusal()
         if error is None and not self.is_voter_replica(voter.node_id, voter.directory_id):
             error = errors.VOTER_NOT_FOUND
-        reply.send(QuorumEpochResponse(error, self.leader_id, self.epoch))
+        reply.send(messages.QuorumEpochResponse(error, self.leader_id, self.epoch))
         if error is None:
             self._append_voters(None, self.updated_voters(voter))

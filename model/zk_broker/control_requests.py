@@ -20,30 +20,18 @@ from fencepost.model.broker.replica_manager import ReplicaManager
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.work_queue import WorkQueue
+from fencepost.model.kernel.process import WorkQueue
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.zk_controller import (
-    EPOCH_DURING_DELETE,
-    NO_EPOCH,
-    LeaderAndIsrRequest,
-    LeaderAndIsrResponse,
-    PartitionState,
-    StopReplicaRequest,
-    StopReplicaResponse,
-    StopReplicaState,
-    TopicPartition,
-    UpdateMetadataRequest,
-    UpdateMetadataResponse,
-)
+from fencepost.model.protocol import zk_controller as control
 from fencepost.model.zk_broker.metadata_cache import MetadataCache, registration
 
 #: Reads the configurations of topics, then calls back: (topics, callback, *context).
 TopicReader = Callable[..., None]
 
 _NAMES = {
-    LeaderAndIsrRequest: "LeaderAndIsr",
-    UpdateMetadataRequest: "UpdateMetadata",
-    StopReplicaRequest: "StopReplica",
+    control.LeaderAndIsrRequest: "LeaderAndIsr",
+    control.UpdateMetadataRequest: "UpdateMetadata",
+    control.StopReplicaRequest: "StopReplica",
 }
 
 
@@ -84,19 +72,19 @@ class ControlRequests:
         """Start accepting requests."""
         self._node.handlers.update(
             {
-                LeaderAndIsrRequest: self.handle_leader_and_isr,
-                UpdateMetadataRequest: self.handle_update_metadata,
-                StopReplicaRequest: self.handle_stop_replica,
+                control.LeaderAndIsrRequest: self.handle_leader_and_isr,
+                control.UpdateMetadataRequest: self.handle_update_metadata,
+                control.StopReplicaRequest: self.handle_stop_replica,
             }
         )
 
-    def handle_leader_and_isr(self, request: LeaderAndIsrRequest, reply: Reply) -> None:
+    def handle_leader_and_isr(self, request: control.LeaderAndIsrRequest, reply: Reply) -> None:
         self._enqueue(self._leader_and_isr, request, reply)
 
-    def handle_update_metadata(self, request: UpdateMetadataRequest, reply: Reply) -> None:
+    def handle_update_metadata(self, request: control.UpdateMetadataRequest, reply: Reply) -> None:
         self._enqueue(self._update_metadata, request, reply)
 
-    def handle_stop_replica(self, request: StopReplicaRequest, reply: Reply) -> None:
+    def handle_stop_replica(self, request: control.StopReplicaRequest, reply: Reply) -> None:
         self._enqueue(self._stop_replica, request, reply)
 
     def _enqueue(self, handler: Callable[..., None], request: Any, reply: Reply) -> None:
@@ -125,7 +113,7 @@ class ControlRequests:
         """
         return written
 
-    def must_forget_other_topics(self, request: UpdateMetadataRequest, reply: Reply) -> bool:
+    def must_forget_other_topics(self, request: control.UpdateMetadataRequest, reply: Reply) -> bool:
         """Whether a request that names every topic removes the others, whose deletion this broker has missed.
 
         Kafka 3.9 does that only for a KRaft controller (KAFKA-15799).
@@ -154,7 +142,7 @@ class ControlRequests:
 
     def is_stale_stop(self, leader_epoch: int, local_epoch: int) -> bool:
         """Whether the replica has a newer leader epoch. A topic deletion or a request without epoch is never stale."""
-        return leader_epoch not in (EPOCH_DURING_DELETE, NO_EPOCH) and leader_epoch < local_epoch
+        return leader_epoch not in (control.EPOCH_DURING_DELETE, control.NO_EPOCH) and leader_epoch < local_epoch
 
     def _rejection(self, request: Any, is_stale: Callable[[int], bool]) -> str | None:
         """Return and record the error that rejects the whole request, or None if the request is accepted."""
@@ -181,12 +169,12 @@ class ControlRequests:
     def _known(self, request: Any) -> dict[str, list[int] | None]:
         """Return the local leader and leader epoch of each partition in the request."""
         known: dict[str, list[int] | None] = {}
-        if isinstance(request, UpdateMetadataRequest):
+        if isinstance(request, control.UpdateMetadataRequest):
             known["controller"] = [self._cache.controller_id]
         for state in request.partitions:
             name = f"{state.topic}-{state.partition}"
             place: Any = self._replica_manager.partitions.get(name)
-            if isinstance(request, UpdateMetadataRequest):
+            if isinstance(request, control.UpdateMetadataRequest):
                 place = self._cache.partitions.get((self._cache.topics.get(state.topic, ""), state.partition))
                 known[name] = None if place is None else [place.leader, place.leader_epoch]
             else:
@@ -218,10 +206,10 @@ class ControlRequests:
 
     # --- LeaderAndIsr -------------------------------------------------------------------------------------------------
 
-    def _leader_and_isr(self, request: LeaderAndIsrRequest, reply: Reply) -> None:
+    def _leader_and_isr(self, request: control.LeaderAndIsrRequest, reply: Reply) -> None:
         error = self._rejection(request, self.is_stale_leader_and_isr)
         if error is not None:
-            reply.send(LeaderAndIsrResponse(error))
+            reply.send(control.LeaderAndIsrResponse(error))
             self._done()
             return
         hosted = self._replica_manager.partitions
@@ -233,7 +221,7 @@ class ControlRequests:
         else:
             self._process_roles(request, reply)
 
-    def _process_roles(self, request: LeaderAndIsrRequest, reply: Reply) -> None:
+    def _process_roles(self, request: control.LeaderAndIsrRequest, reply: Reply) -> None:
         """Spend the simulated processing time, which grows with the number of new roles, then apply the roles."""
         work_us = self._metadata_work_us * len(request.partitions)
         if self._role_work_us:
@@ -243,21 +231,21 @@ class ControlRequests:
             )
         self._work_queue.spend(work_us, self._take_roles, request, reply)
 
-    def _local_epoch(self, state: PartitionState) -> int:
+    def _local_epoch(self, state: control.PartitionState) -> int:
         partition = self._replica_manager.partitions.get(f"{state.topic}-{state.partition}")
         return -1 if partition is None else partition.leader_epoch
 
-    def _take_roles(self, request: LeaderAndIsrRequest, reply: Reply) -> None:
+    def _take_roles(self, request: control.LeaderAndIsrRequest, reply: Reply) -> None:
         refused = []
         for state in request.partitions:
             error = self._take_role(state)
             if error is not None:
                 refused.append(((state.topic, state.partition), error))
         self._observe_accepted(request)
-        reply.send(LeaderAndIsrResponse(None, tuple(refused)))
+        reply.send(control.LeaderAndIsrResponse(None, tuple(refused)))
         self._done()
 
-    def _take_role(self, state: PartitionState) -> str | None:
+    def _take_role(self, state: control.PartitionState) -> str | None:
         manager = self._replica_manager
         if manager.directories.is_offline(f"{state.topic}-{state.partition}/{state.topic_id}"):
             return errors.KAFKA_STORAGE_ERROR
@@ -285,12 +273,12 @@ class ControlRequests:
 
     # --- UpdateMetadata -----------------------------------------------------------------------------------------------
 
-    def _update_metadata(self, request: UpdateMetadataRequest, reply: Reply) -> None:
+    def _update_metadata(self, request: control.UpdateMetadataRequest, reply: Reply) -> None:
         error = self._rejection(request, self.is_stale_update_metadata)
         work_us = 0 if error is not None else self._metadata_work_us * len(request.partitions)
         self._work_queue.spend(work_us, self._take_metadata, request, reply, error)
 
-    def _take_metadata(self, request: UpdateMetadataRequest, reply: Reply, error: str | None) -> None:
+    def _take_metadata(self, request: control.UpdateMetadataRequest, reply: Reply, error: str | None) -> None:
         if error is None:
             deleted = []
             if request.all_topics is not None and self.must_forget_other_topics(request, reply):
@@ -298,24 +286,24 @@ class ControlRequests:
             for topic in deleted + self._cache.update(request):
                 self._on_topic_deleted(topic)
             self._observe_accepted(request)
-        reply.send(UpdateMetadataResponse(error))
+        reply.send(control.UpdateMetadataResponse(error))
         self._done()
 
     # --- StopReplica --------------------------------------------------------------------------------------------------
 
-    def _stop_replica(self, request: StopReplicaRequest, reply: Reply) -> None:
+    def _stop_replica(self, request: control.StopReplicaRequest, reply: Reply) -> None:
         error = self._rejection(request, self.is_stale_stop_replica)
-        refused: list[tuple[TopicPartition, str]] = []
+        refused: list[tuple[control.TopicPartition, str]] = []
         for state in request.partitions if error is None else ():
             partition_error = self._stop(state)
             if partition_error is not None:
                 refused.append(((state.topic, state.partition), partition_error))
         if error is None:
             self._observe_accepted(request)
-        reply.send(StopReplicaResponse(error, tuple(refused)))
+        reply.send(control.StopReplicaResponse(error, tuple(refused)))
         self._done()
 
-    def _stop(self, state: StopReplicaState) -> str | None:
+    def _stop(self, state: control.StopReplicaState) -> str | None:
         manager = self._replica_manager
         partition = manager.partitions.get(f"{state.topic}-{state.partition}")
         if any(log.startswith(f"{state.topic}-{state.partition}/") for log in manager.directories.offline_logs()):

@@ -5,6 +5,8 @@ consumer has its own session, like a ZookeeperConsumerConnector. The client's ot
 one session.
 """
 
+from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from fencepost.histories.recorder import Recorder
@@ -14,7 +16,6 @@ from fencepost.model.configuration.modelled import ClientConfig, OldConsumerConf
 from fencepost.model.kernel.network import Network
 from fencepost.model.kernel.simulation import Simulation
 from fencepost.model.protocol import zookeeper as zk
-from fencepost.model.zk_client.consumer import ZkConsumer
 from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
 from fencepost.model.zk_controller.znodes import BROKER_IDS
 from fencepost.model.zookeeper.client import ClientTimeouts, ZooKeeperClient
@@ -41,11 +42,13 @@ class ZkClientNode(ClientNode):
         servers: tuple[int, ...],
         recorder: Recorder,
         clients: int,
+        consumer_type: Callable[["ZkClientNode"], Consumer],
     ) -> None:
         super().__init__(node_id, name, simulation, network, index, config, (), recorder, clients)
         self.consumer_config = consumer_config
         self._timeouts = ClientTimeouts(consumer_config.zookeeper_session_timeout_us, zookeeper.client_spin_delay_us)
         self._servers = servers
+        self._consumer_type = consumer_type
         self._zk_client_count = 0
 
     def on_start(self) -> None:
@@ -61,15 +64,15 @@ class ZkClientNode(ClientNode):
     def make_zk_client(self) -> KafkaZkClient:
         """Return a new, unstarted ZooKeeper client with its own connections."""
         self._zk_client_count += 1
-        return KafkaZkClient(self, _MAX_IN_FLIGHT, _Sessions(self, self._zk_client_count))
+        return KafkaZkClient(self, _MAX_IN_FLIGHT, partial(self._make_session, self._zk_client_count))
 
-    def make_session(self, listener: KafkaZkClient, zk_client: int) -> ZooKeeperClient:
+    def _make_session(self, zk_client: int, listener: KafkaZkClient) -> ZooKeeperClient:
         """Return a new session for the ZooKeeper client with this number."""
         channel = f"{zk.CLIENT_CHANNEL} {zk_client}"
         return ZooKeeperClient(self, self._timeouts, self._servers, "", listener, channel=channel)
 
     def make_consumer(self) -> Consumer:
-        return ZkConsumer(self)
+        return self._consumer_type(self)
 
     # --- brokers ------------------------------------------------------------------------------------------------------
 
@@ -94,17 +97,6 @@ class ZkClientNode(ClientNode):
             super().begin_next()
         else:
             self.schedule(self.config.retry_backoff_us, self.begin_next)
-
-
-class _Sessions:
-    """The session factory of one ZooKeeper client."""
-
-    def __init__(self, client: ZkClientNode, zk_client: int) -> None:
-        self._client = client
-        self._zk_client = zk_client
-
-    def __call__(self, listener: KafkaZkClient) -> ZooKeeperClient:
-        return self._client.make_session(listener, self._zk_client)
 
 
 class _Rediscovery:

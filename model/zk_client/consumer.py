@@ -4,7 +4,7 @@ It has the same operations as `fencepost.model.client.consumer`. A commit writes
 consumer believes it owns, without checking that it still does. Instance ids of static members are ignored.
 """
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fencepost.histories.event import FAIL, INFO, OK
 from fencepost.model.client.classification import AUTHORISATION_FAILED
@@ -13,23 +13,18 @@ from fencepost.model.client.operation import Operation
 from fencepost.model.protocol import group as messages
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.group import TopicPartition, partition_name
+from fencepost.model.zk_client.client_node import ZkClientNode
 from fencepost.model.zk_client.group_member import ZkGroupMember
 from fencepost.model.zk_client.offset_znodes import OffsetZnodes
 from fencepost.model.zk_client.stored_offsets import Fetched, StoredOffsets
-
-if TYPE_CHECKING:
-    from fencepost.model.zk_client.client_node import ZkClientNode
 
 #: The failpoint between the two writes of a dual commit.
 COMMIT_ANSWERED = "consumer.commit-answered"
 
 
 class ZkConsumer(Consumer):
-    _client: "ZkClientNode"
+    _client: ZkClientNode
     member: ZkGroupMember | None
-
-    def __init__(self, client: "ZkClientNode") -> None:
-        super().__init__(client)
 
     def make_member(self, data: dict[str, Any]) -> ZkGroupMember:
         return ZkGroupMember(self._client, data["group"], tuple(data["topics"]), data.get("instance"))

@@ -14,12 +14,13 @@ that is resent in a new session and deletes another consumer's claim (here an at
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fencepost.model.client.groups.membership import NO_GENERATION, Membership
 from fencepost.model.client.operation import Operation
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.group import TopicPartition
+from fencepost.model.zk_client.client_node import ZkClientNode
 from fencepost.model.zk_client.fencing import OffsetFence
 from fencepost.model.zk_client.offset_znodes import NO_OFFSET, OffsetZnodes
 from fencepost.model.zk_client.rebalance import Partitions, RebalanceAttempt
@@ -27,9 +28,6 @@ from fencepost.model.zk_client.stored_offsets import Fetched, StoredOffsets
 from fencepost.model.zk_client.znodes import IDS, OWNERS, consumer_path, group_path, parents_of
 from fencepost.model.zk_controller.kafka_zk_client import ZkOutcome
 from fencepost.model.zk_controller.znodes import BROKER_IDS, topic_path
-
-if TYPE_CHECKING:
-    from fencepost.model.zk_client.client_node import ZkClientNode
 
 
 class ZkGroupMember(Membership):
@@ -44,7 +42,7 @@ class ZkGroupMember(Membership):
     #: These groups have no generations.
     generation = NO_GENERATION
 
-    def __init__(self, client: "ZkClientNode", group: str, topics: tuple[str, ...], instance_id: str | None) -> None:
+    def __init__(self, client: ZkClientNode, group: str, topics: tuple[str, ...], instance_id: str | None) -> None:
         self._client = client
         self._config = client.consumer_config
         self.group = group

@@ -11,7 +11,7 @@ If another consumer still holds a partition, all claims are released and the att
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.group import TopicPartition
@@ -21,14 +21,15 @@ from fencepost.model.zk_client.znodes import IDS, OFFSETS, OWNERS, consumer_path
 from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
 from fencepost.model.zk_controller.znodes import BROKER_IDS, topic_path
 
-if TYPE_CHECKING:
-    from fencepost.model.zk_client.group_member import ZkGroupMember
-
 Partitions = tuple[TopicPartition, ...]
 
 
 class AttemptOwner(Protocol):
-    """The callbacks of an attempt. Unless it is cancelled, it ends with exactly one of the last three."""
+    """The member that makes an attempt. Unless that is cancelled, it ends with exactly one of the last three calls."""
+
+    group: str
+    topics: tuple[str, ...]
+    member_id: str
 
     def on_release(self) -> None:
         """The owned partitions are about to be released."""
@@ -48,14 +49,14 @@ class RebalanceAttempt:
 
     def __init__(
         self,
-        member: "ZkGroupMember",
+        member: AttemptOwner,
         zk_client: KafkaZkClient,
         offsets: StoredOffsets,
         fence: OffsetFence | None,
         owned: Partitions,
         principal: str,
     ) -> None:
-        self._owner: AttemptOwner = member
+        self._owner = member
         self._group = member.group
         self._topics = member.topics
         self._id = member.member_id

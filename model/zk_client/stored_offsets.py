@@ -5,14 +5,12 @@ between the two writes leaves the stores different. A reader takes the larger of
 """
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import OffsetFetchRequest, OffsetFetchResponse, TopicPartition
+from fencepost.model.zk_client.client_node import ZkClientNode
 from fencepost.model.zk_client.offset_znodes import OffsetZnodes, Readings
-
-if TYPE_CHECKING:
-    from fencepost.model.zk_client.client_node import ZkClientNode
 
 
 class Fetched(NamedTuple):
@@ -30,7 +28,7 @@ class Fetched(NamedTuple):
 
 
 class StoredOffsets:
-    def __init__(self, client: "ZkClientNode", znodes: OffsetZnodes, group: str) -> None:
+    def __init__(self, client: ZkClientNode, znodes: OffsetZnodes, group: str) -> None:
         self._client = client
         self._znodes = znodes
         self._group = group
@@ -57,16 +55,7 @@ class StoredOffsets:
         if coordinator is None:
             then(None, errors.COORDINATOR_NOT_AVAILABLE, *args)
             return
-        client.request(
-            coordinator,
-            "group",
-            request,
-            client.config.request_timeout_us // 3,
-            self._on_kafka,
-            coordinator,
-            then,
-            args,
-        )
+        client.ask(coordinator, "group", request, self._on_kafka, coordinator, then, args)
 
     def _on_kafka(
         self, response: OffsetFetchResponse | None, coordinator: int, then: Callable[..., None], args: tuple[Any, ...]

@@ -3,8 +3,7 @@
 A broker process uses these parts, in start-up order:
 
 1. `KafkaZkClient` is the process's only connection to ZooKeeper. Its `make_session(listener)` must return a new
-   `ZooKeeperClient` each time, because an ended session is never reused. A chroot must first be created with
-   `create_chroot`, by a client without a chroot.
+   `ZooKeeperClient` each time, because an ended session is never reused. A chroot must exist already.
 2. `create_persistent_paths`, then `BrokerRegistrar.register`. NODEEXISTS means that another session holds
    /brokers/ids/<id>: the process exits, and its supervisor restarts it. `BrokerRegistrar.broker_epoch` rises after
    each session expiry, because the event RegisterBrokerAndReelect registers the broker again.

@@ -1,11 +1,11 @@
 """The active controller's cache (ControllerContext.scala). It is loaded at failover and dropped at resignation."""
 
 from collections.abc import Collection, Iterable, Iterator
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from fencepost.model.metadata.records import NO_LEADER
 from fencepost.model.protocol.zk_controller import TopicPartition
-from fencepost.model.zk_controller.znodes import PartitionStateZnode
+from fencepost.model.zk_controller.znodes import PartitionStateZnode, TopicZnode
 
 RECOVERED = "RECOVERED"
 RECOVERING = "RECOVERING"
@@ -203,3 +203,48 @@ class ControllerContext:
     def lacks_live_leader(self, state: LeaderAndIsr | None) -> bool:
         """Whether the partition has no live leader."""
         return state is None or state.leader == NO_LEADER or not self.is_live(state.leader)
+
+
+def context_rows(context: ControllerContext) -> dict[str, Any]:
+    """Return the rows of `derived-state`. Any entry for a broker or topic makes a row, so that leftovers show."""
+    brokers = (*context.live_brokers, *context.shutting_down, *context.on_offline_directories)
+    rows: dict[str, Any] = {f"broker/{broker_id}": context.live_brokers.get(broker_id, -1) for broker_id in brokers}
+    replicas = (replica[0] for replica, state in context.replica_states.items() if state != NON_EXISTENT_REPLICA)
+    partitions = (*context.leadership, *context.partition_states, *context.being_reassigned, *replicas)
+    topics = (
+        *context.topics,
+        *context.assignments,
+        *(topic for topic, _ in partitions),
+        *context.topics_with_deletion_started,
+        *context.topics_ineligible_for_deletion,
+    )
+    rows.update((f"topic/{topic}", context.topics.get(topic, "")) for topic in dict.fromkeys(topics))
+    for partition, state in context.leadership.items():
+        name = f"{partition[0]}-{partition[1]}/{context.topics.get(partition[0])}"
+        rows[f"replicas/{name}"] = [list(part) for part in context.assignment(partition)]
+        rows[f"leadership/{name}"] = [state.leader, state.leader_epoch, state.partition_epoch, list(state.isr)]
+    return rows
+
+
+def encode_assignments(topic_id: str, assignments: dict[int, ReplicaAssignment]) -> TopicZnode:
+    ordered = sorted(assignments.items())
+    return TopicZnode(
+        topic_id,
+        tuple((partition, each.replicas) for partition, each in ordered),
+        tuple((partition, each.adding) for partition, each in ordered if each.adding),
+        tuple((partition, each.removing) for partition, each in ordered if each.removing),
+    )
+
+
+def decode_assignments(znode: TopicZnode) -> dict[int, ReplicaAssignment]:
+    """Return the assignment of each partition."""
+    adding, removing = dict(znode.adding), dict(znode.removing)
+    return {
+        partition: ReplicaAssignment(replicas, adding.get(partition, ()), removing.get(partition, ()))
+        for partition, replicas in znode.replicas
+    }
+
+
+def topic_of(topic_id: str) -> str:
+    """Return the name of a topic. In the model, a topic id begins with the name ("orders@1f3a")."""
+    return topic_id.rpartition("@")[0]

@@ -27,6 +27,7 @@ from fencepost.model.protocol.zk_controller import (
 )
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.broker_events import BrokerEvents
+from fencepost.model.zk_controller.context import context_rows
 from fencepost.model.zk_controller.controller_election import ControllerElection
 from fencepost.model.zk_controller.election_events import AdminCallback, ElectionEvents
 from fencepost.model.zk_controller.isr_events import IsrEvents
@@ -34,7 +35,6 @@ from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutco
 from fencepost.model.zk_controller.log_directory_events import LogDirectoryEvents
 from fencepost.model.zk_controller.parts import NO_CONTROLLER, ControllerParts
 from fencepost.model.zk_controller.registration import BrokerRegistrar
-from fencepost.model.zk_controller.state_rows import context_rows
 from fencepost.model.zk_controller.topic_events import TopicEvents
 
 #: The znodes that only an active controller watches.

@@ -18,11 +18,10 @@ from fencepost.model.protocol.controller import (
 )
 from fencepost.model.protocol.zk_controller import TopicPartition
 from fencepost.model.zk_controller import znodes
-from fencepost.model.zk_controller.context import RECOVERED, RECOVERING, LeaderAndIsr
+from fencepost.model.zk_controller.context import RECOVERED, RECOVERING, LeaderAndIsr, topic_of
 from fencepost.model.zk_controller.controller_zk import CONFLICT, WRITTEN, StateWrite
 from fencepost.model.zk_controller.kafka_zk_client import ZkOutcome
 from fencepost.model.zk_controller.parts import ControllerParts
-from fencepost.model.zk_controller.topic_znodes import topic_of
 
 PRODUCER_ID_BLOCK_SIZE = 1000
 

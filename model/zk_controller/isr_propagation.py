@@ -15,8 +15,8 @@ from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.controller import AlterPartitionRequest, AlterPartitionResponse
 from fencepost.model.protocol.zk_controller import TopicPartition
 from fencepost.model.zk_controller import znodes
+from fencepost.model.zk_controller.context import topic_of
 from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient, ZkOutcome
-from fencepost.model.zk_controller.topic_znodes import topic_of
 
 
 class ZkIsrManager:

@@ -26,8 +26,7 @@ from fencepost.model.metadata.records import (
 )
 from fencepost.model.protocol.zk_controller import TopicPartition
 from fencepost.model.zk_controller import znodes
-from fencepost.model.zk_controller.context import ReplicaAssignment
-from fencepost.model.zk_controller.topic_znodes import decode_assignments
+from fencepost.model.zk_controller.context import ReplicaAssignment, decode_assignments
 from fencepost.model.zookeeper.transactions import CloseSessionTxn, CreateTxn, DeleteTxn, MultiTxn, SetDataTxn
 
 #: (path, data, version, czxid, mzxid) of a znode

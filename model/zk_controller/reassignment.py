@@ -24,6 +24,7 @@ from fencepost.model.zk_controller.context import (
     ControllerContext,
     LeaderAndIsr,
     ReplicaAssignment,
+    encode_assignments,
 )
 from fencepost.model.zk_controller.controller_zk import CONFLICT, WRITTEN, ControllerZk, StateWrite
 from fencepost.model.zk_controller.election import elect_for_reassignment, elect_offline
@@ -33,7 +34,6 @@ from fencepost.model.zk_controller.partition_states import PartitionStateMachine
 from fencepost.model.zk_controller.replica_states import ReplicaStateMachine
 from fencepost.model.zk_controller.request_batch import ControllerBrokerRequestBatch
 from fencepost.model.zk_controller.topic_deletion import TopicDeletionManager
-from fencepost.model.zk_controller.topic_znodes import encode_assignments
 
 
 class PartitionReassignment:

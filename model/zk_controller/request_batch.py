@@ -9,16 +9,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from fencepost.model.kernel.node import Node
-from fencepost.model.protocol.zk_controller import (
-    EPOCH_DURING_DELETE,
-    NO_EPOCH,
-    LeaderAndIsrRequest,
-    PartitionState,
-    StopReplicaRequest,
-    StopReplicaState,
-    TopicPartition,
-    UpdateMetadataRequest,
-)
+from fencepost.model.protocol import zk_controller as control
 from fencepost.model.zk_controller.channel_manager import ControllerChannelManager
 from fencepost.model.zk_controller.context import ControllerContext, LeaderAndIsr
 
@@ -37,16 +28,16 @@ class ControllerBrokerRequestBatch:
 
     def begin(self) -> None:
         """Start a new batch."""
-        self._leader_and_isr: dict[int, dict[TopicPartition, PartitionState]] = {}
-        self._stop: dict[int, dict[TopicPartition, StopReplicaState]] = {}
+        self._leader_and_isr: dict[int, dict[control.TopicPartition, control.PartitionState]] = {}
+        self._stop: dict[int, dict[control.TopicPartition, control.StopReplicaState]] = {}
         self._update_brokers: dict[int, None] = {}
-        self._update: dict[TopicPartition, None] = {}
+        self._update: dict[control.TopicPartition, None] = {}
         self._all_topics: dict[str, str] | None = None
 
     # --- gathering --------------------------------------------------------------------------------------------------
 
     def add_leader_and_isr(
-        self, broker_ids: Iterable[int], partition: TopicPartition, state: LeaderAndIsr, is_new: bool = False
+        self, broker_ids: Iterable[int], partition: control.TopicPartition, state: LeaderAndIsr, is_new: bool = False
     ) -> None:
         """Add a LeaderAndIsr for these brokers, and an UpdateMetadata for all brokers."""
         described = self._partition_state(partition, state, state.leader, is_new)
@@ -57,17 +48,19 @@ class ControllerBrokerRequestBatch:
         self._update_brokers.update(dict.fromkeys(self._context.live_brokers))
         self._update[partition] = None
 
-    def add_stop_replica(self, broker_id: int, partition: TopicPartition, delete: bool) -> None:
+    def add_stop_replica(self, broker_id: int, partition: control.TopicPartition, delete: bool) -> None:
         """Add a StopReplica that stops the broker's replica, and deletes it if `delete` is set."""
         state = self._context.leadership.get(partition)
-        epoch = NO_EPOCH if state is None else state.leader_epoch
+        epoch = control.NO_EPOCH if state is None else state.leader_epoch
         if partition[0] in self._context.topics_to_be_deleted:
-            epoch = EPOCH_DURING_DELETE
+            epoch = control.EPOCH_DURING_DELETE
         stops = self._stop.setdefault(broker_id, {})
         known = stops.get(partition)
-        stops[partition] = StopReplicaState(*partition, epoch, delete or (known is not None and known.delete_partition))
+        stops[partition] = control.StopReplicaState(
+            *partition, epoch, delete or (known is not None and known.delete_partition)
+        )
 
-    def add_update_metadata(self, broker_ids: Iterable[int], partitions: Iterable[TopicPartition]) -> None:
+    def add_update_metadata(self, broker_ids: Iterable[int], partitions: Iterable[control.TopicPartition]) -> None:
         """Add an UpdateMetadata with all live brokers and these partitions."""
         self._update_brokers.update(dict.fromkeys(broker_ids))
         self._update.update(dict.fromkeys(partitions))
@@ -84,15 +77,15 @@ class ControllerBrokerRequestBatch:
                 self._all_topics.pop(partition[0], None)
 
     def _partition_state(
-        self, partition: TopicPartition, state: LeaderAndIsr, leader: int, is_new: bool
-    ) -> PartitionState:
+        self, partition: control.TopicPartition, state: LeaderAndIsr, leader: int, is_new: bool
+    ) -> control.PartitionState:
         context = self._context
         assignment = context.assignment(partition)
         offline: tuple[int, ...] = ()
         for replica in assignment.replicas:
             if not context.is_online(replica, partition):
                 offline += (replica,)
-        return PartitionState(
+        return control.PartitionState(
             partition[0],
             context.topics.get(partition[0], ""),
             partition[1],
@@ -125,7 +118,7 @@ class ControllerBrokerRequestBatch:
         for broker_id in self._registered(self._leader_and_isr):
             states = tuple(self._leader_and_isr[broker_id].values())
             leaders = sorted({state.leader for state in states if self._context.is_live(state.leader)})
-            self._send(broker_id, LeaderAndIsrRequest, states, tuple(leaders))
+            self._send(broker_id, control.LeaderAndIsrRequest, states, tuple(leaders))
 
     def _send_update_metadata(self) -> None:
         context = self._context
@@ -137,11 +130,11 @@ class ControllerBrokerRequestBatch:
                 states.append(self._partition_state(partition, state, leader, False))
         live = tuple(context.live_or_shutting_down())
         for broker_id in self._registered(self._update_brokers):
-            self._send(broker_id, UpdateMetadataRequest, tuple(states), live, all_topics=self._all_topics)
+            self._send(broker_id, control.UpdateMetadataRequest, tuple(states), live, all_topics=self._all_topics)
 
     def _send_stop_replica(self) -> None:
         for broker_id in self._registered(self._stop):
-            self._send(broker_id, StopReplicaRequest, tuple(self._stop[broker_id].values()))
+            self._send(broker_id, control.StopReplicaRequest, tuple(self._stop[broker_id].values()))
 
     def _registered(self, broker_ids: Iterable[int]) -> list[int]:
         return [broker_id for broker_id in sorted(broker_ids) if broker_id in self._context.live_brokers]

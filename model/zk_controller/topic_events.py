@@ -7,12 +7,17 @@ processIsrChangeNotification.
 from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.zk_controller import TopicPartition
 from fencepost.model.zk_controller import znodes
-from fencepost.model.zk_controller.context import NEW_PARTITION, NEW_REPLICA, ONLINE_PARTITION, ONLINE_REPLICA
+from fencepost.model.zk_controller.context import (
+    NEW_PARTITION,
+    NEW_REPLICA,
+    ONLINE_PARTITION,
+    ONLINE_REPLICA,
+    decode_assignments,
+)
 from fencepost.model.zk_controller.controller_zk import state_of
 from fencepost.model.zk_controller.election import elect_offline
 from fencepost.model.zk_controller.kafka_zk_client import ZkOutcome, ignore_results
 from fencepost.model.zk_controller.parts import ControllerParts
-from fencepost.model.zk_controller.topic_znodes import decode_assignments
 
 
 class TopicEvents:

@@ -17,39 +17,7 @@ from typing import Any, NamedTuple, Protocol
 from fencepost.model.kernel.connection import Connection
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer, cancel
-from fencepost.model.protocol.zookeeper import (
-    CHANGED,
-    CHILD,
-    CLIENT_CHANNEL,
-    CONNECTIONLOSS,
-    CREATED,
-    NONODE,
-    OPEN_ACL,
-    SESSIONEXPIRED,
-    Acls,
-    ClientPing,
-    ClientReply,
-    ClientRequest,
-    CloseSessionOp,
-    ConnectRequest,
-    ConnectResponse,
-    CreateOp,
-    DeleteOp,
-    ExistsOp,
-    GetAclOp,
-    GetChildrenOp,
-    GetDataOp,
-    Identity,
-    MultiOp,
-    MultiPart,
-    Operation,
-    SetAclOp,
-    SetDataOp,
-    SetWatchesOp,
-    SyncOp,
-    WatchEvent,
-    ZkResult,
-)
+from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zookeeper.paths import in_chroot, out_of_chroot
 
 # The states of a client. A listener sees CONNECTED, DISCONNECTED and EXPIRED.
@@ -77,7 +45,7 @@ class SessionListener(Protocol):
     def on_session_state(self, state: str) -> None:
         """Called with `connected`, `disconnected` or `expired`."""
 
-    def on_watch(self, event: WatchEvent) -> None:
+    def on_watch(self, event: zk.WatchEvent) -> None:
         """Called when a watch fires. A watch fires only once."""
 
 
@@ -85,7 +53,7 @@ class SessionListener(Protocol):
 class _Packet:
     """A request and its callback."""
 
-    request: ClientRequest
+    request: zk.ClientRequest
     callback: Callback | None
     context: tuple[Any, ...]
 
@@ -100,18 +68,18 @@ class _Watches:
         self.exist: dict[str, None] = {}
         self.child: dict[str, None] = {}
 
-    def answered(self, operation: ExistsOp | GetDataOp | GetChildrenOp, error: str | None) -> None:
+    def answered(self, operation: zk.ExistsOp | zk.GetDataOp | zk.GetChildrenOp, error: str | None) -> None:
         """Add the watch that a read has asked for, if the result shows that the server has set it."""
         if error is None:
-            (self.child if type(operation) is GetChildrenOp else self.data)[operation.path] = None
-        elif error == NONODE and type(operation) is ExistsOp:
+            (self.child if type(operation) is zk.GetChildrenOp else self.data)[operation.path] = None
+        elif error == zk.NONODE and type(operation) is zk.ExistsOp:
             self.exist[operation.path] = None
 
-    def consume(self, event: WatchEvent) -> bool:
+    def consume(self, event: zk.WatchEvent) -> bool:
         """Remove the watches that the event fires, and return whether there were any (ZKWatchManager.materialize)."""
-        if event.type == CHILD:
+        if event.type == zk.CHILD:
             kinds = [self.child]
-        elif event.type in (CREATED, CHANGED):
+        elif event.type in (zk.CREATED, zk.CHANGED):
             kinds = [self.data, self.exist]
         else:
             kinds = [self.data, self.exist, self.child]
@@ -120,11 +88,11 @@ class _Watches:
             del kind[event.path]
         return bool(found)
 
-    def rearm(self, relative_zxid: int) -> SetWatchesOp | None:
+    def rearm(self, relative_zxid: int) -> zk.SetWatchesOp | None:
         """Return the operation that restores the watches on a new connection, or None if there are none."""
         if not (self.data or self.exist or self.child):
             return None
-        return SetWatchesOp(relative_zxid, tuple(self.data), tuple(self.exist), tuple(self.child))
+        return zk.SetWatchesOp(relative_zxid, tuple(self.data), tuple(self.exist), tuple(self.child))
 
 
 class ZooKeeperClient:
@@ -145,8 +113,8 @@ class ZooKeeperClient:
         servers: tuple[int, ...],
         chroot: str,
         listener: SessionListener,
-        identities: tuple[Identity, ...] = (),
-        channel: str = CLIENT_CHANNEL,
+        identities: tuple[zk.Identity, ...] = (),
+        channel: str = zk.CLIENT_CHANNEL,
     ) -> None:
         self.node = node
         self.chroot = chroot.rstrip("/")
@@ -179,7 +147,7 @@ class ZooKeeperClient:
     def close(self) -> None:
         """Close the session, which deletes its ephemeral znodes. Without a connection, leave the session to expire."""
         if self.state == CONNECTED:
-            self.submit(CloseSessionOp(), self._on_session_closed, ())
+            self.submit(zk.CloseSessionOp(), self._on_session_closed, ())
         elif self.state == CONNECTING:
             self._end(CLOSED)
 
@@ -193,64 +161,15 @@ class ZooKeeperClient:
         """The highest zxid in any response so far."""
         return self._last_zxid
 
-    def create(
-        self,
-        path: str,
-        data: Any,
-        callback: Callback,
-        *context: Any,
-        ephemeral: bool = False,
-        sequential: bool = False,
-        acl: Acls = OPEN_ACL,
-    ) -> None:
-        """Create a znode; the result has its path and stat."""
-        self.submit(CreateOp(path, data, ephemeral, sequential, acl), callback, context)
-
-    def delete(self, path: str, version: int, callback: Callback, *context: Any) -> None:
-        """Delete a znode without children. version -1: any."""
-        self.submit(DeleteOp(path, version), callback, context)
-
-    def set_data(self, path: str, data: Any, version: int, callback: Callback, *context: Any) -> None:
-        """Replace a znode's data; the result has the new stat."""
-        self.submit(SetDataOp(path, data, version), callback, context)
-
-    def set_acl(self, path: str, acl: Acls, version: int, callback: Callback, *context: Any) -> None:
-        """Replace a znode's access control list; the version is the list's."""
-        self.submit(SetAclOp(path, acl, version), callback, context)
-
-    def get_data(self, path: str, callback: Callback, *context: Any, watch: bool = False) -> None:
-        """Read the data and the stat."""
-        self.submit(GetDataOp(path, watch), callback, context)
-
-    def exists(self, path: str, callback: Callback, *context: Any, watch: bool = False) -> None:
-        """Read the stat. If the znode does not exist, the error is NONODE, and a watch waits for its creation."""
-        self.submit(ExistsOp(path, watch), callback, context)
-
-    def get_children(self, path: str, callback: Callback, *context: Any, watch: bool = False) -> None:
-        """Read the sorted names of the children, and the stat."""
-        self.submit(GetChildrenOp(path, watch), callback, context)
-
-    def get_acl(self, path: str, callback: Callback, *context: Any) -> None:
-        """Read the access control list and the stat."""
-        self.submit(GetAclOp(path), callback, context)
-
-    def multi(self, operations: tuple[MultiPart, ...], callback: Callback, *context: Any) -> None:
-        """Apply all operations atomically, or none of them."""
-        self.submit(MultiOp(operations), callback, context)
-
-    def sync(self, path: str, callback: Callback, *context: Any) -> None:
-        """Make the server catch up with the leader before it serves the next request."""
-        self.submit(SyncOp(path), callback, context)
-
-    def submit(self, operation: Operation, callback: Callback, context: tuple[Any, ...]) -> None:
+    def submit(self, operation: zk.Operation, callback: Callback, context: tuple[Any, ...]) -> None:
         """Send any operation. Its paths are relative to the chroot."""
         if self.state in (EXPIRED, CLOSED):
-            self.node.schedule(0, callback, ZkResult(SESSIONEXPIRED), *context)
+            self.node.schedule(0, callback, zk.ZkResult(zk.SESSIONEXPIRED), *context)
             return
         if self.chroot:
             operation = self._with_chroot(operation)
         self._xid += 1
-        packet = _Packet(ClientRequest(self._xid, operation), callback, context)
+        packet = _Packet(zk.ClientRequest(self._xid, operation), callback, context)
         if self.state == CONNECTED:
             self._send(packet)
         else:
@@ -274,7 +193,7 @@ class ZooKeeperClient:
         self._heard_us = self._sent_us = node.now_us
         self._connection = node.network.open(node, server, self._channel, self._on_message, self._on_end)
         self._connection.send(
-            ConnectRequest(self.session_id, self._timeouts.session_timeout_us, self._last_zxid, self._identities)
+            zk.ConnectRequest(self.session_id, self._timeouts.session_timeout_us, self._last_zxid, self._identities)
         )
         self._schedule_check()
 
@@ -286,7 +205,7 @@ class ZooKeeperClient:
         was_connected = self.state == CONNECTED
         self.state = CONNECTING
         cancel(self._timer)
-        self._fail_all(CONNECTIONLOSS)
+        self._fail_all(zk.CONNECTIONLOSS)
         if self.state != CONNECTING:
             return  # a callback has closed the client
         if was_connected:
@@ -307,7 +226,7 @@ class ZooKeeperClient:
         self._outgoing.clear()
         for packet in failed:
             if packet.callback is not None:
-                packet.callback(ZkResult(error), *packet.context)
+                packet.callback(zk.ZkResult(error), *packet.context)
 
     def _end(self, state: str) -> None:
         """Enter the final state EXPIRED or CLOSED, and fail all pending requests."""
@@ -318,9 +237,9 @@ class ZooKeeperClient:
             self._connection = None
         if state == EXPIRED:
             self._listener.on_session_state(EXPIRED)
-        self._fail_all(SESSIONEXPIRED)
+        self._fail_all(zk.SESSIONEXPIRED)
 
-    def _on_session_closed(self, result: ZkResult) -> None:
+    def _on_session_closed(self, result: zk.ZkResult) -> None:
         if self.state not in (EXPIRED, CLOSED):
             self._end(CLOSED)
 
@@ -349,21 +268,21 @@ class ZooKeeperClient:
         if self.state == CONNECTED and self.node.now_us - self._sent_us >= self._read_timeout_us() // 2:
             assert self._connection is not None
             self._sent_us = self.node.now_us
-            self._connection.send(ClientPing())
+            self._connection.send(zk.ClientPing())
         self._schedule_check()
 
     # --- messages from the server -------------------------------------------------------------------------------------
 
     def _on_message(self, message: Any) -> None:
         self._heard_us = self.node.now_us
-        if type(message) is ClientReply:
+        if type(message) is zk.ClientReply:
             self._on_reply(message)
-        elif isinstance(message, WatchEvent):
+        elif isinstance(message, zk.WatchEvent):
             self._on_watch_event(message)
-        elif isinstance(message, ConnectResponse):
+        elif isinstance(message, zk.ConnectResponse):
             self._on_connected(message)
 
-    def _on_connected(self, response: ConnectResponse) -> None:
+    def _on_connected(self, response: zk.ConnectResponse) -> None:
         if response.session_id == 0:
             self._end(EXPIRED)
             return
@@ -373,14 +292,14 @@ class ZooKeeperClient:
         self._session_timeout_us = response.timeout_us
         rearm = self._watches.rearm(self._last_zxid)
         if rearm is not None:
-            self._send(_Packet(ClientRequest(0, rearm), None, ()))
+            self._send(_Packet(zk.ClientRequest(0, rearm), None, ()))
         waiting, self._outgoing = self._outgoing, deque()
         for packet in waiting:
             self._send(packet)
         self._schedule_check()
         self._listener.on_session_state(CONNECTED)
 
-    def _on_reply(self, reply: ClientReply) -> None:
+    def _on_reply(self, reply: zk.ClientReply) -> None:
         packet = self._pending.popleft()
         assert packet.request.xid == reply.xid, "responses must arrive in the order of the requests"
         if reply.zxid > self._last_zxid:
@@ -404,21 +323,21 @@ class ZooKeeperClient:
         self.node.observe("zk-answered", None, value, result.error)
         packet.callback(self._without_chroot(result) if self.chroot else result, *packet.context)
 
-    def _on_watch_event(self, event: WatchEvent) -> None:
+    def _on_watch_event(self, event: zk.WatchEvent) -> None:
         if self._watches.consume(event):
             value = {"session": self.session_id, "type": event.type, "path": event.path}
             self.node.observe("zk-watch", value=value)
-            self._listener.on_watch(WatchEvent(event.type, out_of_chroot(self.chroot, event.path)))
+            self._listener.on_watch(zk.WatchEvent(event.type, out_of_chroot(self.chroot, event.path)))
 
     def _with_chroot(self, operation: Any) -> Any:
         """Return the operation with the chroot before its paths."""
-        if isinstance(operation, MultiOp):
-            return MultiOp(tuple(map(self._with_chroot, operation.operations)))
-        if isinstance(operation, CloseSessionOp):
+        if isinstance(operation, zk.MultiOp):
+            return zk.MultiOp(tuple(map(self._with_chroot, operation.operations)))
+        if isinstance(operation, zk.CloseSessionOp):
             return operation
         return operation._replace(path=in_chroot(self.chroot, operation.path))
 
-    def _without_chroot(self, result: ZkResult) -> ZkResult:
+    def _without_chroot(self, result: zk.ZkResult) -> zk.ZkResult:
         """Return the result with the chroot removed from its paths."""
         path = None if result.path is None else out_of_chroot(self.chroot, result.path)
         results = None if result.results is None else tuple(self._without_chroot(part) for part in result.results)

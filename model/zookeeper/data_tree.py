@@ -15,33 +15,12 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Any
 
-from fencepost.model.protocol.zookeeper import (
-    CHANGED,
-    CHILD,
-    CREATED,
-    DELETED,
-    OPEN_ACL,
-    READ_ACL,
-    Acls,
-    Stat,
-    WatchEvent,
-    ZkResult,
-)
+from fencepost.model.protocol import zookeeper as zk
+from fencepost.model.zookeeper import transactions as txns
 from fencepost.model.zookeeper.paths import SPECIAL_PATHS, name_of, parent_of
-from fencepost.model.zookeeper.transactions import (
-    CloseSessionTxn,
-    CreateSessionTxn,
-    CreateTxn,
-    DeleteTxn,
-    ErrorTxn,
-    MultiTxn,
-    SetAclTxn,
-    SetDataTxn,
-    Transaction,
-)
 
 _DIGEST_MASK = (1 << 64) - 1
-_SUCCESS = ZkResult()
+_SUCCESS = zk.ZkResult()
 #: The number of recent transactions whose effects are kept for the other servers.
 _SHARED_EFFECTS = 256
 
@@ -56,7 +35,7 @@ class Znode:
     """
 
     data: Any
-    acl: Acls
+    acl: zk.Acls
     czxid: int
     mzxid: int
     pzxid: int
@@ -66,7 +45,7 @@ class Znode:
     owner: int
     digest: int
     data_length: int
-    stat: Stat | None = field(default=None, compare=False)
+    stat: zk.Stat | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,15 +64,15 @@ class Snapshot:
 class Applied:
     """The result of a transaction: the response to its request, and its watch events in order."""
 
-    result: ZkResult
-    events: tuple[WatchEvent, ...]
+    result: zk.ZkResult
+    events: tuple[zk.WatchEvent, ...]
 
 
 @dataclass(slots=True)
 class _Effect:
     """What a transaction does to a tree with this digest: (path, znode or None if deleted) in order, and its result."""
 
-    transaction: Transaction
+    transaction: txns.Transaction
     digest: int
     changes: list[tuple[str, Znode | None]]
     applied: Applied
@@ -123,7 +102,7 @@ class DataTree:
         self._ephemerals: dict[int, dict[str, None]] = {}
         self._digest = 0
         for path in SPECIAL_PATHS:
-            acl = READ_ACL if path == "/zookeeper/config" else OPEN_ACL
+            acl = zk.READ_ACL if path == "/zookeeper/config" else zk.OPEN_ACL
             self._put(path, "", acl, 0, 0, 0, 0, 0, 0, 0)
 
     # --- reading ------------------------------------------------------------------------------------------------------
@@ -142,11 +121,11 @@ class DataTree:
         """Return the sorted paths of a session's ephemeral znodes."""
         return tuple(sorted(self._ephemerals.get(session_id, ())))
 
-    def stat(self, path: str, node: Znode) -> Stat:
+    def stat(self, path: str, node: Znode) -> zk.Stat:
         """Return the znode's stat, as clients see it."""
         if node.stat is None:
             count = len(self._children.get(path, ()))
-            node.stat = Stat(
+            node.stat = zk.Stat(
                 node.czxid,
                 node.mzxid,
                 node.pzxid,
@@ -210,14 +189,14 @@ class DataTree:
 
     # --- applying transactions ----------------------------------------------------------------------------------------
 
-    def apply(self, transaction: Transaction) -> Applied:
+    def apply(self, transaction: txns.Transaction) -> Applied:
         """Apply a transaction; its zxid must be above `last_zxid`."""
         zxid, session_id, _, body, _ = transaction
         assert zxid > self.last_zxid, "transactions are applied once, in the order of their zxids"
         self.last_zxid = zxid
-        if type(body) is CreateSessionTxn:
+        if type(body) is txns.CreateSessionTxn:
             self.sessions[session_id] = body.timeout_us
-        elif type(body) is CloseSessionTxn:
+        elif type(body) is txns.CloseSessionTxn:
             self.sessions.pop(session_id, None)
         effect = self._effects.get(zxid % _SHARED_EFFECTS)
         if effect is not None and effect.transaction is transaction and effect.digest == self._digest:
@@ -225,77 +204,77 @@ class DataTree:
                 self._store(path, node)
             return effect.applied
         digest, self._changes = self._digest, []
-        events: list[WatchEvent] = []
+        events: list[zk.WatchEvent] = []
         applied = Applied(self._apply(zxid, session_id, body, events), tuple(events))
         self._effects[zxid % _SHARED_EFFECTS] = _Effect(transaction, digest, self._changes, applied)
         return applied
 
-    def _apply(self, zxid: int, session_id: int, body: Any, events: list[WatchEvent]) -> ZkResult:
-        if type(body) is SetDataTxn:
+    def _apply(self, zxid: int, session_id: int, body: Any, events: list[zk.WatchEvent]) -> zk.ZkResult:
+        if type(body) is txns.SetDataTxn:
             return self._set_data(zxid, body, events)
-        if type(body) is CreateTxn:
+        if type(body) is txns.CreateTxn:
             return self._create(zxid, session_id, body, events)
-        if type(body) is DeleteTxn:
+        if type(body) is txns.DeleteTxn:
             self._delete(zxid, body.path, events)
-        elif type(body) is MultiTxn:
+        elif type(body) is txns.MultiTxn:
             return self._multi(zxid, session_id, body, events)
-        elif type(body) is ErrorTxn:
-            return ZkResult(body.error)
-        elif type(body) is SetAclTxn:
+        elif type(body) is txns.ErrorTxn:
+            return zk.ZkResult(body.error)
+        elif type(body) is txns.SetAclTxn:
             return self._set_acl(body)
-        elif type(body) is CloseSessionTxn:
+        elif type(body) is txns.CloseSessionTxn:
             for path in body.paths:
                 self._delete(zxid, path, events)
         return _SUCCESS
 
-    def _create(self, zxid: int, session_id: int, body: CreateTxn, events: list[WatchEvent]) -> ZkResult:
+    def _create(self, zxid: int, session_id: int, body: txns.CreateTxn, events: list[zk.WatchEvent]) -> zk.ZkResult:
         path, parent_path = body.path, parent_of(body.path)
         self._note_child_change(parent_path, zxid, body.parent_cversion)
         node = self._put(path, body.data, body.acl, zxid, zxid, zxid, 0, 0, 0, session_id if body.ephemeral else 0)
-        events += (WatchEvent(CREATED, path), WatchEvent(CHILD, parent_path))
-        return ZkResult(None, None, self.stat(path, node), path)
+        events += (zk.WatchEvent(zk.CREATED, path), zk.WatchEvent(zk.CHILD, parent_path))
+        return zk.ZkResult(None, None, self.stat(path, node), path)
 
-    def _delete(self, zxid: int, path: str, events: list[WatchEvent]) -> None:
+    def _delete(self, zxid: int, path: str, events: list[zk.WatchEvent]) -> None:
         self._changes.append((path, None))
         self._store(path, None)
         parent_path = parent_of(path)
         self._note_child_change(parent_path, zxid, self._nodes[parent_path].cversion)
-        events += (WatchEvent(DELETED, path), WatchEvent(CHILD, parent_path))
+        events += (zk.WatchEvent(zk.DELETED, path), zk.WatchEvent(zk.CHILD, parent_path))
 
     def _note_child_change(self, path: str, zxid: int, cversion: int) -> None:
         old = self._nodes[path]
         self._put(path, old.data, old.acl, old.czxid, old.mzxid, zxid, old.version, cversion, old.aversion, old.owner)
 
-    def _set_data(self, zxid: int, body: SetDataTxn, events: list[WatchEvent]) -> ZkResult:
+    def _set_data(self, zxid: int, body: txns.SetDataTxn, events: list[zk.WatchEvent]) -> zk.ZkResult:
         path, data, version = body
         old = self._nodes[path]
         node = self._put(
             path, data, old.acl, old.czxid, zxid, old.pzxid, version, old.cversion, old.aversion, old.owner
         )
-        events.append(WatchEvent(CHANGED, path))
-        return ZkResult(None, None, self.stat(path, node))
+        events.append(zk.WatchEvent(zk.CHANGED, path))
+        return zk.ZkResult(None, None, self.stat(path, node))
 
-    def _set_acl(self, body: SetAclTxn) -> ZkResult:
+    def _set_acl(self, body: txns.SetAclTxn) -> zk.ZkResult:
         path, acl, aversion = body
         old = self._nodes[path]
         node = self._put(
             path, old.data, acl, old.czxid, old.mzxid, old.pzxid, old.version, old.cversion, aversion, old.owner
         )
-        return ZkResult(None, None, self.stat(path, node))
+        return zk.ZkResult(None, None, self.stat(path, node))
 
-    def _multi(self, zxid: int, session_id: int, body: MultiTxn, events: list[WatchEvent]) -> ZkResult:
+    def _multi(self, zxid: int, session_id: int, body: txns.MultiTxn, events: list[zk.WatchEvent]) -> zk.ZkResult:
         results, error = [], None
         for part in body.parts:
             result = self._apply(zxid, session_id, part, events)
             results.append(result)
             error = error or result.error
-        return ZkResult(error, results=tuple(results))
+        return zk.ZkResult(error, results=tuple(results))
 
     def _put(
         self,
         path: str,
         data: Any,
-        acl: Acls,
+        acl: zk.Acls,
         czxid: int,
         mzxid: int,
         pzxid: int,
@@ -336,7 +315,7 @@ class DataTree:
 
 
 @lru_cache(maxsize=64)
-def _text_of(acl: Acls) -> str:
+def _text_of(acl: zk.Acls) -> str:
     return repr(acl)
 
 

@@ -6,34 +6,17 @@ from earlier epochs become committed when a quorum acknowledges it as the new le
 heard from a quorum for too long.
 """
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fencepost.model.kernel.connection import Connection, Reply
-from fencepost.model.kernel.work_queue import WorkQueue
+from fencepost.model.kernel.process import WorkQueue
 from fencepost.model.protocol.zookeeper import CloseSessionOp, CreateSessionOp, Identity, Operation, SyncOp
+from fencepost.model.zookeeper import zab
 from fencepost.model.zookeeper.preparation import Preparation
+from fencepost.model.zookeeper.replica import Replica
 from fencepost.model.zookeeper.sessions import OWN_CLIENTS, SessionTracker
-from fencepost.model.zookeeper.synchronisation import plan_synchronisation
+from fencepost.model.zookeeper.storage import plan_synchronisation
 from fencepost.model.zookeeper.transactions import COUNTER_BITS, Transaction, transaction, zxid_of
-from fencepost.model.zookeeper.zab import (
-    Ack,
-    AckEpoch,
-    Commit,
-    FollowerInfo,
-    Forward,
-    LeaderInfo,
-    NewLeader,
-    Ping,
-    PingReply,
-    Proposal,
-    Revalidate,
-    Revalidated,
-    SyncAnswer,
-    UpToDate,
-)
-
-if TYPE_CHECKING:
-    from fencepost.model.zookeeper.peer import QuorumPeer
 
 # The phases of a leader (QuorumPeer.ZabState).
 DISCOVERY, SYNCHRONISATION, BROADCAST = "discovery", "synchronisation", "broadcast"
@@ -58,7 +41,7 @@ class LearnerHandler:
         self.owner = owner
         self.reply = reply
         self.heard_us = now_us
-        self.epoch_acknowledged: AckEpoch | None = None
+        self.epoch_acknowledged: zab.AckEpoch | None = None
         self.forwarding = self.acknowledged = self.active = False
 
 
@@ -77,7 +60,7 @@ class _Outstanding:
 class Leader:
     """The leader role for one epoch. It gives up if it cannot establish the epoch within initLimit ticks."""
 
-    def __init__(self, peer: "QuorumPeer") -> None:
+    def __init__(self, peer: Replica) -> None:
         self.peer = peer
         self.phase = DISCOVERY
         self.epoch = 0
@@ -117,7 +100,7 @@ class Leader:
         """Return whether this many servers are a majority of the ensemble."""
         return servers >= len(self.peer.ensemble) // 2 + 1
 
-    def is_ahead_of_leader(self, acknowledgement: AckEpoch) -> bool:
+    def is_ahead_of_leader(self, acknowledgement: zab.AckEpoch) -> bool:
         """Return whether a learner's history is more recent than the leader's. Its log must not be truncated."""
         if acknowledgement.current_epoch is None:
             return False
@@ -137,7 +120,7 @@ class Leader:
 
     # --- discovery ----------------------------------------------------------------------------------------------------
 
-    def on_follower_info(self, info: FollowerInfo, reply: Reply) -> None:
+    def on_follower_info(self, info: zab.FollowerInfo, reply: Reply) -> None:
         """Register a learner that has connected.
 
         Its acknowledgements from an earlier connection are discarded, because it may now have to truncate its log. This
@@ -152,7 +135,7 @@ class Leader:
         handler = LearnerHandler(info.server, self._owners, reply, self.peer.node.now_us)
         self._handlers[reply.connection] = handler
         if self._epoch_accepted:
-            reply.push(LeaderInfo(self.epoch))
+            reply.push(zab.LeaderInfo(self.epoch))
         elif not self.epoch:
             self._proposed_epoch = max(self._proposed_epoch, info.accepted_epoch + 1)
             self._connecting[info.server] = None
@@ -171,10 +154,10 @@ class Leader:
         self.peer.node.observe_promise("accepted epoch", self.epoch, self.peer.storage.durable_accepted_epoch)
         self._phase_began_us = self.peer.node.now_us
         for handler in self._handlers.values():
-            handler.reply.push(LeaderInfo(self.epoch))
+            handler.reply.push(zab.LeaderInfo(self.epoch))
         self._acknowledge_epoch(self.peer.node.node_id)
 
-    def _on_ack_epoch(self, acknowledgement: AckEpoch, handler: LearnerHandler) -> None:
+    def _on_ack_epoch(self, acknowledgement: zab.AckEpoch, handler: LearnerHandler) -> None:
         if self.phase == DISCOVERY and self.is_ahead_of_leader(acknowledgement):
             self._disconnect(handler.reply.connection)
             return
@@ -201,9 +184,9 @@ class Leader:
         """Send a learner the leader's history, and forward all new proposals to it."""
         handler.reply.push(plan_synchronisation(self.peer.storage, self.peer.tree, last_zxid))
         for outstanding in self._outstanding.values():
-            handler.reply.push(Proposal(outstanding.transaction))
+            handler.reply.push(zab.Proposal(outstanding.transaction))
         handler.forwarding = True
-        handler.reply.push(NewLeader(zxid_of(self.epoch, 0)))
+        handler.reply.push(zab.NewLeader(zxid_of(self.epoch, 0)))
 
     def _entered(self) -> None:
         if self._active:
@@ -232,7 +215,7 @@ class Leader:
     def _maybe_send_up_to_date(self, handler: LearnerHandler) -> None:
         if self.phase == BROADCAST and handler.acknowledged and not handler.active:
             handler.active = True
-            handler.reply.push(UpToDate())
+            handler.reply.push(zab.UpToDate())
 
     # --- broadcast ----------------------------------------------------------------------------------------------------
 
@@ -266,7 +249,7 @@ class Leader:
         self._outstanding[zxid] = _Outstanding(proposed)
         for handler in self._handlers.values():
             if handler.forwarding:
-                handler.reply.push(Proposal(proposed))
+                handler.reply.push(zab.Proposal(proposed))
         self.peer.storage.append((proposed,), self._acknowledge, zxid, self.peer.node.node_id)
         self.peer.node.at_point("zookeeper.proposed")
 
@@ -288,12 +271,12 @@ class Leader:
         del self._outstanding[zxid]
         for handler in self._handlers.values():
             if handler.forwarding:
-                handler.reply.push(Commit(zxid))
+                handler.reply.push(zab.Commit(zxid))
         self.peer.apply(outstanding.transaction)
         assert self._preparation is not None
         self._preparation.applied(zxid)
         for handler, session_id, cxid in outstanding.syncs:
-            handler.reply.push(SyncAnswer(session_id, cxid))
+            handler.reply.push(zab.SyncAnswer(session_id, cxid))
         self.peer.node.at_point("zookeeper.committed")
 
     def _close_session(self, session_id: int) -> None:
@@ -320,18 +303,18 @@ class Leader:
             reply.connection.refuse()
             return
         handler.heard_us = self.peer.node.now_us
-        if type(message) is Ack:
+        if type(message) is zab.Ack:
             self._on_ack(message.zxid, handler)
-        elif type(message) is Forward:
+        elif type(message) is zab.Forward:
             self._on_forward(message, handler)
-        elif type(message) is PingReply:
+        elif type(message) is zab.PingReply:
             for session_id, timeout_us in message.touched:
                 if self.sessions is not None:
                     self.sessions.touch(session_id, timeout_us)
-        elif type(message) is Revalidate:
+        elif type(message) is zab.Revalidate:
             valid = self._revalidate(message.session_id, message.timeout_us, handler.owner)
-            reply.push(Revalidated(message.session_id, valid))
-        elif type(message) is AckEpoch:
+            reply.push(zab.Revalidated(message.session_id, valid))
+        elif type(message) is zab.AckEpoch:
             self._on_ack_epoch(message, handler)
 
     def _on_ack(self, zxid: int, handler: LearnerHandler) -> None:
@@ -342,14 +325,14 @@ class Leader:
         else:
             self._acknowledge(zxid, handler.server)
 
-    def _on_forward(self, forward: Forward, handler: LearnerHandler) -> None:
+    def _on_forward(self, forward: zab.Forward, handler: LearnerHandler) -> None:
         if type(forward.operation) is not SyncOp:
             self._propose(forward.session_id, forward.cxid, forward.operation, forward.identities, handler.owner)
         elif self._outstanding:
             last = self._outstanding[next(reversed(self._outstanding))]
             last.syncs.append((handler, forward.session_id, forward.cxid))
         else:
-            handler.reply.push(SyncAnswer(forward.session_id, forward.cxid))
+            handler.reply.push(zab.SyncAnswer(forward.session_id, forward.cxid))
 
     def _revalidate(self, session_id: int, timeout_us: int, owner: int) -> bool:
         """Return whether a session is alive. If so, assign it to this owner."""
@@ -377,7 +360,7 @@ class Leader:
             if now_us - handler.heard_us > ticks * config.tick_time_us:
                 self._disconnect(connection)
             elif handler.forwarding:
-                handler.reply.push(Ping())
+                handler.reply.push(zab.Ping())
         if self.phase != BROADCAST:
             if now_us - self._phase_began_us >= config.init_limit_ticks * config.tick_time_us:
                 self.peer.look_for_leader()

@@ -8,35 +8,14 @@ epoch, and only then acknowledges the leader.
 """
 
 from collections import deque
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fencepost.model.kernel.connection import Connection
 from fencepost.model.protocol.zookeeper import Identity, Operation
+from fencepost.model.zookeeper import zab
 from fencepost.model.zookeeper.data_tree import Snapshot
+from fencepost.model.zookeeper.replica import Replica
 from fencepost.model.zookeeper.transactions import COUNTER_BITS, Transaction
-from fencepost.model.zookeeper.zab import (
-    QUORUM_CHANNEL,
-    SNAP,
-    TRUNC,
-    Ack,
-    AckEpoch,
-    Commit,
-    FollowerInfo,
-    Forward,
-    LeaderInfo,
-    NewLeader,
-    Ping,
-    PingReply,
-    Proposal,
-    Revalidate,
-    Revalidated,
-    SyncAnswer,
-    SyncBegin,
-    UpToDate,
-)
-
-if TYPE_CHECKING:
-    from fencepost.model.zookeeper.peer import QuorumPeer
 
 #: The number of attempts to reach the leader, and the pause between them (100 ms with a tick of 2 s).
 _CONNECT_ATTEMPTS = 5
@@ -46,7 +25,7 @@ _PAUSES_PER_TICK = 20
 class Learner:
     """The follower role for one leader. All durable state is in `Storage`."""
 
-    def __init__(self, peer: "QuorumPeer", leader_id: int) -> None:
+    def __init__(self, peer: Replica, leader_id: int) -> None:
         self.peer = peer
         self.leader_id = leader_id
         self._active = True
@@ -87,8 +66,8 @@ class Learner:
             return
         self._attempts += 1
         node = self.peer.node
-        self._connection = node.network.open(node, self.leader_id, QUORUM_CHANNEL, self._on_message, self._on_end)
-        self._send(FollowerInfo(node.node_id, self.peer.storage.accepted_epoch))
+        self._connection = node.network.open(node, self.leader_id, zab.QUORUM_CHANNEL, self._on_message, self._on_end)
+        self._send(zab.FollowerInfo(node.node_id, self.peer.storage.accepted_epoch))
 
     def _on_end(self) -> None:
         """Retry if the leader may not be ready yet. After registration or too many attempts, start an election."""
@@ -117,13 +96,13 @@ class Learner:
     def _send(self, message: Any) -> None:
         if self._connection is not None:
             self._connection.send(message)
-            if type(message) is Ack or type(message) is AckEpoch:
+            if type(message) is zab.Ack or type(message) is zab.AckEpoch:
                 self._observe_promise(message)
 
-    def _observe_promise(self, message: Ack | AckEpoch) -> None:
+    def _observe_promise(self, message: zab.Ack | zab.AckEpoch) -> None:
         """Record an acknowledgement. Those of proposals are recorded once, and whenever they are not durable."""
         node, storage = self.peer.node, self.peer.storage
-        if isinstance(message, AckEpoch):
+        if isinstance(message, zab.AckEpoch):
             if message.current_epoch is not None:
                 node.observe_promise("accepted epoch", self._epoch, storage.durable_accepted_epoch)
         elif message.zxid == self._epoch << COUNTER_BITS:
@@ -155,24 +134,24 @@ class Learner:
         if not self._active:
             return
         self._heard_us = self.peer.node.now_us
-        if type(message) is Proposal:
+        if type(message) is zab.Proposal:
             self._on_proposal(message.transaction)
-        elif type(message) is Commit:
+        elif type(message) is zab.Commit:
             self._on_commit(message.zxid)
-        elif type(message) is Ping:
+        elif type(message) is zab.Ping:
             touched, self._touched = self._touched, {}
-            self._send(PingReply(tuple(touched.items())))
-        elif type(message) is SyncAnswer:
+            self._send(zab.PingReply(tuple(touched.items())))
+        elif type(message) is zab.SyncAnswer:
             self.peer.service.on_synced(message.session_id, message.cxid)
-        elif type(message) is Revalidated:
+        elif type(message) is zab.Revalidated:
             self.peer.service.on_revalidated(message.session_id, message.valid)
-        elif type(message) is LeaderInfo:
+        elif type(message) is zab.LeaderInfo:
             self._on_leader_info(message.epoch)
-        elif type(message) is SyncBegin:
+        elif type(message) is zab.SyncBegin:
             self._on_sync_begin(message)
-        elif type(message) is NewLeader:
+        elif type(message) is zab.NewLeader:
             self._on_new_leader(message.zxid)
-        elif type(message) is UpToDate:
+        elif type(message) is zab.UpToDate:
             self._on_up_to_date()
 
     def _on_leader_info(self, epoch: int) -> None:
@@ -182,25 +161,25 @@ class Learner:
             self.peer.look_for_leader()
         elif epoch == storage.accepted_epoch:
             self._epoch = epoch
-            self._send(AckEpoch(None, self.peer.tree.last_zxid))
+            self._send(zab.AckEpoch(None, self.peer.tree.last_zxid))
         else:
             self._epoch = epoch
             storage.accept_epoch(epoch, self._acknowledge_epoch, storage.current_epoch)
 
     def _acknowledge_epoch(self, current_epoch: int) -> None:
         if self._active:
-            self._send(AckEpoch(current_epoch, self.peer.tree.last_zxid))
+            self._send(zab.AckEpoch(current_epoch, self.peer.tree.last_zxid))
 
-    def _on_sync_begin(self, begin: SyncBegin) -> None:
+    def _on_sync_begin(self, begin: zab.SyncBegin) -> None:
         if begin.transactions:
             self._history_zxid = begin.transactions[-1].zxid
         elif begin.snapshot is not None:
             self._history_zxid = begin.snapshot.zxid
-        if begin.kind == SNAP:
+        if begin.kind == zab.SNAP:
             assert begin.snapshot is not None
             self._snapshot = begin.snapshot
             self.peer.tree.restore(begin.snapshot)
-        elif begin.kind == TRUNC:
+        elif begin.kind == zab.TRUNC:
             if not self.peer.storage.can_truncate_to(begin.zxid):
                 self.peer.fail(f"the leader wants the log cut to zxid {begin.zxid:#x}, below the snapshot")
                 return
@@ -236,7 +215,7 @@ class Learner:
 
     def _acknowledge_new_leader(self, zxid: int) -> None:
         if self._active:
-            self._send(Ack(zxid))
+            self._send(zab.Ack(zxid))
             self.peer.node.at_point("zookeeper.new-leader-acknowledged")
 
     def _on_up_to_date(self) -> None:
@@ -250,7 +229,7 @@ class Learner:
             self._on_commit(zxid)
         for zxid in logged:
             if zxid not in commits:
-                self._send(Ack(zxid))
+                self._send(zab.Ack(zxid))
         self.peer.begin_serving(self, self._epoch)
 
     def _on_proposal(self, transaction: Transaction) -> None:
@@ -265,7 +244,7 @@ class Learner:
 
     def _acknowledge(self, zxid: int) -> None:
         if self._active:
-            self._send(Ack(zxid))
+            self._send(zab.Ack(zxid))
             self.peer.node.at_point("zookeeper.proposal-acknowledged")
 
     def _on_commit(self, zxid: int) -> None:
@@ -285,11 +264,11 @@ class Learner:
 
     def submit(self, session_id: int, cxid: int, operation: Operation, identities: tuple[Identity, ...]) -> None:
         """Forward a write or a sync."""
-        self._send(Forward(session_id, cxid, operation, identities))
+        self._send(zab.Forward(session_id, cxid, operation, identities))
 
     def revalidate(self, session_id: int, timeout_us: int) -> None:
         """Ask the leader about a session."""
-        self._send(Revalidate(session_id, timeout_us))
+        self._send(zab.Revalidate(session_id, timeout_us))
 
     def touch(self, session_id: int, timeout_us: int) -> None:
         """Note the session's activity. It goes to the leader with the next ping reply."""

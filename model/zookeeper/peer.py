@@ -7,49 +7,31 @@ A deliberate difference: after a restart, the server syncs its log before it vot
 durable, although part of it may be only in the page cache.
 """
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fencepost.model.configuration.modelled import ZooKeeperConfig
 from fencepost.model.kernel.composition import Composer
-from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.connection import Connection, Reply
 from fencepost.model.kernel.node import Node
-from fencepost.model.zookeeper.data_tree import DataTree
 from fencepost.model.zookeeper.election import FastLeaderElection
 from fencepost.model.zookeeper.leader import Leader
 from fencepost.model.zookeeper.learner import Learner
-from fencepost.model.zookeeper.service import ClientService
-from fencepost.model.zookeeper.storage import Storage
-from fencepost.model.zookeeper.transactions import CloseSessionTxn, CreateSessionTxn, Transaction
+from fencepost.model.zookeeper.replica import Replica
 from fencepost.model.zookeeper.zab import Ack, AckEpoch, FollowerInfo, Forward, PingReply, Revalidate, Vote
 
-if TYPE_CHECKING:
-    from fencepost.model.kernel.connection import Connection
 
-
-class QuorumPeer:
-    """The components of one running server.
+class QuorumPeer(Replica):
+    """One running server.
 
     leader, learner: the current role. Both are None during an election.
     """
 
     def __init__(self, node: Node, config: ZooKeeperConfig, ensemble: tuple[int, ...], composer: Composer) -> None:
-        self.node = node
-        self.config = config
-        self.ensemble = ensemble
-        self.composer = composer
-        self.storage = composer(Storage)(node)
-        self.tree: DataTree = self.storage.recover()
-        self.service = composer(ClientService)(node, config, self.tree)
+        super().__init__(node, config, ensemble, composer)
         self.election = composer(FastLeaderElection)(node, config, ensemble, self._elected)
         self.leader: Leader | None = None
         self.learner: Learner | None = None
-        #: Called in order with every transaction that this server knows to be committed. It may get duplicates.
-        self.on_committed: Callable[[Node, Transaction], None] | None = None
-        self._random = node.simulation.streams(f"zookeeper {node.node_id}")
         self._vote_attempts = 0
-        self._applied = 0
-        self._snapshot_after = self._next_snapshot_distance()
         node.handlers[FollowerInfo] = self._on_follower_info
         for message_type in (AckEpoch, Ack, Forward, PingReply, Revalidate):
             node.handlers[message_type] = self._on_learner_message
@@ -93,6 +75,10 @@ class QuorumPeer:
         self.service.serve(role, self.tree)
         self.node.at_point("zookeeper.leading" if isinstance(role, Leader) else "zookeeper.following")
 
+    def _on_session_end(self, session_id: int) -> None:
+        if self.leader is not None:
+            self.leader.session_ended(session_id)
+
     def _observe_state(self, state: str, leader: int | None) -> None:
         value = {"state": state, "leader": leader, "last_zxid": self.storage.last_zxid}
         self.node.observe(
@@ -115,15 +101,6 @@ class QuorumPeer:
             value={"what": "tree", "rows": rows, "source": source, "offset": self.tree.last_zxid, "sessions": sessions},
         )
 
-    def fail(self, reason: str) -> None:
-        """Record a fatal error and kill the process, as ZooKeeper does."""
-        self.node.observe("zk-fatal", value={"reason": reason}, current_epoch=self.storage.current_epoch)
-        self.node.schedule(0, self.node.kill)
-
-    def recover_tree(self) -> None:
-        """Rebuild the tree from disk, after a truncation or an unfinished SNAP."""
-        self.tree = self.storage.recover()
-
     # --- messages -----------------------------------------------------------------------------------------------------
 
     def _on_follower_info(self, info: FollowerInfo, reply: Reply) -> None:
@@ -138,60 +115,11 @@ class QuorumPeer:
         else:
             self.leader.on_learner_message(message, reply)
 
-    def on_stream_end(self, connection: "Connection") -> None:
+    def on_stream_end(self, connection: Connection) -> None:
         """Handle the end of a client's or a learner's connection."""
         self.service.on_end(connection)
         if self.leader is not None:
             self.leader.on_end(connection)
-
-    # --- transactions -------------------------------------------------------------------------------------------------
-
-    def apply(self, transaction: Transaction) -> None:
-        """Apply a committed transaction, notify watches and clients, and take a snapshot if one is due."""
-        applied = self.tree.apply(transaction)
-        self.node.observe(
-            "zk-apply",
-            None,
-            {"zxid": transaction.zxid, "digest": self.tree.digest},
-            current_epoch=self.storage.current_epoch,
-        )
-        if type(transaction.body) in (CreateSessionTxn, CloseSessionTxn):
-            self._observe_session(transaction)
-        if self.on_committed is not None:
-            self.on_committed(self.node, transaction)
-        self.service.on_applied(transaction, applied)
-        self._applied += 1
-        if self._applied >= self._snapshot_after:
-            self._applied = 0
-            self._snapshot_after = self._next_snapshot_distance()
-            self.storage.save(self.tree.snapshot())
-
-    def _observe_session(self, transaction: Transaction) -> None:
-        session_id, body = transaction.session_id, transaction.body
-        if type(body) is CreateSessionTxn:
-            value = {"session": session_id, "what": "created", "zxid": transaction.zxid, "timeout_us": body.timeout_us}
-        elif type(body) is CloseSessionTxn:
-            if self.leader is not None:
-                self.leader.session_ended(session_id)
-            value = {
-                "session": session_id,
-                "what": "closed",
-                "zxid": transaction.zxid,
-                "removed": list(body.paths),
-                "left": list(self.tree.ephemerals(session_id)),
-            }
-        else:
-            return
-        self.node.observe("zk-session", value=value)
-
-    def _next_snapshot_distance(self) -> int:
-        """Return the number of transactions until the next snapshot.
-
-        It is random between snapCount / 2 and snapCount, so that servers do not all take snapshots at once. It is
-        larger for a large tree, because copying the tree slows the simulation down.
-        """
-        half = max(1, self.config.snap_count // 2, self.tree.size // 10)
-        return half + self._random.below(half)
 
     def describe(self) -> dict[str, Any]:
         """Return the server's state as plain data."""

@@ -8,50 +8,13 @@ from collections import deque
 from dataclasses import dataclass, replace
 from typing import Any
 
-from fencepost.model.protocol.zookeeper import (
-    ADMIN,
-    BADARGUMENTS,
-    BADVERSION,
-    CREATE,
-    DELETE,
-    INVALIDACL,
-    NOAUTH,
-    NOCHILDRENFOREPHEMERALS,
-    NODEEXISTS,
-    NONODE,
-    NOTEMPTY,
-    READ,
-    RUNTIMEINCONSISTENCY,
-    WRITE,
-    Acls,
-    CheckOp,
-    CloseSessionOp,
-    CreateOp,
-    CreateSessionOp,
-    DeleteOp,
-    Identity,
-    MultiOp,
-    SetAclOp,
-    SetDataOp,
-    WriteOp,
-)
+from fencepost.model.protocol import zookeeper as zk
+from fencepost.model.zookeeper import transactions as txns
 from fencepost.model.zookeeper.access import fix_up_acls, is_allowed
 from fencepost.model.zookeeper.data_tree import DataTree
 from fencepost.model.zookeeper.paths import SPECIAL_PATHS, is_valid_path, parent_of
-from fencepost.model.zookeeper.transactions import (
-    Body,
-    CheckTxn,
-    CloseSessionTxn,
-    CreateSessionTxn,
-    CreateTxn,
-    DeleteTxn,
-    ErrorTxn,
-    MultiTxn,
-    SetAclTxn,
-    SetDataTxn,
-)
 
-Identities = tuple[Identity, ...]
+Identities = tuple[zk.Identity, ...]
 
 
 class RefusedError(Exception):
@@ -71,7 +34,7 @@ class ChangeRecord:
     aversion: int
     owner: int
     child_count: int
-    acl: Acls
+    acl: zk.Acls
 
     def with_children(self, cversion: int, child_count: int) -> "ChangeRecord":
         return ChangeRecord(self.version, cversion, self.aversion, self.owner, child_count, self.acl)
@@ -94,24 +57,24 @@ class Preparation:
         self,
         zxid: int,
         session_id: int,
-        operation: WriteOp,
+        operation: zk.WriteOp,
         identities: Identities,
         session_error: str | None,
-    ) -> Body:
+    ) -> txns.Body:
         """Return the transaction for the operation. `session_error` is set if the session may not write."""
-        if type(operation) is CreateSessionOp:
-            return CreateSessionTxn(operation.timeout_us)
-        if type(operation) is CloseSessionOp:
+        if type(operation) is zk.CreateSessionOp:
+            return txns.CreateSessionTxn(operation.timeout_us)
+        if type(operation) is zk.CloseSessionOp:
             return self._close_session(zxid, session_id)
-        if type(operation) is MultiOp:
+        if type(operation) is zk.MultiOp:
             return self._multi(zxid, session_id, operation, identities, session_error)
         try:
             if session_error is not None:
                 raise RefusedError(session_error)
-            body: Body = self._single(zxid, session_id, operation, identities)
+            body: txns.Body = self._single(zxid, session_id, operation, identities)
             return body
         except RefusedError as refused:
-            return ErrorTxn(refused.error)
+            return txns.ErrorTxn(refused.error)
 
     def applied(self, zxid: int) -> None:
         """Drop the outstanding changes up to `zxid`, because the tree now has them."""
@@ -125,74 +88,74 @@ class Preparation:
     # --- single operations --------------------------------------------------------------------------------------------
 
     def _single(self, zxid: int, session_id: int, operation: Any, identities: Identities) -> Any:
-        if type(operation) is CreateOp:
+        if type(operation) is zk.CreateOp:
             return self._create(zxid, session_id, operation, identities)
-        if type(operation) is DeleteOp:
+        if type(operation) is zk.DeleteOp:
             return self._delete(zxid, operation, identities)
-        if type(operation) is SetDataOp:
+        if type(operation) is zk.SetDataOp:
             return self._set_data(zxid, operation, identities)
-        if type(operation) is SetAclOp:
+        if type(operation) is zk.SetAclOp:
             return self._set_acl(zxid, operation, identities)
-        assert isinstance(operation, CheckOp)
+        assert isinstance(operation, zk.CheckOp)
         return self._check(operation, identities)
 
-    def _create(self, zxid: int, session_id: int, operation: CreateOp, identities: Identities) -> CreateTxn:
+    def _create(self, zxid: int, session_id: int, operation: zk.CreateOp, identities: Identities) -> txns.CreateTxn:
         path = operation.path
         if "/" not in path or "\0" in path:
-            raise RefusedError(BADARGUMENTS)
+            raise RefusedError(zk.BADARGUMENTS)
         acl = self._fixed_acl(operation.acl, identities)
         parent_path = parent_of(path)
         parent = self._existing(parent_path)
-        self._check_permission(parent.acl, CREATE, identities)
+        self._check_permission(parent.acl, zk.CREATE, identities)
         if operation.sequential:
             path = f"{path}{parent.cversion:010d}"
         self._check_path(path)
         if self._record(path) is not None:
-            raise RefusedError(NODEEXISTS)
+            raise RefusedError(zk.NODEEXISTS)
         if parent.owner:
-            raise RefusedError(NOCHILDRENFOREPHEMERALS)
+            raise RefusedError(zk.NOCHILDRENFOREPHEMERALS)
         cversion = parent.cversion + 1
         self._change(zxid, parent_path, parent.with_children(cversion, parent.child_count + 1))
         self._change(zxid, path, ChangeRecord(0, 0, 0, session_id if operation.ephemeral else 0, 0, acl))
-        return CreateTxn(path, operation.data, acl, operation.ephemeral, cversion)
+        return txns.CreateTxn(path, operation.data, acl, operation.ephemeral, cversion)
 
-    def _delete(self, zxid: int, operation: DeleteOp, identities: Identities) -> DeleteTxn:
+    def _delete(self, zxid: int, operation: zk.DeleteOp, identities: Identities) -> txns.DeleteTxn:
         path = operation.path
         if "/" not in path or "\0" in path or path in SPECIAL_PATHS:
-            raise RefusedError(BADARGUMENTS)
+            raise RefusedError(zk.BADARGUMENTS)
         parent = self._existing(parent_of(path))
-        self._check_permission(parent.acl, DELETE, identities)
+        self._check_permission(parent.acl, zk.DELETE, identities)
         node = self._existing(path)
         self._next_version(node.version, operation.version)
         if node.child_count:
-            raise RefusedError(NOTEMPTY)
+            raise RefusedError(zk.NOTEMPTY)
         self._remove(zxid, path)
-        return DeleteTxn(path)
+        return txns.DeleteTxn(path)
 
-    def _set_data(self, zxid: int, operation: SetDataOp, identities: Identities) -> SetDataTxn:
+    def _set_data(self, zxid: int, operation: zk.SetDataOp, identities: Identities) -> txns.SetDataTxn:
         self._check_path(operation.path)
         node = self._existing(operation.path)
-        self._check_permission(node.acl, WRITE, identities)
+        self._check_permission(node.acl, zk.WRITE, identities)
         version = self._next_version(node.version, operation.version)
         changed = ChangeRecord(version, node.cversion, node.aversion, node.owner, node.child_count, node.acl)
         self._change(zxid, operation.path, changed)
-        return SetDataTxn(operation.path, operation.data, version)
+        return txns.SetDataTxn(operation.path, operation.data, version)
 
-    def _set_acl(self, zxid: int, operation: SetAclOp, identities: Identities) -> SetAclTxn:
+    def _set_acl(self, zxid: int, operation: zk.SetAclOp, identities: Identities) -> txns.SetAclTxn:
         self._check_path(operation.path)
         acl = self._fixed_acl(operation.acl, identities)
         node = self._existing(operation.path)
-        self._check_permission(node.acl, ADMIN, identities)
+        self._check_permission(node.acl, zk.ADMIN, identities)
         version = self._next_version(node.aversion, operation.version)
         self._change(zxid, operation.path, replace(node, aversion=version, acl=acl))
-        return SetAclTxn(operation.path, acl, version)
+        return txns.SetAclTxn(operation.path, acl, version)
 
-    def _check(self, operation: CheckOp, identities: Identities) -> CheckTxn:
+    def _check(self, operation: zk.CheckOp, identities: Identities) -> txns.CheckTxn:
         self._check_path(operation.path)
         node = self._existing(operation.path)
-        self._check_permission(node.acl, READ, identities)
+        self._check_permission(node.acl, zk.READ, identities)
         self._next_version(node.version, operation.version)
-        return CheckTxn(operation.path)
+        return txns.CheckTxn(operation.path)
 
     # --- multi and session close --------------------------------------------------------------------------------------
 
@@ -200,10 +163,10 @@ class Preparation:
         self,
         zxid: int,
         session_id: int,
-        operation: MultiOp,
+        operation: zk.MultiOp,
         identities: Identities,
         session_error: str | None,
-    ) -> MultiTxn:
+    ) -> txns.MultiTxn:
         before = dict(self._changed)
         changes = len(self._changes)
         parts: list[Any] = []
@@ -215,21 +178,21 @@ class Preparation:
             except RefusedError as refused:
                 self._roll_back(before, changes)
                 left = len(operation.operations) - len(parts) - 1
-                return MultiTxn(
+                return txns.MultiTxn(
                     (
-                        *(ErrorTxn(None) for _ in parts),
-                        ErrorTxn(refused.error),
-                        *(ErrorTxn(RUNTIMEINCONSISTENCY) for _ in range(left)),
+                        *(txns.ErrorTxn(None) for _ in parts),
+                        txns.ErrorTxn(refused.error),
+                        *(txns.ErrorTxn(zk.RUNTIMEINCONSISTENCY) for _ in range(left)),
                     )
                 )
-        return MultiTxn(tuple(parts))
+        return txns.MultiTxn(tuple(parts))
 
     def _roll_back(self, before: dict[str, tuple[int, ChangeRecord | None]], changes: int) -> None:
         self._changed = before
         while len(self._changes) > changes:
             self._changes.pop()
 
-    def _close_session(self, zxid: int, session_id: int) -> CloseSessionTxn:
+    def _close_session(self, zxid: int, session_id: int) -> txns.CloseSessionTxn:
         paths = dict.fromkeys(self._tree.ephemerals(session_id))
         for path, (_, record) in self._changed.items():
             if record is None:
@@ -239,28 +202,28 @@ class Preparation:
         ordered = tuple(sorted(paths))
         for path in ordered:
             self._remove(zxid, path)
-        return CloseSessionTxn(ordered)
+        return txns.CloseSessionTxn(ordered)
 
     # --- the checks ---------------------------------------------------------------------------------------------------
 
     def _check_path(self, path: str) -> None:
         if not is_valid_path(path):
-            raise RefusedError(BADARGUMENTS)
+            raise RefusedError(zk.BADARGUMENTS)
 
-    def _fixed_acl(self, acls: Acls, identities: Identities) -> Acls:
+    def _fixed_acl(self, acls: zk.Acls, identities: Identities) -> zk.Acls:
         fixed = fix_up_acls(acls, identities)
         if fixed is None:
-            raise RefusedError(INVALIDACL)
+            raise RefusedError(zk.INVALIDACL)
         return fixed
 
-    def _check_permission(self, acls: Acls, permission: int, identities: Identities) -> None:
+    def _check_permission(self, acls: zk.Acls, permission: int, identities: Identities) -> None:
         if not is_allowed(acls, permission, identities):
-            raise RefusedError(NOAUTH)
+            raise RefusedError(zk.NOAUTH)
 
     def _next_version(self, current: int, expected: int) -> int:
         """Return the version after this change. An expected version of -1 matches any."""
         if expected not in (-1, current):
-            raise RefusedError(BADVERSION)
+            raise RefusedError(zk.BADVERSION)
         return current + 1
 
     # --- the tree with the outstanding changes ------------------------------------------------------------------------
@@ -268,7 +231,7 @@ class Preparation:
     def _existing(self, path: str) -> ChangeRecord:
         record = self._record(path)
         if record is None:
-            raise RefusedError(NONODE)
+            raise RefusedError(zk.NONODE)
         return record
 
     def _record(self, path: str) -> ChangeRecord | None:

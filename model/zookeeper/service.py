@@ -10,46 +10,20 @@ from typing import Any, Protocol
 from fencepost.model.configuration.modelled import ZooKeeperConfig
 from fencepost.model.kernel.connection import Connection, Reply
 from fencepost.model.kernel.node import Node
-from fencepost.model.kernel.work_queue import WorkQueue
-from fencepost.model.protocol.zookeeper import (
-    CHANGED,
-    CHILD,
-    CREATED,
-    DELETED,
-    NOAUTH,
-    NONODE,
-    READ,
-    SESSIONMOVED,
-    ClientPing,
-    ClientReply,
-    ClientRequest,
-    CloseSessionOp,
-    ConnectRequest,
-    ConnectResponse,
-    CreateSessionOp,
-    ExistsOp,
-    GetAclOp,
-    GetChildrenOp,
-    GetDataOp,
-    Identity,
-    Operation,
-    SetWatchesOp,
-    SyncOp,
-    WatchEvent,
-    ZkResult,
-)
+from fencepost.model.kernel.process import WorkQueue
+from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.zookeeper.access import is_allowed, visible_acls
 from fencepost.model.zookeeper.data_tree import Applied, DataTree
 from fencepost.model.zookeeper.transactions import CloseSessionTxn, CreateSessionTxn, Transaction
 from fencepost.model.zookeeper.watches import Watches
 
-_READS = (GetDataOp, GetChildrenOp, ExistsOp, GetAclOp, SetWatchesOp)
+_READS = (zk.GetDataOp, zk.GetChildrenOp, zk.ExistsOp, zk.GetAclOp, zk.SetWatchesOp)
 
 
 class Upstream(Protocol):
     """The server's access to the leader: the `Leader` itself, or a `Learner`."""
 
-    def submit(self, session_id: int, cxid: int, operation: Operation, identities: tuple[Identity, ...]) -> None:
+    def submit(self, session_id: int, cxid: int, operation: zk.Operation, identities: tuple[zk.Identity, ...]) -> None:
         """Pass a write or a sync to the leader."""
 
     def revalidate(self, session_id: int, timeout_us: int) -> None:
@@ -71,12 +45,12 @@ class ClientConnection:
 
     __slots__ = ("identities", "reply", "session_id", "timeout_us", "waiting")
 
-    def __init__(self, reply: Reply, timeout_us: int, identities: tuple[Identity, ...]) -> None:
+    def __init__(self, reply: Reply, timeout_us: int, identities: tuple[zk.Identity, ...]) -> None:
         self.reply = reply
         self.session_id = 0
         self.timeout_us = timeout_us
         self.identities = identities
-        self.waiting: deque[ClientRequest] = deque()
+        self.waiting: deque[zk.ClientRequest] = deque()
 
 
 class ClientService:
@@ -95,9 +69,9 @@ class ClientService:
         #: session -> its connection here, also while the session is being created or revalidated
         self._sessions: dict[int, ClientConnection] = {}
         self._watches: Watches[ClientConnection] = Watches(self._notify)
-        node.handlers[ConnectRequest] = self.on_connect
-        node.handlers[ClientRequest] = self.on_request
-        node.handlers[ClientPing] = self.on_ping
+        node.handlers[zk.ConnectRequest] = self.on_connect
+        node.handlers[zk.ClientRequest] = self.on_request
+        node.handlers[zk.ClientPing] = self.on_ping
 
     def serve(self, upstream: Upstream, tree: DataTree) -> None:
         """Start accepting clients."""
@@ -125,15 +99,15 @@ class ClientService:
         """Return the requested session timeout, limited to the configured bounds."""
         return self._config.session_timeout_us(asked_us)
 
-    def is_answered_here(self, operation: Operation) -> bool:
+    def is_answered_here(self, operation: zk.Operation) -> bool:
         """Return whether this server responds locally: to a read, or to a sync if it is the leader."""
-        if type(operation) is SyncOp:
+        if type(operation) is zk.SyncOp:
             return self.upstream is not None and self.upstream.answers_sync_itself
         return type(operation) in _READS
 
     # --- connections --------------------------------------------------------------------------------------------------
 
-    def on_connect(self, request: ConnectRequest, reply: Reply) -> None:
+    def on_connect(self, request: zk.ConnectRequest, reply: Reply) -> None:
         """Create a session for a client, or resume its existing one."""
         if self.upstream is None or self.is_behind_client(request.last_zxid_seen):
             reply.connection.refuse()
@@ -142,7 +116,7 @@ class ClientService:
         self._connections[reply.connection] = connection
         if request.session_id == 0:
             self._attach(connection, self.new_session_id(), request)
-            operation = CreateSessionOp(connection.timeout_us)
+            operation = zk.CreateSessionOp(connection.timeout_us)
             self.upstream.submit(connection.session_id, 0, operation, connection.identities)
         else:
             former = self._sessions.get(request.session_id)
@@ -156,7 +130,7 @@ class ClientService:
         self._next_session_id += 1
         return self._next_session_id
 
-    def _attach(self, connection: ClientConnection, session_id: int, request: ConnectRequest) -> None:
+    def _attach(self, connection: ClientConnection, session_id: int, request: zk.ConnectRequest) -> None:
         connection.session_id = session_id
         self._sessions[session_id] = connection
         value = {
@@ -173,9 +147,9 @@ class ClientService:
         if connection is None:
             return
         if valid:
-            connection.reply.push(ConnectResponse(session_id, connection.timeout_us))
+            connection.reply.push(zk.ConnectResponse(session_id, connection.timeout_us))
         else:
-            connection.reply.push(ConnectResponse(0, 0))
+            connection.reply.push(zk.ConnectResponse(0, 0))
             self._drop(connection)
 
     def _drop(self, connection: ClientConnection) -> None:
@@ -194,14 +168,14 @@ class ClientService:
 
     # --- requests -----------------------------------------------------------------------------------------------------
 
-    def on_ping(self, ping: ClientPing, reply: Reply) -> None:
+    def on_ping(self, ping: zk.ClientPing, reply: Reply) -> None:
         """Extend the client's session and echo the ping."""
         connection = self._connection(reply)
         if connection is not None and self.upstream is not None:
             self.upstream.touch(connection.session_id, connection.timeout_us)
             reply.push(ping)
 
-    def on_request(self, request: ClientRequest, reply: Reply) -> None:
+    def on_request(self, request: zk.ClientRequest, reply: Reply) -> None:
         """Forward a write at once. Respond to a read after all earlier requests of the connection."""
         connection = self._connection(reply)
         if connection is None or self.upstream is None:
@@ -212,13 +186,13 @@ class ClientService:
         else:
             self._take_request(connection, request)
 
-    def _work_us(self, operation: Operation) -> int:
+    def _work_us(self, operation: zk.Operation) -> int:
         """Return this server's work time for a request. The time of a write is spent on the leader."""
-        if type(operation) is GetChildrenOp and self._child_work_us:
+        if type(operation) is zk.GetChildrenOp and self._child_work_us:
             return self._read_work_us + self._child_work_us * self._tree.child_count(operation.path)
         return self._read_work_us if self.is_answered_here(operation) else 0
 
-    def _take_request(self, connection: ClientConnection, request: ClientRequest) -> None:
+    def _take_request(self, connection: ClientConnection, request: zk.ClientRequest) -> None:
         if connection.reply.connection not in self._connections or self.upstream is None:
             return
         connection.waiting.append(request)
@@ -245,12 +219,12 @@ class ClientService:
         """Respond to the oldest waiting request. Return False if the session has moved, which ends the connection."""
         assert self.upstream is not None
         error = self.upstream.read_error(connection.session_id)
-        if error == SESSIONMOVED:
+        if error == zk.SESSIONMOVED:
             self._drop(connection)
             return False
         request = connection.waiting.popleft()
-        result = ZkResult(error) if error is not None else self._read(connection, request.operation)
-        connection.reply.push(ClientReply(request.xid, self._tree.last_zxid, result))
+        result = zk.ZkResult(error) if error is not None else self._read(connection, request.operation)
+        connection.reply.push(zk.ClientReply(request.xid, self._tree.last_zxid, result))
         return True
 
     # --- transactions -------------------------------------------------------------------------------------------------
@@ -262,7 +236,7 @@ class ClientService:
         if connection is None:
             return
         if isinstance(transaction.body, CreateSessionTxn):
-            connection.reply.push(ConnectResponse(connection.session_id, connection.timeout_us))
+            connection.reply.push(zk.ConnectResponse(connection.session_id, connection.timeout_us))
         elif self._is_own(connection, transaction):
             self._answer_write(connection, transaction, applied.result)
         elif isinstance(transaction.body, CloseSessionTxn):
@@ -272,14 +246,14 @@ class ClientService:
         """Return whether the transaction belongs to this connection's oldest waiting request."""
         return bool(connection.waiting) and connection.waiting[0].xid == transaction.cxid
 
-    def _answer_write(self, connection: ClientConnection, transaction: Transaction, result: ZkResult) -> None:
+    def _answer_write(self, connection: ClientConnection, transaction: Transaction, result: zk.ZkResult) -> None:
         request = connection.waiting[0]
-        if result.error == SESSIONMOVED:
+        if result.error == zk.SESSIONMOVED:
             self._drop(connection)
             return
         connection.waiting.popleft()
-        connection.reply.push(ClientReply(request.xid, transaction.zxid, result))
-        if isinstance(request.operation, CloseSessionOp):
+        connection.reply.push(zk.ClientReply(request.xid, transaction.zxid, result))
+        if isinstance(request.operation, zk.CloseSessionOp):
             self._drop(connection)
         else:
             self._answer_ready_reads(connection)
@@ -289,64 +263,64 @@ class ClientService:
         connection = self._sessions.get(session_id)
         if connection is not None and connection.waiting and connection.waiting[0].xid == cxid:
             request = connection.waiting.popleft()
-            assert isinstance(request.operation, SyncOp)
-            connection.reply.push(ClientReply(cxid, self._tree.last_zxid, ZkResult(path=request.operation.path)))
+            assert isinstance(request.operation, zk.SyncOp)
+            connection.reply.push(zk.ClientReply(cxid, self._tree.last_zxid, zk.ZkResult(path=request.operation.path)))
             self._answer_ready_reads(connection)
 
     # --- reading ------------------------------------------------------------------------------------------------------
 
-    def _read(self, connection: ClientConnection, operation: Any) -> ZkResult:
-        if type(operation) is SetWatchesOp:
+    def _read(self, connection: ClientConnection, operation: Any) -> zk.ZkResult:
+        if type(operation) is zk.SetWatchesOp:
             self._set_watches(connection, operation)
-            return ZkResult()
-        if type(operation) is SyncOp:
-            return ZkResult(path=operation.path)
+            return zk.ZkResult()
+        if type(operation) is zk.SyncOp:
+            return zk.ZkResult(path=operation.path)
         path = operation.path
         node = self._tree.get(path)
-        if type(operation) is ExistsOp and operation.watch:
+        if type(operation) is zk.ExistsOp and operation.watch:
             self._watches.add_data(path, connection)
         if node is None:
-            return ZkResult(NONODE)
+            return zk.ZkResult(zk.NONODE)
         stat = self._tree.stat(path, node)
-        if type(operation) is GetAclOp:
+        if type(operation) is zk.GetAclOp:
             acls = visible_acls(node.acl, connection.identities)
-            return ZkResult(NOAUTH) if acls is None else ZkResult(value=acls, stat=stat)
+            return zk.ZkResult(zk.NOAUTH) if acls is None else zk.ZkResult(value=acls, stat=stat)
         # Since 3.8.4, exists also needs READ. Its watch is set even if the read is refused.
-        if not is_allowed(node.acl, READ, connection.identities):
-            return ZkResult(NOAUTH)
-        if type(operation) is GetDataOp:
+        if not is_allowed(node.acl, zk.READ, connection.identities):
+            return zk.ZkResult(zk.NOAUTH)
+        if type(operation) is zk.GetDataOp:
             if operation.watch:
                 self._watches.add_data(path, connection)
-            return ZkResult(None, node.data, stat)
-        if type(operation) is GetChildrenOp:
+            return zk.ZkResult(None, node.data, stat)
+        if type(operation) is zk.GetChildrenOp:
             if operation.watch:
                 self._watches.add_child(path, connection)
-            return ZkResult(None, self._tree.children(path), stat)
-        return ZkResult(None, None, stat)
+            return zk.ZkResult(None, self._tree.children(path), stat)
+        return zk.ZkResult(None, None, stat)
 
-    def _set_watches(self, connection: ClientConnection, operation: SetWatchesOp) -> None:
+    def _set_watches(self, connection: ClientConnection, operation: zk.SetWatchesOp) -> None:
         """Restore a client's watches, or fire them if their znodes have changed (DataTree.setWatches)."""
         for path in operation.data:
             node = self._tree.get(path)
             if node is None:
-                self._notify(connection, WatchEvent(DELETED, path))
+                self._notify(connection, zk.WatchEvent(zk.DELETED, path))
             elif node.mzxid > operation.relative_zxid:
-                self._notify(connection, WatchEvent(CHANGED, path))
+                self._notify(connection, zk.WatchEvent(zk.CHANGED, path))
             else:
                 self._watches.add_data(path, connection)
         for path in operation.exist:
             if self._tree.get(path) is not None:
-                self._notify(connection, WatchEvent(CREATED, path))
+                self._notify(connection, zk.WatchEvent(zk.CREATED, path))
             else:
                 self._watches.add_data(path, connection)
         for path in operation.child:
             node = self._tree.get(path)
             if node is None:
-                self._notify(connection, WatchEvent(DELETED, path))
+                self._notify(connection, zk.WatchEvent(zk.DELETED, path))
             elif node.pzxid > operation.relative_zxid:
-                self._notify(connection, WatchEvent(CHILD, path))
+                self._notify(connection, zk.WatchEvent(zk.CHILD, path))
             else:
                 self._watches.add_child(path, connection)
 
-    def _notify(self, connection: ClientConnection, event: WatchEvent) -> None:
+    def _notify(self, connection: ClientConnection, event: zk.WatchEvent) -> None:
         connection.reply.push(event)

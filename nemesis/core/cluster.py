@@ -3,8 +3,16 @@
 All network partitions are built from `cut` and `uncut` of directed links.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Protocol
+
+#: The name of each mode in messages.
+MODE_WORDS = {"kraft": "KRaft", "zk": "ZooKeeper", "migration": "migration"}
+
+
+def supports_mode(modes: Collection[str], mode: str) -> bool:
+    """Return whether a feature of `modes` exists in `mode`. A migration has the features of all modes."""
+    return mode in modes or (mode == "migration" and bool(modes))
 
 
 class Recorder(Protocol):

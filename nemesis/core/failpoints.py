@@ -5,7 +5,7 @@ A node reaches a failpoint in the middle of a handler. The fault is injected rig
 
 from dataclasses import dataclass
 
-from fencepost.nemesis.core.modes import supports_mode
+from fencepost.nemesis.core.cluster import supports_mode
 
 #: How often a failpoint is reached. Generators wait for more occurrences of a frequent one.
 SELDOM, OFTEN = "seldom", "often"

@@ -3,6 +3,7 @@
 from dataclasses import dataclass, replace
 
 from fencepost.histories.group_partitions import TRANSACTIONS_TOPIC
+from fencepost.nemesis.core.targets import RandomSource
 
 #: The shortest timeout that generators use: about the time of a few messages and fsyncs.
 _SHORTEST_US = 20_000
@@ -56,3 +57,11 @@ class FaultTiming:
             replica_lag_us=max(self.replica_lag_us, session_us),
             fetch_timeout_us=max(_SHORTEST_US, min(self.fetch_timeout_us, session_us // 2)),
         )
+
+
+def log_uniform(rng: RandomSource, low: int, high: int) -> int:
+    """Return a number from `low`, which must be positive, to `high`. Each doubling is about equally likely."""
+    if high <= low:
+        return low
+    bottom = low << rng.below(((high - 1) // low).bit_length())
+    return rng.between(bottom, min(high, 2 * bottom))

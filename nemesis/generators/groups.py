@@ -8,9 +8,9 @@ from dataclasses import dataclass, replace
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from fencepost.nemesis.core import events
+from fencepost.nemesis.core.cluster import supports_mode
 from fencepost.nemesis.core.failpoints import MIGRATION_POINTS, POINTS
 from fencepost.nemesis.core.fault_timing import FaultTiming
-from fencepost.nemesis.core.modes import supports_mode
 from fencepost.nemesis.sequences.kraft import ACTIVE, Target, follower_of, leader_of
 
 _BROKER: Target = {"role": "broker"}

@@ -11,10 +11,10 @@
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
+from fencepost.nemesis.core.cluster import supports_mode
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault, sorted_by_time
 from fencepost.nemesis.core.fields import FaultError
-from fencepost.nemesis.core.modes import supports_mode
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.generators import registry
 from fencepost.nemesis.generators.swarm import Swarm

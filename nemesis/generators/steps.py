@@ -8,8 +8,8 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.histories.fault_traits import Trait, has_trait
-from fencepost.nemesis.core.distributions import log_uniform
 from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED, FILES, OBSERVED, RECEIVED, SENT, SYNCED, SYNCING
+from fencepost.nemesis.core.fault_timing import log_uniform
 from fencepost.nemesis.core.faults import Fault, Trigger
 from fencepost.nemesis.core.targets import RandomSource
 from fencepost.nemesis.generators.generator import Context

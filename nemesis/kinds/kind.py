@@ -50,23 +50,6 @@ class Injection:
     is_over: the fault has ended.
     """
 
-    __slots__ = (
-        "_bindings",
-        "_holds",
-        "cluster",
-        "fault",
-        "index",
-        "is_injected",
-        "is_over",
-        "links",
-        "node",
-        "nodes",
-        "occurrence",
-        "remaining",
-        "rng",
-        "state",
-    )
-
     def __init__(
         self,
         cluster: Cluster,

@@ -6,10 +6,10 @@ from typing import Any
 
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.nemesis.core.aliases import KIND_ALIASES
+from fencepost.nemesis.core.cluster import supports_mode
 from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.faults import NOT_GIVEN, Fault, Trigger, trigger_from_data
 from fencepost.nemesis.core.fields import ASKED, AT, BEYOND, DRAWS, DURATION, FIELDS, FaultError
-from fencepost.nemesis.core.modes import supports_mode
 from fencepost.nemesis.core.targets import check_target
 from fencepost.nemesis.kinds import KINDS
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.histories.suggestions import did_you_mean
+from fencepost.nemesis.core.cluster import MODE_WORDS, supports_mode
 from fencepost.nemesis.core.events import (
     APPLICATION,
     APPLICATION_POINTS,
@@ -19,7 +20,6 @@ from fencepost.nemesis.core.events import (
 from fencepost.nemesis.core.failpoints import points_of
 from fencepost.nemesis.core.faults import Fault
 from fencepost.nemesis.core.fields import FaultError
-from fencepost.nemesis.core.modes import MODE_WORDS, supports_mode
 from fencepost.nemesis.kinds import KINDS
 from fencepost.nemesis.kinds.administration import MOST_BROKERS
 from fencepost.nemesis.kinds.voters import MOST_CONTROLLERS

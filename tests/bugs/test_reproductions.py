@@ -10,7 +10,7 @@ from locations import ROOT
 from fencepost.harness.runs.run import RunResult, run
 from fencepost.harness.schedules.bug_reproductions import FOLDER, bug_reproduction
 from fencepost.model.bugs.catalogue import all_bugs
-from fencepost.model.bugs.guards import guards_of
+from fencepost.model.bugs.registry import guards_of
 
 #: Their runs take several seconds each.
 _LONG = ("KAFKA-16171", "MIG-LOST-ANSWER")

@@ -17,7 +17,7 @@ from sequences.settings import LONG, few_or_all, jars_or_skip
 from steps.controller import AddAcl, AlterPartition, Heartbeat, Register, Step
 
 from fencepost.model.bugs.catalogue import all_bugs
-from fencepost.model.controller.acl_control import AclControl
+from fencepost.model.controller.client_control import AclControl
 
 
 @pytest.fixture(scope="module", params=VERSIONS if LONG else VERSIONS[-1:])

@@ -18,6 +18,7 @@ from fencepost.harness.simulation.timing import physics
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
+from fencepost.model.cluster.simulated_cluster import ClusterSetup
 from fencepost.model.configuration.effective import effective_config
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.node import Node
@@ -49,13 +50,15 @@ class ModelVoters:
             1,
         )
         self._cluster = KRaftCluster(
-            1,
-            Shape(controllers=1, brokers=1, clients=1),
-            config.kafka,
-            config.client,
-            physics("kafka-defaults"),
-            composer_with(bugs, "kraft"),
-            Recorder(),
+            ClusterSetup(
+                1,
+                Shape(controllers=1, brokers=1, clients=1),
+                config.kafka,
+                config.client,
+                physics("kafka-defaults"),
+                composer_with(bugs, "kraft"),
+                Recorder(),
+            )
         )
         self._asker = Asker(3000, "asker", self._cluster.simulation, self._cluster.network)
         self._cluster.start()

@@ -7,6 +7,7 @@ from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
+from fencepost.model.cluster.simulated_cluster import ClusterSetup
 from fencepost.model.configuration.effective import effective_config
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.node import Node
@@ -36,13 +37,15 @@ class LiveCluster:
         config = effective_config("campaign", named, 3)
         self.recorder = Recorder()
         self.cluster = KRaftCluster(
-            seed,
-            Shape(clients=1),
-            config.kafka,
-            config.client,
-            physics("campaign"),
-            composer_with(bugs, "kraft"),
-            self.recorder,
+            ClusterSetup(
+                seed,
+                Shape(clients=1),
+                config.kafka,
+                config.client,
+                physics("campaign"),
+                composer_with(bugs, "kraft"),
+                self.recorder,
+            )
         )
         self.hand = Hand(HAND_ID, "hand", self.cluster.simulation, self.cluster.network)
         self.cluster.start()

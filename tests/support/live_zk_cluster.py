@@ -8,6 +8,7 @@ from fencepost.harness.simulation.timing import physics
 from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
 from fencepost.model.bugs.catalogue import composer_with
+from fencepost.model.cluster.simulated_cluster import ClusterSetup
 from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.configuration.effective import effective_config
 from fencepost.model.configuration.shape import Shape
@@ -25,15 +26,17 @@ class LiveZkCluster:
         config = effective_config("campaign", named, brokers)
         self.recorder = Recorder()
         self.cluster = ZkCluster(
-            1,
-            Shape(brokers=brokers, clients=1, zookeepers=zookeepers),
-            config.kafka,
-            config.client,
+            ClusterSetup(
+                1,
+                Shape(brokers=brokers, clients=1, zookeepers=zookeepers),
+                config.kafka,
+                config.client,
+                physics("campaign"),
+                composer_with(bugs, "zk"),
+                self.recorder,
+            ),
             config.zookeeper,
             config.consumer,
-            physics("campaign"),
-            composer_with(bugs, "zk"),
-            self.recorder,
         )
         self.hand = Hand(HAND_ID, "hand", self.cluster.simulation, self.cluster.network)
         self.cluster.start()

@@ -5,6 +5,7 @@ from dataclasses import fields, replace
 from typing import Any
 
 from checked_history import results_of
+from zookeeper_api import ZooKeeperApi
 
 from fencepost.checkers.core.findings import Violation
 from fencepost.checkers.kafka.zookeeper import log, sessions
@@ -56,7 +57,7 @@ class ClientHost(Node):
 
     def begin(self) -> None:
         """Begin a new session."""
-        self.client = ZooKeeperClient(self, self.timeouts, self.servers, self.chroot, self, self.identities)
+        self.client = ZooKeeperApi(self, self.timeouts, self.servers, self.chroot, self, self.identities)
         self.client.connect()
 
     def on_session_state(self, state: str) -> None:

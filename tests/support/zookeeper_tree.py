@@ -2,6 +2,8 @@
 
 from typing import Any
 
+from zookeeper_api import ZooKeeperApi
+
 from fencepost.histories.recorder import Recorder
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.network import Network
@@ -116,7 +118,7 @@ class ClientHost(Node):
         session_timeout_us: int = 600_000,
         channel: str = CLIENT_CHANNEL,
     ) -> ZooKeeperClient:
-        self.client = ZooKeeperClient(
+        self.client = ZooKeeperApi(
             self, ClientTimeouts(session_timeout_us, 100_000), servers, chroot, self, channel=channel
         )
         self.client.connect()

@@ -44,7 +44,7 @@ class Message:
 
 
 class Trace:
-    """Records one run from its start. Implements `fencepost.model.kernel.tracer.Tracer`.
+    """Records one run from its start. Implements `fencepost.model.kernel.probes.Tracer`.
 
     messages: in the order in which they were sent.
     """

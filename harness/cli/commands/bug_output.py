@@ -7,8 +7,7 @@ from typing import TYPE_CHECKING, Any
 from fencepost.harness.terminal.output import print_json
 from fencepost.harness.text.printer import Printer
 from fencepost.harness.text.words import joined
-from fencepost.model.bugs.guards import guards_of
-from fencepost.model.bugs.registry import KnownBug
+from fencepost.model.bugs.registry import KnownBug, guards_of
 
 if TYPE_CHECKING:
     from fencepost.harness.schedules.bug_reproductions import BugReproduction

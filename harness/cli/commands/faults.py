@@ -8,7 +8,7 @@ import click
 
 from fencepost.harness.cli.values import Choice
 from fencepost.histories.errors import EXIT_VALID
-from fencepost.nemesis.core.modes import supports_mode
+from fencepost.nemesis.core.cluster import supports_mode
 
 WHAT = ("kinds", "targets", "points", "examples")
 

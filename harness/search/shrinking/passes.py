@@ -10,7 +10,7 @@ from fencepost.harness.search.shrinking.shrinker import Shrinker
 from fencepost.harness.simulation.generated_cluster import GENERATED
 from fencepost.harness.simulation.spec import config_of
 from fencepost.harness.simulation.spec_groups import reports_rebalances
-from fencepost.model.client.groups.settings import SETTING_FIELDS
+from fencepost.model.client.groups.membership import SETTING_FIELDS
 from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.kinds import KINDS

@@ -10,9 +10,9 @@ from typing import Any
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.broker.coordinator_log import CoordinatorLog
 from fencepost.model.broker.groups.classic.membership import GroupMembership
-from fencepost.model.broker.groups.classic.state import Group
+from fencepost.model.broker.groups.classic_state import Group
 from fencepost.model.broker.groups.consumer.groups import ConsumerGroups
-from fencepost.model.broker.groups.consumer.records import ConsumerKey
+from fencepost.model.broker.groups.consumer_records import ConsumerKey
 from fencepost.model.broker.groups.description import described_consumer_group, described_group, listed_group
 from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
 from fencepost.model.broker.groups.transactional_offsets import TransactionalOffsets
@@ -22,6 +22,7 @@ from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.node import Node
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol import errors
+from fencepost.model.protocol import group as messages
 from fencepost.model.protocol.consumer_group import (
     CLASSIC,
     ConsumerGroupHeartbeatRequest,
@@ -29,18 +30,6 @@ from fencepost.model.protocol.consumer_group import (
     DescribeGroupRequest,
     DescribeGroupResponse,
     ListGroupsResponse,
-)
-from fencepost.model.protocol.group import (
-    FindCoordinatorRequest,
-    FindCoordinatorResponse,
-    GroupHeartbeatRequest,
-    GroupResponse,
-    JoinGroupRequest,
-    JoinGroupResponse,
-    LeaveGroupRequest,
-    SyncGroupRequest,
-    SyncGroupResponse,
-    partition_name,
 )
 
 
@@ -63,7 +52,7 @@ class GroupCoordinator(TransactionalOffsets):
                 "generation": group.generation if isinstance(group, Group) else group.metadata.epoch,
                 "coordinator_epoch": shard.epoch,
                 "offsets": {
-                    partition_name(partition): value.offset
+                    messages.partition_name(partition): value.offset
                     for (group_id, partition), value in shard.latest.items()
                     if group_id == group.group_id
                 },
@@ -80,52 +69,52 @@ class GroupCoordinator(TransactionalOffsets):
             for name in (*shard.groups, *shard.consumer_groups)
         ]
 
-    def handle_find_coordinator(self, request: FindCoordinatorRequest, reply: Reply) -> None:
+    def handle_find_coordinator(self, request: messages.FindCoordinatorRequest, reply: Reply) -> None:
         """Handle FindCoordinator: answer with the leader of the group's partition in this broker's image."""
         topic_id = self._image.topics.get(OFFSETS_TOPIC, "")
         state = self._image.partitions.get((topic_id, self.partition_of(request.group)))
         if state is None or state.leader < 0:
-            reply.send(FindCoordinatorResponse(errors.COORDINATOR_NOT_AVAILABLE))
+            reply.send(messages.FindCoordinatorResponse(errors.COORDINATOR_NOT_AVAILABLE))
         else:
-            reply.send(FindCoordinatorResponse(None, state.leader))
+            reply.send(messages.FindCoordinatorResponse(None, state.leader))
 
-    def handle_join_group(self, request: JoinGroupRequest, reply: Reply) -> None:
+    def handle_join_group(self, request: messages.JoinGroupRequest, reply: Reply) -> None:
         shard, error = self.loaded_shard_of(request.group)
         low_us, high_us = self._config.group_min_session_timeout_us, self._config.group_max_session_timeout_us
         if shard is None:
-            reply.send(JoinGroupResponse(error))
+            reply.send(messages.JoinGroupResponse(error))
         elif not low_us <= request.session_timeout_us <= high_us:
-            reply.send(JoinGroupResponse(errors.INVALID_SESSION_TIMEOUT))
+            reply.send(messages.JoinGroupResponse(errors.INVALID_SESSION_TIMEOUT))
         elif request.group in shard.consumer_groups:
             self.consumer_groups.join(shard, shard.consumer_groups[request.group], request, reply)
         else:
             self.membership.join(shard, request, reply)
 
-    def handle_sync_group(self, request: SyncGroupRequest, reply: Reply) -> None:
+    def handle_sync_group(self, request: messages.SyncGroupRequest, reply: Reply) -> None:
         """Handle SyncGroup. While the partition loads, the member is asked to rejoin."""
         shard, error = self.loaded_shard_of(request.group)
         if shard is None:
             loading = error == errors.COORDINATOR_LOAD_IN_PROGRESS
-            reply.send(SyncGroupResponse(errors.REBALANCE_IN_PROGRESS if loading else error))
+            reply.send(messages.SyncGroupResponse(errors.REBALANCE_IN_PROGRESS if loading else error))
         elif request.group in shard.consumer_groups:
             self.consumer_groups.sync(shard, shard.consumer_groups[request.group], request, reply)
         else:
             self.membership.sync(shard, request, reply)
 
-    def handle_heartbeat(self, request: GroupHeartbeatRequest, reply: Reply) -> None:
+    def handle_heartbeat(self, request: messages.GroupHeartbeatRequest, reply: Reply) -> None:
         """Handle Heartbeat. While the partition loads, every heartbeat succeeds."""
         shard, error = self.loaded_shard_of(request.group)
         if shard is None:
-            reply.send(GroupResponse(None if error == errors.COORDINATOR_LOAD_IN_PROGRESS else error))
+            reply.send(messages.GroupResponse(None if error == errors.COORDINATOR_LOAD_IN_PROGRESS else error))
         elif request.group in shard.consumer_groups:
             self.consumer_groups.heartbeat(shard, shard.consumer_groups[request.group], request, reply)
         else:
             self.membership.heartbeat(shard, request, reply)
 
-    def handle_leave_group(self, request: LeaveGroupRequest, reply: Reply) -> None:
+    def handle_leave_group(self, request: messages.LeaveGroupRequest, reply: Reply) -> None:
         shard, error = self.loaded_shard_of(request.group)
         if shard is None:
-            reply.send(GroupResponse(error))
+            reply.send(messages.GroupResponse(error))
         elif request.group in shard.consumer_groups:
             self.consumer_groups.leave(shard, shard.consumer_groups[request.group], request, reply)
         else:

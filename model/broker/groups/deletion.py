@@ -9,7 +9,7 @@ Not modelled: errors for single partitions. OffsetDelete fails as a whole if the
 from collections.abc import Sequence
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.model.broker.groups.classic.state import DEAD, EMPTY, Group
+from fencepost.model.broker.groups.classic_state import DEAD, EMPTY, Group
 from fencepost.model.broker.groups.offset_expiry import OffsetExpiry
 from fencepost.model.broker.groups.offsets import AnyKey
 from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition, Write

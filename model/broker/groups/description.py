@@ -1,7 +1,7 @@
 """Describes a group for ListGroups, DescribeGroups and ConsumerGroupDescribe."""
 
-from fencepost.model.broker.groups.classic.state import STABLE, Group
-from fencepost.model.broker.groups.consumer.state import ConsumerGroup
+from fencepost.model.broker.groups.classic_state import STABLE, Group
+from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.protocol.consumer_group import (
     CLASSIC,
     CONSUMER,

@@ -18,10 +18,10 @@ from typing import Any
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 from fencepost.model.broker.coordinator_log import CoordinatorLog, TransactionalWrite
-from fencepost.model.broker.groups.consumer.records import ConsumerKey
 from fencepost.model.broker.groups.consumer.store import ConsumerProtocolUse
+from fencepost.model.broker.groups.consumer_records import ConsumerKey
 from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, ReplayError, Write
-from fencepost.model.broker.state_rows import consumer_group_rows, coordinator_rows, instance_rows
+from fencepost.model.broker.groups.state_rows import consumer_group_rows, coordinator_rows, instance_rows
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import cancel

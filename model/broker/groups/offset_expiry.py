@@ -8,8 +8,8 @@ Not modelled: deleting an empty group with its last offset, which would restart 
 """
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.model.broker.groups.classic.state import EMPTY, STABLE
-from fencepost.model.broker.groups.consumer.state import ConsumerGroup
+from fencepost.model.broker.groups.classic_state import EMPTY, STABLE
+from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.offsets import GroupOffsets
 from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
 from fencepost.model.broker.groups.records import OffsetKey, OffsetValue

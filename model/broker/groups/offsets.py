@@ -13,11 +13,10 @@ Not modelled: offset.metadata.max.bytes.
 from collections.abc import Sequence
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.model.broker.groups.classic.instance_fencing import observe_unfenced
-from fencepost.model.broker.groups.classic.state import COMPLETING_REBALANCE, DEAD, EMPTY, Group
+from fencepost.model.broker.groups.classic_state import COMPLETING_REBALANCE, DEAD, EMPTY, Group, observe_unfenced
 from fencepost.model.broker.groups.consumer.groups import ConsumerGroups
-from fencepost.model.broker.groups.consumer.records import GROUP, ConsumerKey
-from fencepost.model.broker.groups.consumer.state import ConsumerGroup
+from fencepost.model.broker.groups.consumer_records import GROUP, ConsumerKey
+from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.loader import GroupLoader
 from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition, KeyValue, WaitingFetch, Write
 from fencepost.model.broker.groups.records import GroupKey, OffsetKey, OffsetValue

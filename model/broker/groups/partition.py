@@ -7,10 +7,11 @@ watermark, which lags behind the loaded state just after a failover (Coordinator
 
 from collections import deque
 from collections.abc import Callable
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from fencepost.model.broker.groups.classic.state import Group
-from fencepost.model.broker.groups.consumer.state import ConsumerGroup
+from fencepost.model.broker.groups.classic_state import Group
+from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.records import GroupKey, GroupValue, OffsetKey, OffsetValue
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.kernel.scheduler import Timer
@@ -72,6 +73,7 @@ class WaitingFetch(NamedTuple):
     timer: Timer
 
 
+@dataclass(slots=True, eq=False)
 class GroupPartition:
     """The state of one partition while the coordinator loads or serves it. Kafka calls it a shard.
 
@@ -81,41 +83,23 @@ class GroupPartition:
     groups, consumer_groups: the classic groups, with those that only have offsets; those of the consumer protocol.
     """
 
-    __slots__ = (
-        "consumer_groups",
-        "end_offset",
-        "epoch",
-        "fetches",
-        "groups",
-        "high_watermark",
-        "index",
-        "latest",
-        "loaded",
-        "pending",
-        "record_offsets",
-        "stable",
-        "unsettled",
-        "writes",
-    )
-
-    def __init__(self, index: int, epoch: int) -> None:
-        self.index = index
-        self.epoch = epoch
-        self.loaded = False
-        self.end_offset = 0
-        self.high_watermark = 0
-        self.groups: dict[str, Group] = {}
-        self.consumer_groups: dict[str, ConsumerGroup] = {}
-        self.latest: Offsets = {}
-        self.stable: Offsets = {}
-        #: Where the record of each offset in `latest` is in the log.
-        self.record_offsets: dict[OffsetKey, int] = {}
-        #: producer id -> the offsets in its open transaction, each with the offset of its record
-        self.pending: dict[int, dict[OffsetKey, tuple[int, OffsetValue]]] = {}
-        #: What is in `latest` and not yet in `stable`: (record offset, key, commit or None), in the log's order.
-        self.unsettled: deque[tuple[int, tuple[str, TopicPartition], OffsetValue | None]] = deque()
-        self.writes: list[Write] = []
-        self.fetches: list[WaitingFetch] = []
+    index: int
+    epoch: int
+    loaded: bool = False
+    end_offset: int = 0
+    high_watermark: int = 0
+    groups: dict[str, Group] = field(default_factory=dict)
+    consumer_groups: dict[str, ConsumerGroup] = field(default_factory=dict)
+    latest: Offsets = field(default_factory=dict)
+    stable: Offsets = field(default_factory=dict)
+    #: Where the record of each offset in `latest` is in the log.
+    record_offsets: dict[OffsetKey, int] = field(default_factory=dict)
+    #: producer id -> the offsets in its open transaction, each with the offset of its record
+    pending: dict[int, dict[OffsetKey, tuple[int, OffsetValue]]] = field(default_factory=dict)
+    #: What is in `latest` and not yet in `stable`: (record offset, key, commit or None), in the log's order.
+    unsettled: deque[tuple[int, tuple[str, TopicPartition], OffsetValue | None]] = field(default_factory=deque)
+    writes: list[Write] = field(default_factory=list)
+    fetches: list[WaitingFetch] = field(default_factory=list)
 
     def find_group(self, group_id: str) -> AnyGroup | None:
         return self.consumer_groups.get(group_id) or self.groups.get(group_id)

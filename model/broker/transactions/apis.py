@@ -14,18 +14,9 @@ from fencepost.model.broker.transactions.coordinator import TransactionCoordinat
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol import errors
+from fencepost.model.protocol import transaction as messages
 from fencepost.model.protocol.data import InitProducerIdRequest, InitProducerIdResponse
 from fencepost.model.protocol.group import FindCoordinatorRequest, FindCoordinatorResponse, TopicPartition
-from fencepost.model.protocol.transaction import (
-    AddOffsetsToTxnRequest,
-    AddOffsetsToTxnResponse,
-    AddPartitionsToTxnRequest,
-    AddPartitionsToTxnResponse,
-    EndTxnRequest,
-    EndTxnResponse,
-    TxnOffsetCommitRequest,
-    TxnOffsetCommitResponse,
-)
 
 #: The type of resource in an ACL.
 TRANSACTIONAL_ID = "transactional-id"
@@ -50,10 +41,10 @@ class TransactionApis:
     def handlers(self) -> dict[type, Callable[[Any, Reply], None]]:
         """Return the handler of each type of request."""
         return {
-            AddPartitionsToTxnRequest: self._handle_add_partitions,
-            AddOffsetsToTxnRequest: self._handle_add_offsets,
-            EndTxnRequest: self._handle_end_txn,
-            TxnOffsetCommitRequest: self._handle_offset_commit,
+            messages.AddPartitionsToTxnRequest: self._handle_add_partitions,
+            messages.AddOffsetsToTxnRequest: self._handle_add_offsets,
+            messages.EndTxnRequest: self._handle_end_txn,
+            messages.TxnOffsetCommitRequest: self._handle_offset_commit,
         }
 
     def may_write(self, principal: str, transactional_id: str) -> bool:
@@ -81,22 +72,22 @@ class TransactionApis:
         else:
             self._transactions.handle_init_producer_id(request, reply)
 
-    def _handle_add_partitions(self, request: AddPartitionsToTxnRequest, reply: Reply) -> None:
+    def _handle_add_partitions(self, request: messages.AddPartitionsToTxnRequest, reply: Reply) -> None:
         """Add all partitions or none. If one is refused, the others get OPERATION_NOT_ATTEMPTED."""
         if not request.from_broker and not self.may_write(request.principal, request.transactional_id):
-            reply.send(AddPartitionsToTxnResponse(_DENIED))
+            reply.send(messages.AddPartitionsToTxnResponse(_DENIED))
             return
         found = {partition: self._add_error(request, partition) for partition in request.partitions}
         error = next(filter(None, found.values()), None)
         if error is not None:
             refused = {partition: own or errors.OPERATION_NOT_ATTEMPTED for partition, own in found.items()}
-            reply.send(AddPartitionsToTxnResponse(error, refused))
+            reply.send(messages.AddPartitionsToTxnResponse(error, refused))
         elif request.verify_only:
             self._transactions.verify_partitions(request, reply)
         else:
-            self._transactions.add_partitions(request, AddPartitionsToTxnResponse, reply)
+            self._transactions.add_partitions(request, messages.AddPartitionsToTxnResponse, reply)
 
-    def _add_error(self, request: AddPartitionsToTxnRequest, partition: TopicPartition) -> str | None:
+    def _add_error(self, request: messages.AddPartitionsToTxnRequest, partition: TopicPartition) -> str | None:
         topic = partition[0]
         if not request.from_broker and (
             topic in (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)
@@ -109,32 +100,32 @@ class TransactionApis:
         exists = (self._image.topics.get(partition[0], ""), partition[1]) in self._image.partitions
         return None if exists else errors.UNKNOWN_TOPIC_OR_PARTITION
 
-    def _handle_add_offsets(self, request: AddOffsetsToTxnRequest, reply: Reply) -> None:
+    def _handle_add_offsets(self, request: messages.AddOffsetsToTxnRequest, reply: Reply) -> None:
         if not self.may_write(request.principal, request.transactional_id):
-            reply.send(AddOffsetsToTxnResponse(_DENIED))
+            reply.send(messages.AddOffsetsToTxnResponse(_DENIED))
         elif not self._authorizer.authorise(request.principal, "READ", "group", request.group):
-            reply.send(AddOffsetsToTxnResponse(errors.GROUP_AUTHORIZATION_FAILED))
+            reply.send(messages.AddOffsetsToTxnResponse(errors.GROUP_AUTHORIZATION_FAILED))
         else:
             partitions = ((OFFSETS_TOPIC, self._groups.partition_of(request.group)),)
-            addition = AddPartitionsToTxnRequest(
+            addition = messages.AddPartitionsToTxnRequest(
                 request.transactional_id, request.producer_id, request.producer_epoch, partitions
             )
-            self._transactions.add_partitions(addition, AddOffsetsToTxnResponse, reply)
+            self._transactions.add_partitions(addition, messages.AddOffsetsToTxnResponse, reply)
 
-    def _handle_end_txn(self, request: EndTxnRequest, reply: Reply) -> None:
+    def _handle_end_txn(self, request: messages.EndTxnRequest, reply: Reply) -> None:
         if self.may_write(request.principal, request.transactional_id):
             self._transactions.handle_end_txn(request, reply)
         else:
-            reply.send(EndTxnResponse(_DENIED))
+            reply.send(messages.EndTxnResponse(_DENIED))
 
-    def _handle_offset_commit(self, request: TxnOffsetCommitRequest, reply: Reply) -> None:
+    def _handle_offset_commit(self, request: messages.TxnOffsetCommitRequest, reply: Reply) -> None:
         """Pass the offsets of known, readable partitions to the group coordinator, even if others are refused."""
         authorise, principal = self._authorizer.authorise, request.principal
         if not self.may_write(principal, request.transactional_id):
-            reply.send(TxnOffsetCommitResponse(_DENIED))
+            reply.send(messages.TxnOffsetCommitResponse(_DENIED))
             return
         if not authorise(principal, "READ", "group", request.group):
-            reply.send(TxnOffsetCommitResponse(errors.GROUP_AUTHORIZATION_FAILED))
+            reply.send(messages.TxnOffsetCommitResponse(errors.GROUP_AUTHORIZATION_FAILED))
             return
         found = {
             partition: self._existence_error(partition)
@@ -151,4 +142,4 @@ class TransactionApis:
 
     @staticmethod
     def _answer_commit(error: str | None, refused: dict[TopicPartition, str], reply: Reply) -> None:
-        reply.send(TxnOffsetCommitResponse(error, refused))
+        reply.send(messages.TxnOffsetCommitResponse(error, refused))

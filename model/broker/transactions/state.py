@@ -8,6 +8,7 @@ A committed Prepare* record is the decision. In protocol version 2, Empty and Co
 Not modelled: two-phase commit (KIP-939). Kafka's PrepareEpochFence is never stored, and here it is no state.
 """
 
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from fencepost.model.broker.groups.records import escaped
@@ -113,6 +114,7 @@ class TxnValue(NamedTuple):
         )
 
 
+@dataclass(slots=True, eq=False)
 class Transaction:
     """A transactional id in the coordinator's memory. `value` changes when the record of a change is committed.
 
@@ -123,24 +125,14 @@ class Transaction:
     is_marker_fenced: a partition has refused a marker because of a newer epoch. The id waits for the next load.
     """
 
-    __slots__ = (
-        "has_failed_fence",
-        "is_appending",
-        "is_last_record",
-        "is_marker_fenced",
-        "pending",
-        "shard",
-        "transactional_id",
-        "value",
-    )
-
-    def __init__(self, shard: "TransactionShard", transactional_id: str, value: TxnValue, is_last_record: bool) -> None:
-        self.shard = shard
-        self.transactional_id = transactional_id
-        self.value = value
-        self.pending: str | None = None
-        self.has_failed_fence = self.is_appending = self.is_marker_fenced = False
-        self.is_last_record = is_last_record
+    shard: "TransactionShard"
+    transactional_id: str
+    value: TxnValue
+    is_last_record: bool
+    pending: str | None = None
+    has_failed_fence: bool = False
+    is_appending: bool = False
+    is_marker_fenced: bool = False
 
 
 class TransactionShard:

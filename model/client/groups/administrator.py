@@ -4,17 +4,15 @@ Each request is sent once (alterConsumerGroupOffsets, deleteConsumerGroupOffsets
 the admin principal.
 """
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fencepost.histories.event import FAIL, OK
 from fencepost.model.client.classification import COMMIT, GROUP_DELETION
+from fencepost.model.client.client_process import ClientProcess
 from fencepost.model.client.groups.membership import NO_GENERATION
 from fencepost.model.client.operation import Operation
 from fencepost.model.protocol import errors
 from fencepost.model.protocol import group as messages
-
-if TYPE_CHECKING:
-    from fencepost.model.client.client_node import ClientNode
 
 
 class GroupAdministrator:
@@ -23,7 +21,7 @@ class GroupAdministrator:
     `offsets` is a list of [topic, partition, offset]. They are all of one topic, and may have a `retention_us`.
     """
 
-    def __init__(self, client: "ClientNode") -> None:
+    def __init__(self, client: ClientProcess) -> None:
         self._client = client
 
     def commit(self, operation: Operation) -> None:

@@ -6,18 +6,14 @@ before a revocation and on close, and these wait. Each attempt is a `commit-offs
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from fencepost.histories.event import FAIL, OK
 from fencepost.model.client.classification import COMMIT, outcome
-from fencepost.model.client.coordinators import COORDINATOR_MOVED
+from fencepost.model.client.client_process import COORDINATOR_MOVED, ClientProcess
+from fencepost.model.client.groups.membership import Membership
 from fencepost.model.client.read_epochs import ReadEpochs
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import OffsetCommitRequest, OffsetCommitResponse, partition_name
-
-if TYPE_CHECKING:
-    from fencepost.model.client.client_node import ClientNode
-    from fencepost.model.client.groups.listening_member import ListeningMember
 
 _RETRIABLE = (*COORDINATOR_MOVED, errors.COORDINATOR_LOAD_IN_PROGRESS)
 
@@ -37,7 +33,7 @@ class _Commit:
 class AutoCommit:
     """The automatic commits of one member."""
 
-    def __init__(self, client: "ClientNode", member: "ListeningMember", read_epochs: ReadEpochs) -> None:
+    def __init__(self, client: ClientProcess, member: Membership, read_epochs: ReadEpochs) -> None:
         self._client = client
         self._member = member
         self._read_epochs = read_epochs
@@ -75,17 +71,7 @@ class AutoCommit:
             return
         request, value = member.commit_of(offsets, self._read_epochs, client.principal)
         process = client.background.invoke("commit-offsets", member.group, {**value, "auto": commit.why})
-        client.request(
-            coordinator,
-            "group",
-            request,
-            client.config.request_timeout_us // 3,
-            self._on_response,
-            coordinator,
-            request,
-            process,
-            commit,
-        )
+        client.ask(coordinator, "group", request, self._on_response, coordinator, request, process, commit)
 
     def _retry(self, commit: _Commit) -> None:
         if self._client.now_us < commit.until_us:

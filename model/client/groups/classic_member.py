@@ -251,15 +251,7 @@ class ClassicMember(GroupMember):
         request = messages.GroupHeartbeatRequest(
             self.group, self.member_id, self.instance_id, generation, self._client.principal
         )
-        self._client.request(
-            coordinator,
-            "heartbeat",
-            request,
-            self._client.config.request_timeout_us // 3,
-            self._on_heartbeat,
-            coordinator,
-            generation,
-        )
+        self._client.ask(coordinator, "heartbeat", request, self._on_heartbeat, coordinator, generation)
 
     def _on_heartbeat(self, response: messages.GroupResponse | None, coordinator: int, generation: int) -> None:
         if self.is_closed or self._joining or generation != self.generation:

@@ -9,13 +9,12 @@ takes no partition while a request that does not list that partition may still a
 take that request for a revocation.
 """
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fencepost.model.client.classification import JOIN
-from fencepost.model.client.coordinators import COORDINATOR_MOVED
+from fencepost.model.client.client_process import COORDINATOR_MOVED, ClientProcess
 from fencepost.model.client.groups.listening_member import ListeningMember
-from fencepost.model.client.groups.membership import NO_GENERATION
-from fencepost.model.client.groups.settings import MemberSettings
+from fencepost.model.client.groups.membership import NO_GENERATION, MemberSettings
 from fencepost.model.client.operation import Operation
 from fencepost.model.client.read_epochs import ReadEpochs
 from fencepost.model.protocol import errors
@@ -28,9 +27,6 @@ from fencepost.model.protocol.consumer_group import (
     TopicIdPartition,
 )
 
-if TYPE_CHECKING:
-    from fencepost.model.client.client_node import ClientNode
-
 #: The errors after which the member retries, and those after which it joins again. All others are fatal.
 _RETRIABLE = (*COORDINATOR_MOVED, errors.COORDINATOR_LOAD_IN_PROGRESS, errors.TOPIC_AUTHORIZATION_FAILED)
 _FENCED = (errors.FENCED_MEMBER_EPOCH, errors.UNKNOWN_MEMBER_ID)
@@ -41,7 +37,7 @@ class HeartbeatMember(ListeningMember):
 
     def __init__(
         self,
-        client: "ClientNode",
+        client: ClientProcess,
         group: str,
         topics: tuple[str, ...],
         instance_id: str | None,
@@ -168,16 +164,7 @@ class HeartbeatMember(ListeningMember):
         operation = self._waiting_operation()
         if operation is not None:
             operation.in_doubt += 1
-        client.request(
-            coordinator,
-            "heartbeat",
-            request,
-            client.config.request_timeout_us // 3,
-            self._on_heartbeat,
-            coordinator,
-            sequence,
-            operation,
-        )
+        client.ask(coordinator, "heartbeat", request, self._on_heartbeat, coordinator, sequence, operation)
 
     def _request(self, epoch: int) -> ConsumerGroupHeartbeatRequest:
         return ConsumerGroupHeartbeatRequest(

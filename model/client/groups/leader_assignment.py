@@ -7,7 +7,7 @@ it and rejoins, and the next rebalance hands it out (KIP-429). An assignor that 
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from fencepost.model.client.groups.settings import COOPERATIVE_STICKY, ROUND_ROBIN, STICKY
+from fencepost.model.client.groups.membership import COOPERATIVE_STICKY, ROUND_ROBIN, STICKY
 from fencepost.model.protocol.assignors import (
     Assignments,
     Subscriptions,

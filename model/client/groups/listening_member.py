@@ -7,21 +7,18 @@ A fatal error closes the consumer. The application creates a new one with its ne
 """
 
 from collections.abc import Callable, Collection
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fencepost.model.client.classification import JOIN
+from fencepost.model.client.client_process import ClientProcess
 from fencepost.model.client.groups.auto_commit import AutoCommit
 from fencepost.model.client.groups.member import GroupMember
-from fencepost.model.client.groups.membership import NO_GENERATION
-from fencepost.model.client.groups.settings import MemberSettings
+from fencepost.model.client.groups.membership import NO_GENERATION, MemberSettings
 from fencepost.model.client.operation import Operation
 from fencepost.model.client.read_epochs import ReadEpochs
 from fencepost.model.kernel.scheduler import cancel
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import TopicPartition, partition_name
-
-if TYPE_CHECKING:
-    from fencepost.model.client.client_node import ClientNode
 
 
 class ListeningMember(GroupMember):
@@ -32,7 +29,7 @@ class ListeningMember(GroupMember):
 
     def __init__(
         self,
-        client: "ClientNode",
+        client: ClientProcess,
         group: str,
         topics: tuple[str, ...],
         instance_id: str | None,
@@ -79,7 +76,6 @@ class ListeningMember(GroupMember):
         return {}
 
     def note_commit_answer(self, coordinator: int, error: str | None, generation: int) -> None:
-        """Like `note_answer`, for an automatic commit that was sent with that generation."""
         self._client.coordinators.note_answer(self.group, coordinator, error)
 
     # --- the application's thread ---------------------------------------------------------------------------------
@@ -223,15 +219,7 @@ class ListeningMember(GroupMember):
         if coordinator is None:
             self._on_left(None, None, request.member_id)
         else:
-            self._client.request(
-                coordinator,
-                "heartbeat",
-                request,
-                self._client.config.request_timeout_us // 3,
-                self._on_left,
-                coordinator,
-                request.member_id,
-            )
+            self._client.ask(coordinator, "heartbeat", request, self._on_left, coordinator, request.member_id)
 
     def _on_left(self, response: Any, coordinator: int | None, member_id: str) -> None:
         error = errors.DISCONNECTED if response is None else response.error

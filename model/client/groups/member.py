@@ -5,15 +5,11 @@ polls are not operations in the history. After max.poll.interval.ms without a po
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
-from fencepost.model.client.groups.membership import NO_GENERATION, Membership
-from fencepost.model.client.groups.settings import MemberSettings
+from fencepost.model.client.client_process import ClientProcess
+from fencepost.model.client.groups.membership import NO_GENERATION, MemberSettings, Membership
 from fencepost.model.client.operation import Operation
 from fencepost.model.kernel.scheduler import Timer, cancel
-
-if TYPE_CHECKING:
-    from fencepost.model.client.client_node import ClientNode
 
 
 class GroupMember(Membership):
@@ -24,7 +20,7 @@ class GroupMember(Membership):
 
     def __init__(
         self,
-        client: "ClientNode",
+        client: ClientProcess,
         group: str,
         topics: tuple[str, ...],
         instance_id: str | None,

@@ -1,16 +1,54 @@
-"""What a consumer needs from its membership, wherever the group is kept."""
+"""A consumer's settings, and what it needs from its membership, wherever the group is kept."""
 
 from collections.abc import Callable
-from typing import Any
+from typing import Any, NamedTuple
 
-from fencepost.model.client.groups.settings import MemberSettings
 from fencepost.model.client.operation import Operation
 from fencepost.model.client.read_epochs import ReadEpochs
-from fencepost.model.protocol.consumer_group import CONSUMER
+from fencepost.model.configuration.modelled import CLIENT_ASSIGNORS, ClientConfig, assignor_names
+from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
 from fencepost.model.protocol.group import OffsetCommitRequest, TopicPartition, partition_name
 
 #: The generation of a member that has not joined, or whose generation has ended.
 NO_GENERATION = -1
+
+
+#: The fields of an operation that replace group.protocol; partition.assignment.strategy or group.remote.assignor; and
+#: enable.auto.commit.
+SETTING_FIELDS = ("protocol", "assignor", "auto_commit")
+RANGE, ROUND_ROBIN, STICKY, COOPERATIVE_STICKY = CLIENT_ASSIGNORS
+
+
+class MemberSettings(NamedTuple):
+    """assignors: the classic member's own, best first; or at most one of the coordinator's.
+
+    has_listener: it revokes its partitions before it gives them up, and records that. A classic consumer without any
+    of these settings has no such step: it keeps its assignment until it gets the next.
+    """
+
+    protocol: str = CLASSIC
+    assignors: tuple[str, ...] = (ROUND_ROBIN,)
+    auto_commit: bool = False
+    has_listener: bool = False
+
+    @property
+    def is_cooperative(self) -> bool:
+        """Whether a classic member keeps its partitions during a rebalance. All its assignors must allow it."""
+        return self.assignors == (COOPERATIVE_STICKY,)
+
+
+def member_settings(config: ClientConfig, data: dict[str, Any]) -> MemberSettings:
+    """Return the settings for the operation `data`. The worker of a pipeline commits only in its transactions."""
+    if not config.configures_groups and data.keys().isdisjoint(SETTING_FIELDS):
+        return MemberSettings()
+    protocol = data.get("protocol", config.group_protocol.lower())
+    if protocol == CONSUMER:
+        assignors = assignor_names(data.get("assignor", config.group_remote_assignor))
+    else:
+        assignors = assignor_names(data.get("assignor", config.partition_assignment_strategy))
+    auto_commit = data.get("auto_commit", config.enable_auto_commit) and not data.get("transform")
+    default = () if protocol == CONSUMER else (RANGE, COOPERATIVE_STICKY)
+    return MemberSettings(protocol, assignors or default, bool(auto_commit), True)
 
 
 class Membership:
@@ -63,6 +101,10 @@ class Membership:
 
     def when_joined(self, operation: Operation, then: Callable[..., None]) -> None:
         """Call `then(operation, member)` when the member has its partitions, if the operation is still open."""
+        raise NotImplementedError
+
+    def note_commit_answer(self, coordinator: int, error: str | None, generation: int) -> None:
+        """Like `note_answer`, for an automatic commit that was sent with that generation."""
         raise NotImplementedError
 
     def note_answer(self, coordinator: int, error: str | None) -> None:

@@ -7,22 +7,17 @@ joins again. A member whose generation has ended loses its partitions first.
 The leader starts a rebalance when its metadata shows other partitions than it has assigned.
 """
 
-from typing import TYPE_CHECKING
-
 from fencepost.model.client.classification import JOIN
+from fencepost.model.client.client_process import ClientProcess
 from fencepost.model.client.groups.classic_member import JOINS_AGAIN, ClassicMember
 from fencepost.model.client.groups.leader_assignment import Claim, LeaderAssignment
 from fencepost.model.client.groups.listening_member import ListeningMember
-from fencepost.model.client.groups.membership import NO_GENERATION
-from fencepost.model.client.groups.settings import STICKY, MemberSettings
+from fencepost.model.client.groups.membership import NO_GENERATION, STICKY, MemberSettings
 from fencepost.model.client.operation import Operation
 from fencepost.model.client.read_epochs import ReadEpochs
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.assignors import Assignments
 from fencepost.model.protocol.group import JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, TopicPartition
-
-if TYPE_CHECKING:
-    from fencepost.model.client.client_node import ClientNode
 
 _FATAL = (
     errors.FENCED_INSTANCE_ID,
@@ -38,7 +33,7 @@ class RebalancingMember(ListeningMember, ClassicMember):
 
     def __init__(
         self,
-        client: "ClientNode",
+        client: ClientProcess,
         group: str,
         topics: tuple[str, ...],
         instance_id: str | None,

@@ -22,17 +22,16 @@ If the client has no producer for the id, it first runs `init-transactions` {key
 transaction is skipped. A `txn` with {attempts} is run that often, until it commits.
 """
 
-from typing import TYPE_CHECKING, Any, NamedTuple
+from collections.abc import Callable
+from typing import Any, NamedTuple
 
 from fencepost.histories.event import FAIL, INFO, OK
+from fencepost.model.client.client_process import ClientProcess
 from fencepost.model.client.consumer import Consumer
 from fencepost.model.client.operation import Operation
 from fencepost.model.client.transactions.failures import ABORTABLE, TRANSACTION_ABORTED, Failure
 from fencepost.model.client.transactions.producer import TransactionalProducer
 from fencepost.model.protocol.group import TopicPartition, partition_name
-
-if TYPE_CHECKING:
-    from fencepost.model.client.client_node import ClientNode
 
 #: The error of a transaction that the application did not want to commit.
 ABORTED = "ABORTED"
@@ -41,6 +40,8 @@ _CALLS = 6
 _POLL_FIELDS = ("group", "topics", "instance", "isolation_level", "restart", "protocol", "assignor")
 #: (generation, member id, instance id)
 _Membership = tuple[int, str, str | None]
+#: Takes a transactional id and a transaction timeout.
+_MakeProducer = Callable[[str, int | None], TransactionalProducer]
 
 
 class _Producer(NamedTuple):
@@ -91,8 +92,17 @@ class _Transaction:
 class TransactionalApplication:
     """The transactions of one client process, one at a time."""
 
-    def __init__(self, client: "ClientNode") -> None:
+    def __init__(
+        self,
+        client: ClientProcess,
+        consumer: Consumer,
+        make_producer: _MakeProducer,
+        make_consumer: Callable[[], Consumer],
+    ) -> None:
         self._client = client
+        self._consumer = consumer
+        self._make_producer = make_producer
+        self._make_consumer = make_consumer
         self._producers: dict[str, _Producer] = {}
         self.worker: Consumer | None = None
         self._initialising: TransactionalProducer | None = None
@@ -114,7 +124,7 @@ class TransactionalApplication:
         client, key = self._client, operation.data["key"]
         if key in self._producers:
             self._producers.pop(key).api.close()
-        api = self._initialising = client.transactional_producer(key, operation.data.get("timeout_us"))
+        api = self._initialising = self._make_producer(key, operation.data.get("timeout_us"))
         name = f"{client.index}.{client.transactional_producers}"
         operation.f = "init-transactions"
         client.invoke(
@@ -160,8 +170,8 @@ class TransactionalApplication:
             value |= {"group": data["group"], **operation.isolation(client.config.isolation_level)}
         if "output" in data:
             value["transform"] = True
-            self.worker = self.worker or client.make_consumer()
-        consumer = self.worker if self.worker is not None and "output" in data else client.consumer
+            self.worker = self.worker or self._make_consumer()
+        consumer = self.worker if self.worker is not None and "output" in data else self._consumer
         transaction = self._open = _Transaction(operation, producer.api, consumer)
         pauses_us = sum(step[1] for step in transaction.steps if step[0] == "pause")
         client.invoke(operation, data["key"], value, pauses_us + _CALLS * client.producer_config.max_block_us)

@@ -7,15 +7,13 @@ Unlike the Java client, the backoff between two attempts grows up to retry.backo
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from fencepost.model.client.client_process import ClientProcess
 from fencepost.model.client.transactions.failures import MOVED, RETRIABLE
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import FindCoordinatorRequest, FindCoordinatorResponse
 from fencepost.model.protocol.transaction import EndTxnRequest, TxnOffsetCommitRequest
-
-if TYPE_CHECKING:
-    from fencepost.model.client.client_node import ClientNode
 
 #: (whether it is the transaction coordinator, the transactional id or the group)
 _Key = tuple[bool, str]
@@ -30,7 +28,7 @@ class CoordinatorRequests:
 
     def __init__(
         self,
-        client: "ClientNode",
+        client: ClientProcess,
         channel: str,
         on_end: Callable[[Any, str | None, Any], None],
         on_idle: Callable[[], None],

@@ -14,8 +14,9 @@ in the background, and a commit waits for that.
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from fencepost.model.client.client_process import ClientProcess
 from fencepost.model.client.transactions.coordinator_requests import CoordinatorRequests
 from fencepost.model.client.transactions.failures import (
     ABORTABLE,
@@ -38,9 +39,6 @@ from fencepost.model.protocol.transaction import (
     EndTxnRequest,
     TxnOffsetCommitRequest,
 )
-
-if TYPE_CHECKING:
-    from fencepost.model.client.client_node import ClientNode
 
 UNINITIALIZED, INITIALIZING, READY, IN_TRANSACTION = "UNINITIALIZED", "INITIALIZING", "READY", "IN_TRANSACTION"
 COMMITTING, ABORTING = "COMMITTING_TRANSACTION", "ABORTING_TRANSACTION"
@@ -71,7 +69,7 @@ class TransactionalProducer:
     channel: the name of its connections. timeout_us: its transaction.timeout.ms.
     """
 
-    def __init__(self, client: "ClientNode", channel: str, transactional_id: str, timeout_us: int) -> None:
+    def __init__(self, client: ClientProcess, channel: str, transactional_id: str, timeout_us: int) -> None:
         self._client = client
         self.transactional_id = transactional_id
         self.timeout_us = timeout_us

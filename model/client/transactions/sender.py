@@ -8,19 +8,18 @@ next error, because the transaction must abort anyway.
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from dataclasses import dataclass
+from typing import Any, Protocol
 
+from fencepost.model.client.client_process import ClientProcess
 from fencepost.model.client.transactions.failures import MOVED, RETRIABLE
 from fencepost.model.kernel.scheduler import Timer, cancel
 from fencepost.model.protocol import errors
-from fencepost.model.protocol.data import ProduceResponse
+from fencepost.model.protocol.data import ProduceRequest, ProduceResponse
 from fencepost.model.protocol.group import TopicPartition
 
-if TYPE_CHECKING:
-    from fencepost.model.client.client_node import ClientNode
-    from fencepost.model.client.transactions.producer import TransactionalProducer
 
-
+@dataclass(slots=True, eq=False)
 class Batch:
     """The records of one send.
 
@@ -30,25 +29,31 @@ class Batch:
     timer: ends the wait for metadata (max.block.ms), and then that for an acknowledgement (delivery.timeout.ms).
     """
 
-    __slots__ = ("args", "attempts", "is_accepted", "is_ready", "partition", "sequence", "then", "timer", "values")
+    partition: TopicPartition
+    values: tuple[object, ...]
+    then: Callable[..., None]
+    args: tuple[Any, ...]
+    sequence: int = -1
+    attempts: int = 0
+    is_accepted: bool = False
+    is_ready: bool = True
+    timer: Timer | None = None
 
-    def __init__(
-        self, partition: TopicPartition, values: tuple[object, ...], then: Callable[..., None], args: tuple[Any, ...]
-    ) -> None:
-        self.partition = partition
-        self.values = values
-        self.then, self.args = then, args
-        self.sequence = -1
-        self.attempts = 0
-        self.is_accepted = False
-        self.is_ready = True
-        self.timer: Timer | None = None
+
+class BatchOwner(Protocol):
+    """What the sender needs of its `TransactionalProducer`."""
+
+    def add_partition(self, partition: TopicPartition) -> None: ...
+    def may_send_to(self, partition: TopicPartition) -> bool: ...
+    def produce_request(self, batch: Batch) -> ProduceRequest: ...
+    def on_batch_end(self, batch: Batch, error: str | None, base_offset: int) -> None: ...
+    def deliver(self, then: Callable[..., None], *args: Any) -> None: ...
 
 
 class Sender:
     """Sends the batches of one producer, and reports the end of each to it."""
 
-    def __init__(self, client: "ClientNode", producer: "TransactionalProducer", channel: str) -> None:
+    def __init__(self, client: ClientProcess, producer: BatchOwner, channel: str) -> None:
         self._client = client
         self._producer = producer
         self._channel = channel

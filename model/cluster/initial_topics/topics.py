@@ -7,7 +7,7 @@ log holds the same single committed record, like an idle partition of a cluster 
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from fencepost.model.broker.high_watermark_checkpoint import CHECKPOINT
+from fencepost.model.broker.directories import CHECKPOINT
 from fencepost.model.broker.storage.batch_file import BatchFile
 from fencepost.model.configuration.modelled import BYTES_PER_RECORD
 from fencepost.model.kernel.disk import Disk

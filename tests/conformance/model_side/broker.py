@@ -8,6 +8,7 @@ from steps.controller import NONE, Answer, Step, without_producer_ids
 from fencepost.histories.recorder import Recorder
 from fencepost.model.broker.lifecycle import RUNNING
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
+from fencepost.model.cluster.simulated_cluster import ClusterSetup
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.composition import Composer
@@ -40,13 +41,15 @@ class SmallCluster:
 
     def __init__(self, config: KafkaConfig, patches: tuple[type, ...] = ()) -> None:
         self._cluster = KRaftCluster(
-            1,
-            Shape(controllers=1, brokers=1, clients=0, combined=True),
-            config,
-            ClientConfig(),
-            Physics(),
-            Composer(patches),
-            Recorder(),
+            ClusterSetup(
+                1,
+                Shape(controllers=1, brokers=1, clients=0, combined=True),
+                config,
+                ClientConfig(),
+                Physics(),
+                Composer(patches),
+                Recorder(),
+            )
         )
         network = self._cluster.network
         self.stubs = {

@@ -10,7 +10,7 @@ same metadata.
 from steps.controller import AddAcl, CreateTopic, DeleteTopic, SetConfig, SetCredential, SetQuota
 from testbeds.migration import MigrationTestbed
 
-from fencepost.model.migration.steps import HYBRID, KRAFT
+from fencepost.model.migration.mixed_cluster import HYBRID, KRAFT
 
 
 def run(bed: MigrationTestbed) -> None:

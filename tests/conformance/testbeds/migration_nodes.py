@@ -9,7 +9,7 @@ from real_side.node import CLUSTER_ID, format_storage, free_ports, java, write_p
 from real_side.processes import START_S, Processes
 
 from fencepost.harness.real.zookeeper.session import QUIET
-from fencepost.model.migration.steps import HYBRID, KRAFT, ZOOKEEPER
+from fencepost.model.migration.mixed_cluster import HYBRID, KRAFT, ZOOKEEPER
 from testbeds.kraft_nodes import HEAP_MB, SMALL
 from testbeds.migration import MODELLED
 from testbeds.zk_nodes import BROKERS, VERSION, ZkNodes

@@ -7,7 +7,7 @@ from typing import Any
 from fencepost.harness.simulation.timing import physics
 from fencepost.histories.recorder import Recorder
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
-from fencepost.model.cluster.simulated_cluster import SimulatedCluster
+from fencepost.model.cluster.simulated_cluster import ClusterSetup, SimulatedCluster
 from fencepost.model.configuration.effective import effective_config
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.composition import Composer
@@ -201,7 +201,9 @@ class ModelKRaftTestbed(ModelTestbed, KRaftTestbed):
         KRaftTestbed.__init__(self)
         config = effective_config("kafka-defaults", {**MODELLED, **properties}, shape.brokers)
         cluster = KRaftCluster(
-            1, shape, config.kafka, config.client, physics("kafka-defaults"), Composer(patches), Recorder()
+            ClusterSetup(
+                1, shape, config.kafka, config.client, physics("kafka-defaults"), Composer(patches), Recorder()
+            )
         )
         self._nodes = cluster.nodes
         self.controllers, self.brokers = shape.controller_ids(), shape.broker_ids()

@@ -7,11 +7,12 @@ from steps.controller import Step
 
 from fencepost.harness.simulation.timing import physics
 from fencepost.histories.recorder import Recorder
+from fencepost.model.cluster.simulated_cluster import ClusterSetup
 from fencepost.model.configuration.effective import effective_config
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.composition import Composer
 from fencepost.model.migration.migration_cluster import MigrationCluster
-from fencepost.model.migration.steps import HYBRID
+from fencepost.model.migration.mixed_cluster import HYBRID
 from fencepost.model.protocol.controller import EnvelopeRequest
 from fencepost.model.protocol.data import InitProducerIdRequest
 from fencepost.model.protocol.raft import RaftBatch
@@ -34,15 +35,11 @@ class ModelMigrationTestbed(ModelTestbed, MigrationTestbed):
         config = effective_config("kafka-defaults", {**MODELLED, **_AUTHORIZER}, SHAPE.brokers, zookeeper=ENSEMBLE)
         self._recorder = Recorder()
         cluster = MigrationCluster(
-            1,
-            SHAPE,
-            config.kafka,
-            config.client,
+            ClusterSetup(
+                1, SHAPE, config.kafka, config.client, physics("kafka-defaults"), Composer(patches), self._recorder
+            ),
             config.zookeeper,
             config.consumer,
-            physics("kafka-defaults"),
-            Composer(patches),
-            self._recorder,
             0,
         )
         cluster.operator = None

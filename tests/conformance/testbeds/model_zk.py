@@ -5,6 +5,7 @@ from typing import Any
 
 from fencepost.harness.simulation.timing import physics
 from fencepost.histories.recorder import Recorder
+from fencepost.model.cluster.simulated_cluster import ClusterSetup
 from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.configuration.effective import effective_config
 from fencepost.model.configuration.shape import Shape
@@ -33,15 +34,11 @@ class ModelZkTestbed(ModelTestbed, ZkTestbed):
         ZkTestbed.__init__(self)
         config = effective_config("kafka-defaults", MODELLED, SHAPE.brokers, zookeeper=ENSEMBLE)
         cluster = ZkCluster(
-            1,
-            SHAPE,
-            config.kafka,
-            config.client,
+            ClusterSetup(
+                1, SHAPE, config.kafka, config.client, physics("kafka-defaults"), Composer(patches), Recorder()
+            ),
             config.zookeeper,
             config.consumer,
-            physics("kafka-defaults"),
-            Composer(patches),
-            Recorder(),
         )
         self.brokers = SHAPE.broker_ids()
         self._changes: list[Change] = []

@@ -10,6 +10,7 @@ from fencepost.histories.event import Event
 from fencepost.histories.recorder import Recorder
 from fencepost.model.broker.lifecycle import STARTING
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
+from fencepost.model.cluster.simulated_cluster import ClusterSetup
 from fencepost.model.configuration.effective import effective_config
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.composition import Composer
@@ -44,7 +45,15 @@ def test_the_active_controller_resigns_when_it_is_shut_down(combined: bool) -> N
     config = effective_config("campaign", {}, 3)
     recorder = Recorder()
     cluster = KRaftCluster(
-        1, Shape(clients=0, combined=combined), config.kafka, config.client, physics("campaign"), Composer(), recorder
+        ClusterSetup(
+            1,
+            Shape(clients=0, combined=combined),
+            config.kafka,
+            config.client,
+            physics("campaign"),
+            Composer(),
+            recorder,
+        )
     )
     cluster.start()
     cluster.run_until(2 * SECOND)

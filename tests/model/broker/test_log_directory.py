@@ -2,7 +2,7 @@
 
 from kernel_nodes import two_nodes
 
-from fencepost.model.broker.log_directory import LogDirectory
+from fencepost.model.broker.directories import LogDirectory
 from fencepost.model.broker.storage.batch_file import BatchFile
 from fencepost.model.kernel.node import Node
 

@@ -12,7 +12,7 @@ def connections() -> tuple[Connections, Any]:
         config=SimpleNamespace(backoff_us=lambda failures: 100 << failures),
         stream=SimpleNamespace(below=lambda count: 0),
     )
-    return Connections(client), client  # type: ignore[arg-type]
+    return Connections(client, client.config, client.stream), client  # type: ignore[arg-type]
 
 
 def test_the_least_loaded_connected_broker_is_chosen() -> None:

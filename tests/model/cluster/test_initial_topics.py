@@ -11,6 +11,7 @@ from fencepost.model.cluster.initial_topics.ensemble import write_zookeeper_topi
 from fencepost.model.cluster.initial_topics.quorum import write_kraft_topics
 from fencepost.model.cluster.initial_topics.topics import striped_topics
 from fencepost.model.cluster.kraft_cluster import KRaftCluster
+from fencepost.model.cluster.simulated_cluster import ClusterSetup
 from fencepost.model.cluster.zk_cluster import ZkCluster
 from fencepost.model.configuration.effective import effective_config
 from fencepost.model.configuration.shape import Shape
@@ -25,20 +26,14 @@ def started(mode, recorder):
     config = effective_config("campaign", {}, 3)
     if mode == "zk":
         cluster = ZkCluster(
-            1,
-            Shape(clients=0),
-            config.kafka,
-            config.client,
+            ClusterSetup(1, Shape(clients=0), config.kafka, config.client, physics("campaign"), Composer(), recorder),
             config.zookeeper,
             config.consumer,
-            physics("campaign"),
-            Composer(),
-            recorder,
         )
         write_zookeeper_topics(cluster, TOPICS)
     else:
         cluster = KRaftCluster(
-            1, Shape(clients=0), config.kafka, config.client, physics("campaign"), Composer(), recorder
+            ClusterSetup(1, Shape(clients=0), config.kafka, config.client, physics("campaign"), Composer(), recorder)
         )
         write_kraft_topics(cluster, TOPICS)
     cluster.start()

@@ -6,7 +6,7 @@ from live_cluster import MS, LiveCluster
 from live_zk_cluster import LiveZkCluster
 from zookeeper_ensemble import Ensemble
 
-from fencepost.model.kernel.work_queue import WorkQueue
+from fencepost.model.kernel.process import WorkQueue
 from fencepost.model.protocol.controller import AdminRequest
 
 METADATA = {"fencepost_work_partition_metadata_us": "20000"}

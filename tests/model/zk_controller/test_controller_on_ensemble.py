@@ -5,6 +5,7 @@ from typing import Any
 import pytest
 from checked_history import broken_rules
 from zk_brokers import CONFIG, ZkBrokerNode
+from zookeeper_api import ZooKeeperApi
 from zookeeper_ensemble import MS, SECOND, Ensemble
 
 from fencepost.checkers.kafka.metadata.consistency import MetadataConsistency
@@ -13,10 +14,11 @@ from fencepost.checkers.kafka.metadata.single_controller import SingleController
 from fencepost.checkers.kafka.zookeeper.write_fencing import ZkWriteFencing
 from fencepost.histories.vocabulary import OBSERVATIONS
 from fencepost.model.kernel.randomness import Stream
+from fencepost.model.protocol.zookeeper import CreateOp
 from fencepost.model.zk_controller import znodes
 from fencepost.model.zk_controller.cluster_metadata import ClusterMetadata
 from fencepost.model.zk_controller.kafka_zk_client import KafkaZkClient
-from fencepost.model.zk_controller.persistent_paths import create_chroot, create_persistent_paths
+from fencepost.model.zk_controller.persistent_paths import create_persistent_paths
 from fencepost.model.zookeeper.client import ClientTimeouts, ZooKeeperClient
 from fencepost.model.zookeeper.peer import QuorumPeer
 from fencepost.model.zookeeper.transactions import Transaction
@@ -32,7 +34,7 @@ class EnsembleBroker(ZkBrokerNode):
 
     def _make_session(self, listener: Any) -> Any:
         timeouts = ClientTimeouts(self.ensemble.session_timeout_us, self.ensemble.config.client_spin_delay_us)
-        self.session = ZooKeeperClient(self, timeouts, tuple(self.ensemble.servers), self.chroot, listener)
+        self.session = ZooKeeperApi(self, timeouts, tuple(self.ensemble.servers), self.chroot, listener)
         return self.session
 
     def on_stop(self, how: str) -> None:
@@ -73,10 +75,11 @@ class Cluster:
         timeouts = node.timeouts
         client = KafkaZkClient(node, 10, lambda listener: ZooKeeperClient(node, timeouts, node.servers, "", listener))
         client.start()
-        answers: list[str | None] = []
-        create_chroot(client, chroot, answers.append)
+        names, answers = chroot.strip("/").split("/"), []
+        paths = ["/" + "/".join(names[: depth + 1]) for depth in range(len(names))]
+        client.request_all([CreateOp(path, None) for path in paths], answers.extend)
         self.ensemble.run_until(lambda: answers)
-        assert answers == [None]
+        assert answers[-1].result.error is None
 
     def add_brokers(self, chroot: str) -> None:
         first = max(self.ensemble.network.nodes.keys() & set(range(11, 90)), default=FIRST_BROKER - 1) + 1

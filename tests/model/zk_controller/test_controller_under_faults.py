@@ -13,8 +13,7 @@ from fencepost.model.protocol import zookeeper as zk
 from fencepost.model.protocol.controller import AlterPartitionRequest
 from fencepost.model.protocol.zk_controller import ControlledShutdownRequest
 from fencepost.model.zk_controller import znodes
-from fencepost.model.zk_controller.context import LeaderAndIsr
-from fencepost.model.zk_controller.topic_znodes import decode_assignments
+from fencepost.model.zk_controller.context import LeaderAndIsr, decode_assignments
 
 BROKERS = 4
 

@@ -10,9 +10,8 @@ A new dynamic member may first ask for its id (KIP-394). A rebalance waits for i
 
 from dataclasses import replace
 
-from fencepost.model.broker.groups.classic.instance_fencing import observe_unfenced
 from fencepost.model.broker.groups.classic.rebalance import GroupLog, GroupRebalance
-from fencepost.model.broker.groups.classic.state import (
+from fencepost.model.broker.groups.classic_state import (
     COMPLETING_REBALANCE,
     DEAD,
     EMPTY,
@@ -21,6 +20,7 @@ from fencepost.model.broker.groups.classic.state import (
     Group,
     Member,
     elect_protocol,
+    observe_unfenced,
 )
 from fencepost.model.broker.groups.partition import GroupPartition
 from fencepost.model.broker.groups.records import GroupKey, GroupValue

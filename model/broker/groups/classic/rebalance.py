@@ -12,7 +12,7 @@ the timeout for members that never send SyncGroup (their session still expires).
 from typing import Protocol
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.model.broker.groups.classic.state import (
+from fencepost.model.broker.groups.classic_state import (
     COMPLETING_REBALANCE,
     DEAD,
     EMPTY,

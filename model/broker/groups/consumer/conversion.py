@@ -6,22 +6,9 @@ epoch the generation, and the target the assignment.
 
 from collections.abc import Iterable, Iterator
 
-from fencepost.model.broker.groups.classic.state import Group, elect_protocol
-from fencepost.model.broker.groups.consumer.records import (
-    CURRENT,
-    GROUP,
-    MEMBER,
-    STABLE,
-    TARGET,
-    TARGET_EPOCH,
-    ClassicMetadata,
-    CurrentAssignment,
-    GroupEpoch,
-    MemberMetadata,
-    Target,
-    TargetEpoch,
-)
-from fencepost.model.broker.groups.consumer.state import ConsumerGroup
+from fencepost.model.broker.groups import consumer_records as records
+from fencepost.model.broker.groups.classic_state import Group, elect_protocol
+from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.records import GroupValue, MemberValue
 from fencepost.model.metadata.image import MetadataImage
 from fencepost.model.protocol.consumer_group import TopicIdPartition
@@ -45,20 +32,24 @@ def upgraded_rows(group: Group, image: MetadataImage) -> Iterator[tuple[str, str
     for member_id, member in group.members.items():
         partitions = by_id(member.assignment, image)
         yield (
-            MEMBER,
+            records.MEMBER,
             member_id,
-            MemberMetadata(
+            records.MemberMetadata(
                 member.instance_id,
                 member.rebalance_timeout_us,
                 member.topics,
                 client_id=member.client_id,
-                classic=ClassicMetadata(member.session_timeout_us, member.protocols),
+                classic=records.ClassicMetadata(member.session_timeout_us, member.protocols),
             ),
         )
-        yield TARGET, member_id, Target(partitions)
-        yield CURRENT, member_id, CurrentAssignment(epoch, epoch, STABLE, tuple((one, epoch) for one in partitions))
-    yield GROUP, "", GroupEpoch(epoch)
-    yield TARGET_EPOCH, "", TargetEpoch(epoch)
+        yield records.TARGET, member_id, records.Target(partitions)
+        yield (
+            records.CURRENT,
+            member_id,
+            records.CurrentAssignment(epoch, epoch, records.STABLE, tuple((one, epoch) for one in partitions)),
+        )
+    yield records.GROUP, "", records.GroupEpoch(epoch)
+    yield records.TARGET_EPOCH, "", records.TargetEpoch(epoch)
 
 
 def downgraded_value(group: ConsumerGroup, image: MetadataImage) -> GroupValue:

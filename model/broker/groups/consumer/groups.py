@@ -5,11 +5,12 @@ returns the assigned partitions. Heartbeat asks the member to rejoin when there 
 join, and sync, each within its rebalance timeout.
 """
 
-from fencepost.model.broker.groups.classic.state import common_protocols
+from fencepost.model.broker.groups.classic_state import common_protocols
 from fencepost.model.broker.groups.consumer.conversion import by_id, by_name
 from fencepost.model.broker.groups.consumer.heartbeats import ConsumerHeartbeats
 from fencepost.model.broker.groups.consumer.reconciliation import reconciled
-from fencepost.model.broker.groups.consumer.records import (
+from fencepost.model.broker.groups.consumer.store import GroupChange
+from fencepost.model.broker.groups.consumer_records import (
     CURRENT,
     MEMBER,
     UNRELEASED,
@@ -17,8 +18,7 @@ from fencepost.model.broker.groups.consumer.records import (
     ClassicMetadata,
     MemberMetadata,
 )
-from fencepost.model.broker.groups.consumer.state import ConsumerGroup
-from fencepost.model.broker.groups.consumer.store import GroupChange
+from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.partition import GroupPartition, Write
 from fencepost.model.kernel.connection import Reply
 from fencepost.model.protocol import errors

@@ -9,10 +9,11 @@ with Python's syntax and without authorisation.
 
 import re
 
-from fencepost.model.broker.groups.classic.state import EMPTY, STABLE, Group
+from fencepost.model.broker.groups.classic_state import EMPTY, STABLE, Group
 from fencepost.model.broker.groups.consumer.conversion import upgraded_rows
 from fencepost.model.broker.groups.consumer.membership import ConsumerMembership
-from fencepost.model.broker.groups.consumer.records import (
+from fencepost.model.broker.groups.consumer.store import GroupChange
+from fencepost.model.broker.groups.consumer_records import (
     CURRENT,
     GROUP,
     UNREVOKED,
@@ -21,8 +22,7 @@ from fencepost.model.broker.groups.consumer.records import (
     MemberMetadata,
     SubscribedTopic,
 )
-from fencepost.model.broker.groups.consumer.state import ConsumerGroup
-from fencepost.model.broker.groups.consumer.store import GroupChange
+from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.partition import GroupPartition, Write
 from fencepost.model.broker.groups.records import GroupKey
 from fencepost.model.kernel.connection import Reply

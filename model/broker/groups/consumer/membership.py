@@ -12,26 +12,13 @@ from collections import Counter
 from typing import Any
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.model.broker.groups import consumer_records as records
 from fencepost.model.broker.groups.classic.membership import GroupMembership
-from fencepost.model.broker.groups.classic.state import PREPARING_REBALANCE, STABLE
+from fencepost.model.broker.groups.classic_state import PREPARING_REBALANCE, STABLE
 from fencepost.model.broker.groups.consumer.conversion import downgraded_value
 from fencepost.model.broker.groups.consumer.reconciliation import Owned, reconciled
-from fencepost.model.broker.groups.consumer.records import (
-    CURRENT,
-    GROUP,
-    MEMBER,
-    TARGET,
-    TARGET_EPOCH,
-    UNREVOKED,
-    CurrentAssignment,
-    GroupEpoch,
-    MemberMetadata,
-    SubscribedTopic,
-    Target,
-    TargetEpoch,
-)
-from fencepost.model.broker.groups.consumer.state import ConsumerGroup, Session, subscribed_topics
 from fencepost.model.broker.groups.consumer.store import ConsumerGroupLog, ConsumerGroupStore, GroupChange, group_facts
+from fencepost.model.broker.groups.consumer_state import ConsumerGroup, Session, subscribed_topics
 from fencepost.model.broker.groups.partition import GroupPartition, Write
 from fencepost.model.broker.groups.records import GroupKey
 from fencepost.model.configuration.modelled import KafkaConfig
@@ -84,13 +71,13 @@ class ConsumerMembership(ConsumerGroupStore):
         group = change.group
         member, target, current = group.members[old_id], group.target_of(old_id), group.current[old_id]
         self._put_removal(change, old_id)
-        self.put(change, MEMBER, new_id, member)
-        self.put(change, TARGET, new_id, Target(target))
+        self.put(change, records.MEMBER, new_id, member)
+        self.put(change, records.TARGET, new_id, records.Target(target))
         self.put(
             change,
-            CURRENT,
+            records.CURRENT,
             new_id,
-            CurrentAssignment(
+            records.CurrentAssignment(
                 JOIN_EPOCH,
                 JOIN_EPOCH,
                 current.state,
@@ -100,29 +87,31 @@ class ConsumerMembership(ConsumerGroupStore):
         )
 
     def update_member(
-        self, change: GroupChange, member_id: str, member: MemberMetadata, owned: Owned, sequence: int | None
+        self, change: GroupChange, member_id: str, member: records.MemberMetadata, owned: Owned, sequence: int | None
     ) -> None:
         """Add or update a member, and reconcile it. sequence: written with its assignment, if it is given."""
         group = change.group
-        before = group.members.get(member_id, MemberMetadata())
+        before = group.members.get(member_id, records.MemberMetadata())
         has_new_subscription = (sorted(before.topics), before.regex) != (sorted(member.topics), member.regex)
-        self.put(change, MEMBER, member_id, member)
+        self.put(change, records.MEMBER, member_id, member)
         if member_id not in group.current:
-            self.put(change, CURRENT, member_id, CurrentAssignment())
+            self.put(change, records.CURRENT, member_id, records.CurrentAssignment())
         topics = self.existing_topics(group)
         if has_new_subscription or topics != group.metadata.topics:
-            self.put(change, GROUP, "", GroupEpoch(group.metadata.epoch + 1, topics))
-        self.put(change, GROUP, "", group.metadata)  # A new group needs its record even in its first epoch.
+            self.put(change, records.GROUP, "", records.GroupEpoch(group.metadata.epoch + 1, topics))
+        self.put(change, records.GROUP, "", group.metadata)  # A new group needs its record even in its first epoch.
         if group.metadata.epoch > group.target_epoch.epoch and self._is_target_due(group):
             self._compute_target(change)
         current = reconciled(group, member_id, owned, has_new_subscription)
-        self.put(change, CURRENT, member_id, current if sequence is None else current._replace(sequence=sequence))
+        self.put(
+            change, records.CURRENT, member_id, current if sequence is None else current._replace(sequence=sequence)
+        )
 
-    def existing_topics(self, group: ConsumerGroup) -> tuple[SubscribedTopic, ...]:
+    def existing_topics(self, group: ConsumerGroup) -> tuple[records.SubscribedTopic, ...]:
         ids, counts = self._image.topics, self._image.partition_counts
         names = {name: None for member in group.members.values() for name in subscribed_topics(member, ids)}
         return tuple(
-            SubscribedTopic(name, ids[name], counts.get(ids[name], 0)) for name in sorted(names) if name in ids
+            records.SubscribedTopic(name, ids[name], counts.get(ids[name], 0)) for name in sorted(names) if name in ids
         )
 
     def _is_target_due(self, group: ConsumerGroup) -> bool:
@@ -149,8 +138,8 @@ class ConsumerMembership(ConsumerGroupStore):
             else (sticky_assignment(subscriptions, counts, {one: group.target_of(one) for one in order}))
         )
         for member_id, partitions in targets.items():
-            self.put(change, TARGET, member_id, Target(tuple(partitions)))
-        self.put(change, TARGET_EPOCH, "", TargetEpoch(group.metadata.epoch, self._node.wall_us))
+            self.put(change, records.TARGET, member_id, records.Target(tuple(partitions)))
+        self.put(change, records.TARGET_EPOCH, "", records.TargetEpoch(group.metadata.epoch, self._node.wall_us))
 
     # --- removing a member ----------------------------------------------------------------------------------------
 
@@ -163,9 +152,11 @@ class ConsumerMembership(ConsumerGroupStore):
         if is_downgraded:
             write = self.downgrade(change, True)
         else:
-            self.put(change, GROUP, "", GroupEpoch(group.metadata.epoch + 1, self.existing_topics(group)))
+            self.put(
+                change, records.GROUP, "", records.GroupEpoch(group.metadata.epoch + 1, self.existing_topics(group))
+            )
             if not group.members:
-                self.put(change, TARGET_EPOCH, "", TargetEpoch(group.metadata.epoch))
+                self.put(change, records.TARGET_EPOCH, "", records.TargetEpoch(group.metadata.epoch))
             write = self.append(change)
         if not write.refused:
             self.on_removed(shard, group, member_id, instance_id, why)
@@ -175,7 +166,7 @@ class ConsumerMembership(ConsumerGroupStore):
         return write
 
     def _put_removal(self, change: GroupChange, member_id: str) -> None:
-        for table in (CURRENT, TARGET, MEMBER):
+        for table in (records.CURRENT, records.TARGET, records.MEMBER):
             self.put(change, table, member_id, None)
 
     def on_removed(
@@ -204,7 +195,7 @@ class ConsumerMembership(ConsumerGroupStore):
     def downgrade(self, change: GroupChange, rebalances: bool) -> Write:
         """Replace the group, as the change has left it, with a classic group. One batch has the records of both."""
         shard, group = change.shard, change.group
-        self.put(change, GROUP, "", GroupEpoch(group.metadata.epoch, self.existing_topics(group)))
+        self.put(change, records.GROUP, "", records.GroupEpoch(group.metadata.epoch, self.existing_topics(group)))
         value, facts = downgraded_value(group, self._image), group_facts(group)
         self.undo(change)
         write = self._log.append(shard, [*((key, None) for key in group.records()), (GroupKey(group.group_id), value)])
@@ -246,7 +237,7 @@ class ConsumerMembership(ConsumerGroupStore):
             session.sequence = sequence
         return session
 
-    def _session_timeout_us(self, member: MemberMetadata) -> int:
+    def _session_timeout_us(self, member: records.MemberMetadata) -> int:
         return member.classic.session_timeout_us if member.classic else self._config.group_consumer_session_timeout_us
 
     def _check_session(self, shard: GroupPartition, group: ConsumerGroup, member_id: str) -> None:
@@ -305,9 +296,11 @@ class ConsumerMembership(ConsumerGroupStore):
         for group in shard.consumer_groups.values():
             self.observe_group(shard, group, "load", None)
             for member_id in group.members:
-                group.current.setdefault(member_id, CurrentAssignment())  # as in Kafka, if the load missed its record
+                group.current.setdefault(
+                    member_id, records.CurrentAssignment()
+                )  # as in Kafka, if the load missed its record
                 self.begin_session(shard, group, member_id)
-                self.set_rebalance_timer(shard, group, member_id, group.current[member_id].state == UNREVOKED)
+                self.set_rebalance_timer(shard, group, member_id, group.current[member_id].state == records.UNREVOKED)
 
     @staticmethod
     def on_unloaded(shard: GroupPartition) -> None:

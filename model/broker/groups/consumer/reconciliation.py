@@ -6,8 +6,8 @@ of its new partitions that no other member holds. It gets the others with later 
 
 from collections.abc import Collection
 
-from fencepost.model.broker.groups.consumer.records import STABLE, UNRELEASED, UNREVOKED, CurrentAssignment
-from fencepost.model.broker.groups.consumer.state import ConsumerGroup
+from fencepost.model.broker.groups.consumer_records import STABLE, UNRELEASED, UNREVOKED, CurrentAssignment
+from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.protocol.consumer_group import TopicIdPartition
 
 #: The partitions that a request lists as owned. None: it lists none, so the member may still own all.

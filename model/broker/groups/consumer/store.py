@@ -9,8 +9,8 @@ A load must accept what compaction leaves: tombstones of unknown rows, any recor
 from typing import Any, Protocol
 
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.model.broker.groups.consumer.records import CURRENT, GROUP, MEMBER, ConsumerKey, CurrentAssignment
-from fencepost.model.broker.groups.consumer.state import ConsumerGroup
+from fencepost.model.broker.groups.consumer_records import CURRENT, GROUP, MEMBER, ConsumerKey, CurrentAssignment
+from fencepost.model.broker.groups.consumer_state import ConsumerGroup
 from fencepost.model.broker.groups.partition import GroupPartition, KeyValue, Write
 from fencepost.model.configuration.modelled import KafkaConfig
 from fencepost.model.kernel.node import Node

@@ -3,8 +3,8 @@
 import pytest
 from group_broker import CLICKS, ORDERS, Answer, loaded_broker
 
-from fencepost.model.broker.groups.classic.state import DEAD
-from fencepost.model.broker.state_rows import coordinator_rows
+from fencepost.model.broker.groups.classic_state import DEAD
+from fencepost.model.broker.groups.state_rows import coordinator_rows
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import DeleteGroupRequest, OffsetDeleteRequest
 

@@ -9,10 +9,13 @@ Not modelled, because no rule depends on it: group.max.size.
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
 
 from fencepost.model.broker.groups.records import GroupValue, MemberValue
 from fencepost.model.kernel.connection import Reply
+from fencepost.model.kernel.node import Node
 from fencepost.model.kernel.scheduler import Timer, cancel
+from fencepost.model.protocol import errors
 from fencepost.model.protocol.group import Protocols, TopicPartition
 
 EMPTY = "Empty"
@@ -36,6 +39,7 @@ def elect_protocol(supported: Iterable[Protocols]) -> str:
     return votes.most_common(1)[0][0]
 
 
+@dataclass(slots=True, eq=False)
 class Member:
     """A member of a group.
 
@@ -44,48 +48,20 @@ class Member:
     heard_us: when its last heartbeat was accepted. Only the history uses it.
     """
 
-    __slots__ = (
-        "assignment",
-        "awaiting_join",
-        "awaiting_sync",
-        "client_id",
-        "deadline_us",
-        "heard_us",
-        "instance_id",
-        "member_id",
-        "opaque_assignment",
-        "protocols",
-        "rebalance_timeout_us",
-        "session_timeout_us",
-        "timer",
-        "topics",
-    )
-
-    def __init__(
-        self,
-        member_id: str,
-        instance_id: str | None,
-        session_timeout_us: int,
-        rebalance_timeout_us: int,
-        topics: tuple[str, ...],
-        assignment: tuple[TopicPartition, ...],
-        protocols: Protocols,
-        client_id: str,
-        opaque_assignment: object = None,
-    ) -> None:
-        self.member_id = member_id
-        self.instance_id = instance_id
-        self.session_timeout_us = session_timeout_us
-        self.rebalance_timeout_us = rebalance_timeout_us
-        self.topics = topics
-        self.assignment = assignment
-        self.protocols = protocols
-        self.client_id = client_id
-        self.opaque_assignment = opaque_assignment
-        self.awaiting_join: Reply | None = None
-        self.awaiting_sync: Reply | None = None
-        self.deadline_us = self.heard_us = 0
-        self.timer: Timer | None = None
+    member_id: str
+    instance_id: str | None
+    session_timeout_us: int
+    rebalance_timeout_us: int
+    topics: tuple[str, ...]
+    assignment: tuple[TopicPartition, ...]
+    protocols: Protocols
+    client_id: str
+    opaque_assignment: object = None
+    awaiting_join: Reply | None = None
+    awaiting_sync: Reply | None = None
+    deadline_us: int = 0
+    heard_us: int = 0
+    timer: Timer | None = None
 
     def metadata(self, protocol_name: str) -> object:
         """Return what the member sent for that protocol."""
@@ -106,6 +82,7 @@ class Member:
         )
 
 
+@dataclass(slots=True, eq=False)
 class Group:
     """A group's in-memory state.
 
@@ -117,41 +94,22 @@ class Group:
     initial_delay: that wait is the first one of an empty group. New members extend it by up to `initial_delay_left_us`.
     """
 
-    __slots__ = (
-        "emptied_us",
-        "generation",
-        "group_id",
-        "has_user_data",
-        "initial_delay",
-        "initial_delay_left_us",
-        "join_timer",
-        "leader_id",
-        "members",
-        "new_member_added",
-        "pending_members",
-        "protocol_name",
-        "protocol_type",
-        "rebalance_began_us",
-        "state",
-        "static_members",
-    )
-
-    def __init__(self, group_id: str) -> None:
-        self.group_id = group_id
-        self.state = EMPTY
-        self.emptied_us: int | None = None
-        self.generation = 0
-        self.leader_id: str | None = None
-        self.members: dict[str, Member] = {}
-        self.static_members: dict[str, str] = {}
-        self.pending_members: dict[str, Timer] = {}
-        self.protocol_type = self.protocol_name = ""
-        self.has_user_data = False
-        self.join_timer: Timer | None = None
-        self.initial_delay = False
-        self.initial_delay_left_us = 0
-        self.new_member_added = False
-        self.rebalance_began_us = 0
+    group_id: str
+    state: str = EMPTY
+    emptied_us: int | None = None
+    generation: int = 0
+    leader_id: str | None = None
+    members: dict[str, Member] = field(default_factory=dict)
+    static_members: dict[str, str] = field(default_factory=dict)
+    pending_members: dict[str, Timer] = field(default_factory=dict)
+    protocol_type: str = ""
+    protocol_name: str = ""
+    has_user_data: bool = False
+    join_timer: Timer | None = None
+    initial_delay: bool = False
+    initial_delay_left_us: int = 0
+    new_member_added: bool = False
+    rebalance_began_us: int = 0
 
     def add(self, member: Member) -> None:
         """Add a member. The first member becomes the leader."""
@@ -239,3 +197,28 @@ class Group:
             self.add(Member(*persisted))
         self.leader_id = value.leader_id
         self.state = STABLE if self.members else EMPTY
+
+
+def observe_unfenced(
+    node: Node, group: Group, request: str, member_id: str, instance_id: str | None, error: str | None, reply: Reply
+) -> None:
+    """Record a request from a replaced static member that did not get FENCED_INSTANCE_ID.
+
+    Only that error stops the old member for good (KIP-345). After any other it rejoins and takes the instance id back,
+    so two processes with one instance id keep evicting each other.
+
+    error: the error that it got, or None if it was accepted. COORDINATOR_NOT_AVAILABLE is not recorded, because then
+    the broker is no longer the coordinator.
+    """
+    holder = None if instance_id is None else group.static_members.get(instance_id)
+    if holder not in (None, member_id) and error not in (errors.FENCED_INSTANCE_ID, errors.COORDINATOR_NOT_AVAILABLE):
+        value = {
+            "request": request,
+            "from": reply.peer,
+            "member": member_id,
+            "instance": instance_id,
+            "current_member_of_instance": holder,
+        }
+        node.observe(
+            "request-accepted" if error is None else "request-fenced", key=group.group_id, value=value, error=error
+        )

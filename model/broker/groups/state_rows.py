@@ -1,8 +1,8 @@
-"""A broker's derived state as rows of plain data, for the observation `derived-state`."""
+"""A group coordinator's derived state as rows of plain data, for the observation `derived-state`."""
 
 from typing import Any
 
-from fencepost.model.broker.groups.classic.state import DEAD, STABLE
+from fencepost.model.broker.groups.classic_state import DEAD, STABLE
 from fencepost.model.broker.groups.partition import AnyGroup, GroupPartition
 from fencepost.model.broker.groups.records import OffsetKey, escaped
 from fencepost.model.protocol.group import partition_name

@@ -7,28 +7,15 @@ import re
 from collections.abc import Iterable
 from typing import Any
 
-from fencepost.model.broker.groups.consumer.records import (
-    CURRENT,
-    GROUP,
-    MEMBER,
-    STABLE,
-    TARGET,
-    TARGET_EPOCH,
-    ConsumerKey,
-    CurrentAssignment,
-    GroupEpoch,
-    MemberMetadata,
-    Target,
-    TargetEpoch,
-)
+from fencepost.model.broker.groups import consumer_records as records
 from fencepost.model.kernel.scheduler import Timer, cancel
 from fencepost.model.protocol.consumer_group import TopicIdPartition
 
 #: A new group has this epoch, so that no member has the epoch of a join.
-_NEW_GROUP, _NO_TARGET = GroupEpoch(1), TargetEpoch(1)
+_NEW_GROUP, _NO_TARGET = records.GroupEpoch(1), records.TargetEpoch(1)
 
 
-def subscribed_topics(member: MemberMetadata, existing: Iterable[str]) -> list[str]:
+def subscribed_topics(member: records.MemberMetadata, existing: Iterable[str]) -> list[str]:
     """Return the topics that a member names, and the `existing` ones that its regular expression matches."""
     matches = [name for name in existing if re.fullmatch(member.regex, name)] if member.regex else ()
     return list(dict.fromkeys((*member.topics, *matches)))
@@ -67,29 +54,29 @@ class ConsumerGroup:
 
     def __init__(self, group_id: str) -> None:
         self.group_id = group_id
-        self.members: dict[str, MemberMetadata] = {}
-        self.targets: dict[str, Target] = {}
-        self.current: dict[str, CurrentAssignment] = {}
+        self.members: dict[str, records.MemberMetadata] = {}
+        self.targets: dict[str, records.Target] = {}
+        self.current: dict[str, records.CurrentAssignment] = {}
         #: In the order of their tombstones.
         self.tables: dict[str, dict[str, Any]] = {
-            CURRENT: self.current,
-            TARGET: self.targets,
-            TARGET_EPOCH: {},
-            MEMBER: self.members,
-            GROUP: {},
+            records.CURRENT: self.current,
+            records.TARGET: self.targets,
+            records.TARGET_EPOCH: {},
+            records.MEMBER: self.members,
+            records.GROUP: {},
         }
         self.held: dict[TopicIdPartition, str] = {}
         self.static_members: dict[str, str] = {}
         self.sessions: dict[str, Session] = {}
 
     @property
-    def metadata(self) -> GroupEpoch:
-        metadata: GroupEpoch = self.tables[GROUP].get("", _NEW_GROUP)
+    def metadata(self) -> records.GroupEpoch:
+        metadata: records.GroupEpoch = self.tables[records.GROUP].get("", _NEW_GROUP)
         return metadata
 
     @property
-    def target_epoch(self) -> TargetEpoch:
-        target_epoch: TargetEpoch = self.tables[TARGET_EPOCH].get("", _NO_TARGET)
+    def target_epoch(self) -> records.TargetEpoch:
+        target_epoch: records.TargetEpoch = self.tables[records.TARGET_EPOCH].get("", _NO_TARGET)
         return target_epoch
 
     @property
@@ -102,14 +89,14 @@ class ConsumerGroup:
             return "Assigning"
         return (
             "Stable"
-            if all(one.state == STABLE and one.epoch == epoch for one in self.current.values())
+            if all(one.state == records.STABLE and one.epoch == epoch for one in self.current.values())
             else "Reconciling"
         )
 
-    def records(self) -> dict[ConsumerKey, object]:
+    def records(self) -> dict[records.ConsumerKey, object]:
         """Return the last record of each key."""
         return {
-            ConsumerKey(self.group_id, table, member_id): value
+            records.ConsumerKey(self.group_id, table, member_id): value
             for table, rows in self.tables.items()
             for member_id, value in sorted(rows.items())
         }

@@ -1,0 +1,394 @@
+"""A client process: it runs a list of operations one at a time and records them in the history.
+
+Operations are plain data, `{"at_us": ..., "f": ..., ...}`. Each is invoked at its time, or when the previous one is
+done. It completes within a bounded time as `ok`, `fail` or `info` (indeterminate). After an `info` the client takes a
+new process id, and drops the state that is in doubt: the producer epoch or the group membership. The open operation of
+a killed client ends like one that timed out. A paused client resumes with stale state: the zombie consumer.
+
+An operation with `repeat_until_us` is invoked again if it is abandoned before that time.
+"""
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from fencepost.histories.event import INFO, INVOKE
+from fencepost.histories.recorder import Recorder
+from fencepost.model.client.classification import FINAL_READS, JOIN, READS, is_definite, outcome, outcome_without_answer
+from fencepost.model.client.connections import Connections
+from fencepost.model.client.metadata import Metadata
+from fencepost.model.client.operation import BackgroundOperations, Operation
+from fencepost.model.configuration.modelled import ClientConfig
+from fencepost.model.kernel.composition import Composer
+from fencepost.model.kernel.long_poll import OnIdleEnd
+from fencepost.model.kernel.network import Network
+from fencepost.model.kernel.node import Node
+from fencepost.model.kernel.scheduler import Timer, cancel
+from fencepost.model.kernel.simulation import Simulation
+from fencepost.model.protocol import errors
+from fencepost.model.protocol.data import MetadataRequest, MetadataResponse
+from fencepost.model.protocol.group import FindCoordinatorRequest, FindCoordinatorResponse
+
+#: The client gives up after this many metadata responses in a row without the partition (in Kafka: max.block.ms).
+ABSENCES = 7
+#: The errors after which a client looks for the coordinator again.
+COORDINATOR_MOVED = (errors.NOT_COORDINATOR, errors.COORDINATOR_NOT_AVAILABLE, errors.DISCONNECTED)
+
+
+class ClientProcess(Node):
+    """The operations and connections of one client. `ClientNode` adds the producers and consumers that run them.
+
+    index: the client's number, and its first process id.
+    clients: the number of clients. After an `info`, the process id grows by this number.
+    principal, administrator: the principals for reads and writes, and for admin requests.
+    producer_config: the settings of its producer.
+    composer: adds the run's known bugs to its components.
+    transactional_producers, consumers_made: how many of these it has made.
+    busy_until_us: the application starts no operation before this time.
+    """
+
+    # With those of `Node` there are too many attributes for Python's compact instance dictionaries.
+    __slots__ = ("__dict__", "_next", "_open", "_operations", "config", "connections", "coordinators", "metadata")
+
+    def __init__(
+        self,
+        node_id: int,
+        name: str,
+        simulation: Simulation,
+        network: Network,
+        index: int,
+        config: ClientConfig,
+        bootstrap: tuple[int, ...],
+        recorder: Recorder,
+        clients: int,
+    ) -> None:
+        super().__init__(node_id, name, simulation, network)
+        self.index = index
+        self.config = self.producer_config = config
+        self.bootstrap = bootstrap
+        self.process = index
+        self.principal = f"User:client{index}"
+        self.administrator = "User:admin"
+        self.stream = simulation.streams(f"client {index}")
+        self.busy_until_us = 0
+        self.composer = Composer()
+        self._recorder = recorder
+        self._clients = clients
+        self._operations: Sequence[dict[str, Any]] = ()
+        self._next = 0
+        self._open: Operation | None = None
+        self._alarm: Timer | None = None
+        self._produced = 0
+        self.transactional_producers = self.consumers_made = 0
+        self.background = BackgroundOperations(self, recorder, index, clients)
+        self._runners: dict[str, Callable[[Operation], None]] = {}
+        self._when_polling: list[Callable[[], None]] = []
+
+    def load(self, operations: Sequence[dict[str, Any]]) -> None:
+        """Set the operations to run, sorted by time."""
+        self._operations = operations
+
+    def do(self, operation: dict[str, Any]) -> None:
+        """Append an operation. It starts now if the client is idle."""
+        idle = self.idle
+        self._operations = [*self._operations, operation]
+        if idle and self.running:
+            self._schedule_next()
+
+    def withdraw(self, operation: dict[str, Any]) -> None:
+        """Remove an operation of `do` that has not started. `at_us` is ignored when operations are compared."""
+        self._operations = [
+            *self._operations[: self._next],
+            *(other for other in self._operations[self._next :] if {**other, "at_us": 0} != {**operation, "at_us": 0}),
+        ]
+
+    @property
+    def remaining(self) -> Sequence[dict[str, Any]]:
+        """The operations that have not begun."""
+        return self._operations[self._next :]
+
+    def reload(self, operations: Sequence[dict[str, Any]]) -> None:
+        """Replace the operations that have not started; the new ones must be sorted by time."""
+        self._operations = [*self._operations[: self._next], *operations]
+        cancel(self._alarm)
+        if self._open is None and self.running:
+            self._schedule_next()
+
+    @property
+    def idle(self) -> bool:
+        """Whether every operation has completed."""
+        return self._open is None and self._next >= len(self._operations)
+
+    @property
+    def is_free(self) -> bool:
+        """Whether the application has no other work, and so is in its poll loop."""
+        return self._open is None and self.scheduler.now_us >= self.busy_until_us
+
+    @property
+    def is_polling(self) -> bool:
+        """Whether the application is free, and no operation is due."""
+        return self.is_free and (self.idle or self._operations[self._next]["at_us"] > self.now_us)
+
+    def when_polling(self, callback: Callable[[], None]) -> None:
+        """Call back once, when `is_polling` next becomes true."""
+        self._when_polling.append(callback)
+        if self._open is None:
+            self.schedule(max(0, self.busy_until_us - self.now_us), self._resume_polling)
+
+    def _resume_polling(self) -> None:
+        if self.is_polling:
+            callbacks, self._when_polling = self._when_polling, []
+            for callback in callbacks:
+                callback()
+
+    # --- life -----------------------------------------------------------------------------------------------------
+
+    def on_start(self) -> None:
+        """Start with empty caches."""
+        self.connections = Connections(self, self.config, self.stream)
+        self._when_polling = []
+        self.metadata = Metadata(self.config.metadata_max_age_us)
+        self.coordinators = Coordinators(self)
+
+    def on_stop(self, how: str) -> None:
+        """Abandon the open operations."""
+        self.background.abandon(errors.DISCONNECTED)
+        if self._open is not None:
+            self.abandon(self._open, errors.DISCONNECTED)
+
+    # --- one operation after the other ----------------------------------------------------------------------------
+
+    def _schedule_next(self) -> None:
+        if self._when_polling:
+            self.schedule(max(0, self.busy_until_us - self.now_us), self._resume_polling)
+        if self._next < len(self._operations):
+            at_us, now_us = self._operations[self._next]["at_us"], self.scheduler.now_us
+            begin_us = at_us if at_us > self.busy_until_us else self.busy_until_us
+            self._alarm = self.schedule(begin_us - now_us if begin_us > now_us else 0, self.begin_next)
+
+    def begin_next(self) -> None:
+        """Start the next operation, if there still is one."""
+        if self._open is not None or self._next >= len(self._operations):
+            return
+        operation = self._open = Operation(self._operations[self._next])
+        self._next += 1
+        self._runners[operation.f](operation)
+
+    def skip(self) -> None:
+        """Skip the operation without invoking it, for example a commit with nothing to commit."""
+        self._open = None
+        self._schedule_next()
+
+    def repeat(self) -> None:
+        """Run the open operation again after it has completed."""
+        self._next -= 1
+
+    def invoke(self, operation: Operation, key: str | None, value: dict[str, Any], timeout_us: int) -> None:
+        """Record the invocation. The operation's runner calls this once, before its first request."""
+        operation.key, operation.value = key, value
+        if operation.owner is None:
+            self._recorder.client(self.scheduler.now_us, INVOKE, operation.f, self.process, key, value)
+        operation.timer = self.schedule(timeout_us, self.abandon, operation, errors.TIMED_OUT)
+
+    def complete(
+        self,
+        operation: Operation,
+        type_: str,
+        value: dict[str, Any] | None = None,
+        error: str | None = None,
+        **epochs: int,
+    ) -> None:
+        """Record the completion and schedule the next operation. Does nothing if the operation is complete."""
+        if not operation.is_open:
+            return
+        operation.is_open = False
+        cancel(operation.timer)
+        whole = operation.value if value is None else {**operation.value, **value}
+        if operation.owner is not None:
+            operation.owner(whole)
+            return
+        self._open = None
+        self._recorder.client(
+            self.scheduler.now_us, type_, operation.f, self.process, operation.key, whole, error, epochs or None
+        )
+        if type_ == INFO:
+            self._retire(operation)
+        self._schedule_next()
+
+    def _retire(self, operation: Operation) -> None:
+        """After an indeterminate operation, continue as a new process that does not depend on its outcome."""
+        self.process += self._clients
+
+    def new_records(self, count: int) -> list[str]:
+        """Return `count` unused record ids."""
+        first = self._produced
+        self._produced += count
+        return [f"p{self.process}-{number}" for number in range(first, first + count)]
+
+    # --- attempts, and what their answers mean --------------------------------------------------------------------
+
+    def attempt(
+        self,
+        operation: Operation,
+        destination: int,
+        channel: str,
+        request: Any,
+        callback: Callable[..., None],
+        *context: Any,
+    ) -> None:
+        """Send a request that may change something; `callback(response or None, operation, *context)` follows once."""
+        operation.in_doubt += 1
+        config = self.producer_config if operation.f == "produce" else self.config
+        self.request(destination, channel, request, config.request_timeout_us, callback, operation, *context)
+
+    def settle(self, operation: Operation, request: str, error: str) -> bool:
+        """Record the error of an attempt, and return whether it proves that the attempt wrote nothing."""
+        definite = is_definite(request, error)
+        if definite:
+            operation.in_doubt -= 1
+            operation.refusal = error
+        return definite
+
+    def refuse(self, operation: Operation, request: str, error: str) -> None:
+        """Complete with the error of the last attempt. Call `settle` for that attempt first."""
+        in_doubt = operation.in_doubt > 0 and operation.f not in READS
+        self.complete(operation, outcome(request, error, in_doubt), None, error)
+
+    def abandon(self, operation: Operation, error: str) -> None:
+        """Complete without a response, after a timeout or when further attempts are useless."""
+        type_ = outcome_without_answer(operation.f, operation.in_doubt > 0)
+        if not operation.in_doubt and operation.f not in READS:
+            error = operation.refusal or errors.NEVER_SENT
+        if operation.is_open and self.now_us < operation.data.get("repeat_until_us", 0):
+            self.repeat()
+        self.complete(operation, type_, None, error)
+
+    # --- the cluster as this client knows it ----------------------------------------------------------------------
+
+    def any_broker(self) -> int:
+        """Return a broker for a request that any broker can answer."""
+        return self.connections.least_loaded(self.bootstrap)
+
+    def request(
+        self,
+        destination: int,
+        channel: str,
+        request: Any,
+        timeout_us: int,
+        callback: Callable[..., None],
+        *context: Any,
+        on_idle_end: OnIdleEnd | None = None,
+    ) -> None:
+        """Send a request, and track the state of the connection."""
+        if channel == "join":  # a join lasts a whole rebalance, and has a connection of its own
+            self.network.request(self, destination, channel, request, timeout_us, callback, context, None)
+            return
+        self.connections.note_request(destination)
+        context = destination, callback, context
+        self.network.request(self, destination, channel, request, timeout_us, self._on_answer, context, on_idle_end)
+
+    def ask(self, destination: int, channel: str, request: Any, callback: Callable[..., None], *context: Any) -> None:
+        """Send a request that is safe to repeat. Its short timeout leaves an operation time for further attempts."""
+        self.request(destination, channel, request, self.config.request_timeout_us // 3, callback, *context)
+
+    def _on_answer(self, response: Any, broker: int, callback: Callable[..., None], context: tuple[Any, ...]) -> None:
+        self.connections.note_answer(broker, response is not None)
+        callback(response, *context)
+
+    def ask_metadata(self, then: Callable[..., None], *args: Any) -> None:
+        """Request metadata, then call `then(*args)`, with or without a response."""
+        self.ask(self.any_broker(), "metadata", MetadataRequest(), self._on_metadata, then, args)
+
+    def _on_metadata(self, response: MetadataResponse | None, then: Callable[..., None], args: tuple[Any, ...]) -> None:
+        if response is not None:
+            self.metadata.update(response, self.scheduler.now_us)
+        then(*args)
+
+    def try_later(self, operation: Operation, step: Callable[..., None], *args: Any) -> None:
+        """Call `step(*args)` after a backoff, which grows with each consecutive failure."""
+        self.schedule(self.config.backoff_us(operation.lookups), step, *args)
+        operation.lookups += 1
+
+    def with_leader(
+        self, operation: Operation, topic: str, partition: int, then: Callable[..., None], *args: Any
+    ) -> None:
+        """Call `then(leader, leader epoch, *args)` when the leader is known, if the operation is still open.
+
+        The backoff keeps growing while metadata names a leader that does not answer (KIP-580).
+        """
+        if not operation.is_open:
+            return
+        leader, epoch = self.metadata.leader_of(topic, partition, self.scheduler.now_us)
+        if leader >= 0:
+            operation.absences = 0
+            then(leader, epoch, *args)
+        elif operation.absences >= ABSENCES:
+            operation.refusal = errors.UNKNOWN_TOPIC_OR_PARTITION
+            self.abandon(operation, errors.UNKNOWN_TOPIC_OR_PARTITION)
+        else:
+            self.try_later(operation, self._look_for_leader, operation, topic, partition, then, args)
+
+    def _look_for_leader(
+        self, operation: Operation, topic: str, partition: int, then: Callable[..., None], args: tuple[Any, ...]
+    ) -> None:
+        if operation.is_open:
+            self.ask_metadata(self._on_looked, operation, topic, partition, then, args)
+
+    def _on_looked(
+        self, operation: Operation, topic: str, partition: int, then: Callable[..., None], args: tuple[Any, ...]
+    ) -> None:
+        absent = partition >= (self.metadata.partitions_of(topic) or 0)
+        operation.absences = operation.absences + 1 if absent else 0
+        self.with_leader(operation, topic, partition, then, *args)
+
+
+class Coordinators:
+    """A client's cache of the brokers that coordinate its groups."""
+
+    def __init__(self, client: ClientProcess) -> None:
+        self._client = client
+        self._known: dict[str, int] = {}
+
+    def find(self, group: str, operation: Operation | None, then: Callable[..., None], *args: object) -> None:
+        """Call `then(coordinator id, *args)`. On a cache miss, ask any broker; the id is None if that fails.
+
+        operation: the operation that needs the coordinator. It fails if the client may not describe the group
+        (GroupAuthorizationException).
+        """
+        known = self._known.get(group)
+        if known is not None:
+            then(known, *args)
+            return
+        client = self._client
+        by_administrator = operation is not None and operation.f in FINAL_READS
+        client.ask(
+            client.any_broker(),
+            "coordinator",
+            FindCoordinatorRequest(group, client.administrator if by_administrator else client.principal),
+            self._on_found,
+            group,
+            operation,
+            then,
+            args,
+        )
+
+    def _on_found(
+        self,
+        response: FindCoordinatorResponse | None,
+        group: str,
+        operation: Operation | None,
+        then: Callable[..., None],
+        args: tuple[object, ...],
+    ) -> None:
+        if response is None or response.error is not None:
+            is_denied = response is not None and response.error == errors.GROUP_AUTHORIZATION_FAILED
+            if is_denied and operation is not None and operation.is_open:
+                self._client.refuse(operation, JOIN, errors.GROUP_AUTHORIZATION_FAILED)
+            then(None, *args)
+            return
+        self._known[group] = response.coordinator_id
+        then(response.coordinator_id, *args)
+
+    def note_answer(self, group: str, broker: int, error: str | None) -> None:
+        """Forget the coordinator if the error shows that it has moved."""
+        if error in COORDINATOR_MOVED and self._known.get(group) == broker:
+            del self._known[group]

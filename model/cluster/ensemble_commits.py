@@ -1,0 +1,71 @@
+"""Records what the ensemble commits: Kafka's metadata, and the offsets and partition owners of consumer groups.
+
+Each transaction is recorded once, by the first server that knows it is committed. A new leader may have applied
+transactions that were uncommitted before its election. They are committed now, and are recorded first. An offset is
+recorded as `offset-commit-accepted`, like a coordinator's; the zxid gives the order.
+"""
+
+from collections.abc import Iterator
+
+from fencepost.model.kernel.node import Node
+from fencepost.model.protocol.group import partition_name
+from fencepost.model.zk_client.offset_znodes import NO_OFFSET
+from fencepost.model.zk_client.znodes import OFFSETS, OWNERS, partition_of
+from fencepost.model.zk_controller.cluster_metadata import ClusterMetadata
+from fencepost.model.zookeeper import transactions as txns
+
+
+class EnsembleCommits:
+    """Observes the transactions of one cluster."""
+
+    def __init__(self, node: Node) -> None:
+        self._metadata = ClusterMetadata(node)
+
+    def on_committed(self, node: Node, transaction: txns.Transaction) -> None:
+        """Record the transaction, unless another server has already reported it."""
+        if transaction.zxid > self._metadata.last_zxid:
+            self._metadata.node = node
+            self._metadata.apply(transaction)
+            for change in _changes(transaction.body):
+                if isinstance(change, txns.DeleteTxn):
+                    _observe_owner(node, change.path, None, transaction)
+                else:
+                    _observe_offset(node, change, transaction)
+                    if isinstance(change, txns.CreateTxn):
+                        _observe_owner(node, change.path, change.data, transaction)
+
+
+def _changes(body: txns.Body) -> Iterator[txns.CreateTxn | txns.DeleteTxn | txns.SetDataTxn]:
+    if isinstance(body, txns.CloseSessionTxn):
+        yield from map(txns.DeleteTxn, body.paths)
+    for part in body.parts if isinstance(body, txns.MultiTxn) else (body,):
+        if isinstance(part, txns.CreateTxn | txns.DeleteTxn | txns.SetDataTxn):
+            yield part
+
+
+def _observe_offset(node: Node, change: txns.CreateTxn | txns.SetDataTxn, transaction: txns.Transaction) -> None:
+    found = partition_of(change.path, OFFSETS)
+    if found is None or int(change.data) == NO_OFFSET:
+        return
+    group, place = found
+    name = partition_name(place)
+    value = {
+        "store": "zookeeper",
+        "session": transaction.session_id,
+        "offsets": {name: int(change.data)},
+        "zxid": transaction.zxid,
+    }
+    node.observe("offset-commit-accepted", key=group, value=value)
+
+
+def _observe_owner(node: Node, path: str, owner: str | None, transaction: txns.Transaction) -> None:
+    found = partition_of(path, OWNERS)
+    if found is not None:
+        group, place = found
+        value = {
+            "partition": partition_name(place),
+            "owner": owner,
+            "session": transaction.session_id,
+            "zxid": transaction.zxid,
+        }
+        node.observe("partition-owned", key=group, value=value)
