@@ -11,7 +11,8 @@ from functools import lru_cache
 from types import MappingProxyType
 from typing import Any, ClassVar
 
-from fencepost.histories.event import Event
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import OK, Event
 
 METADATA_LOG = "__cluster_metadata-0"
 #: The `acks` of a produce request that waits for every in-sync replica.
@@ -205,22 +206,18 @@ class FinalRead(Reader):
     log_start_offset: int | None = None
 
 
-def records_read(event: Event) -> Mapping[str, Sequence[tuple[int, str]]]:
-    """Return partition -> (offset, record) pairs for the `ok` of a `poll` or a `final-read`."""
-    records = event.value["records"]
-    return records if isinstance(records, dict) else {event.key or "": records}
-
-
-def polls_of(event: Event) -> Sequence[Mapping[str, Sequence[tuple[int, str]]]]:
+def polls_of(event: Event) -> Sequence[Mapping[str, ev.Records]]:
     """Return the records of each poll in the completion of a `txn`, a `poll` or a `final-read`."""
-    if event.f == "txn":
-        return Txn(event).polls
-    return [records_read(event)] if "records" in (event.value or {}) else []
+    if isinstance(event, ev.Txn):
+        return event.polls
+    if isinstance(event, ev.Poll) and event.type == OK:
+        return [event.records]
+    return [{event.key: event.records}] if isinstance(event, ev.FinalRead) and event.type == OK else []
 
 
 def is_read_committed(event: Event) -> bool:
     """Whether an operation reads at the isolation level read_committed."""
-    return (event.value or {}).get("isolation_level") == "read_committed"
+    return isinstance(event, ev.Read | ev.Txn) and event.isolation_level == ev.READ_COMMITTED
 
 
 def has_transactions(header: Mapping[str, Any]) -> bool:

@@ -32,7 +32,7 @@ class Written:
         self.entry = entry
         self.event = event
         self.producer_id, self.producer_epoch = producer[:2]
-        self.replicated: Event | None = None
+        self.replicated: ev.HighWatermark | ev.LeaderStart | ev.TxnStateWritten | None = None
 
 
 class Appended(Written):

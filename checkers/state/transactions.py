@@ -5,7 +5,7 @@ them from one transaction to the next.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from fencepost.checkers.core.observations import has_transactions, polls_of
 from fencepost.checkers.core.routing import Consumer, handles
@@ -13,14 +13,15 @@ from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 
+_E = TypeVar("_E", bound=Event, covariant=True)
 _Operation = ev.TransactionalOperation | ev.Produce | ev.Poll | ev.FinalRead | ev.FinalOffsets | ev.ElectLeader
 
 
-class Call(NamedTuple):
+class Call(NamedTuple, Generic[_E]):
     """A completed operation."""
 
     invocation: Event
-    completion: Event
+    completion: _E
 
 
 class Transaction:
@@ -65,7 +66,7 @@ class Read(NamedTuple):
 class FinalReadCommitted(NamedTuple):
     """A final read at read_committed. It covers the offsets from `start` to `stable`; `end` is the high watermark."""
 
-    call: Call
+    call: Call[Event]
     offsets: Mapping[str, int]
     start: int
     stable: int
@@ -87,10 +88,10 @@ class Transactions(Consumer):
         self.all: list[Transaction] = []
         self.writers: dict[str, Transaction] = {}
         self.plain: dict[str, Event] = {}
-        self.initialised: list[Call] = []
+        self.initialised: list[Call[ev.InitTransactions]] = []
         self.reads: list[Read] = []
         self.final_reads: dict[str, FinalReadCommitted] = {}
-        self.final_offsets: dict[str, Call] = {}
+        self.final_offsets: dict[str, Call[ev.FinalOffsets]] = {}
         self.unclean: dict[str, Event] = {}
         self.timed_out: Event | None = None
         self._open: dict[int | None, Event] = {}
@@ -112,9 +113,9 @@ class Transactions(Consumer):
         elif event.type != OK:
             return
         elif isinstance(event, ev.InitTransactions):
-            self.initialised.append(call)
+            self.initialised.append(Call(call.invocation, event))
         elif isinstance(event, ev.FinalOffsets):
-            self.final_offsets[event.key] = call
+            self.final_offsets[event.key] = Call(call.invocation, event)
         elif isinstance(event, ev.Read):
             self._take_reads(call, event.time_us)
             if isinstance(event, ev.FinalRead) and _is_read_committed(call):
@@ -125,7 +126,7 @@ class Transactions(Consumer):
         self.writers.update((record, transaction) for _, record, _ in transaction.did.sends)
         self._take_reads(Call(transaction.invocation, transaction.completion), transaction.ending_us)
 
-    def _take_reads(self, call: Call, until_us: int) -> None:
+    def _take_reads(self, call: Call[Event], until_us: int) -> None:
         is_committed = _is_read_committed(call)
         self.reads += [
             Read(partition, records, is_committed, until_us, call.completion)
@@ -152,11 +153,11 @@ class Transactions(Consumer):
         return [event for event in self._open.values() if event.f == "txn"]
 
 
-def _is_read_committed(call: Call) -> bool:
+def _is_read_committed(call: Call[Event]) -> bool:
     return isinstance(call.invocation, ev.Read | ev.Txn) and call.invocation.isolation_level == ev.READ_COMMITTED
 
 
-def _final_read(call: Call, read: ev.FinalRead) -> FinalReadCommitted:
+def _final_read(call: Call[Event], read: ev.FinalRead) -> FinalReadCommitted:
     offsets = {record: offset for offset, record in read.records}
     stable = max(offsets.values(), default=-1) + 1 if read.stable_offset is None else read.stable_offset
     end = stable if read.end_offset is None else read.end_offset

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Mapping, Sequence
 from types import NoneType, UnionType
-from typing import Any, Literal, Union, get_args, get_origin
+from typing import Any, Literal, Union, get_args, get_origin, is_typeddict
 
 from docs.generate.markdown import page
 from fencepost.histories.event import Event
@@ -106,6 +106,8 @@ def _field(field: Field) -> str:
 
 def _type(annotation: Any) -> str:
     origin, parts = get_origin(annotation), get_args(annotation)
+    if is_typeddict(annotation):
+        return f"{{{', '.join(annotation.__annotations__)}}}"
     if origin is Literal:
         return "/".join(parts)
     if origin in (Union, UnionType):

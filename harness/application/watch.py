@@ -14,8 +14,9 @@ from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.harness.wire.server import WireServer
 from fencepost.histories.durations import rough_duration
-from fencepost.histories.event import FAULT, OBSERVE, Event
+from fencepost.histories.event import OBSERVE, Event
 from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import AppAssignment, AppFetch, AppProduce
 
 #: An application is done after it has been quiet for this long: if its offsets show that, and if nothing does.
 #: The second is longer than the default of auto.commit.interval.ms.
@@ -68,16 +69,15 @@ class ProgressWatch:
         """Pass on the new events and the current logs. Return whether each partition with records has a leader."""
         reader, events, cluster = self._reader, execution.recorder.events, execution.cluster
         for event in events[self._events :]:
-            if event.f in reader.CONSUMES or event.type == FAULT:
-                reader.take(event)
-            if event.f in ("app-produce", "app-fetch", "app-assignment") and reader.is_own(event):
+            reader.feed(event)
+            if isinstance(event, AppProduce | AppFetch | AppAssignment) and reader.is_own(event):
                 self._active_us = event.time_us
         self._healed_us += [one.time_us for one in execution.inputs[self._inputs :] if one.kind == Kind.END_FAULTS]
         self._events, self._inputs = len(events), len(execution.inputs)
         written = [key for key, each in reader.partitions.items() if each.sends and not each.is_deleted]
         logs = list(current_logs(cluster, written, is_final=False))
         for node, partition, value in logs:
-            reader.take(Event(len(events), cluster.now_us, OBSERVE, "app-log", None, node, partition, value))
+            reader.feed(Event(len(events), cluster.now_us, OBSERVE, "app-log", None, node, partition, value))
         return len(logs) == len(written)
 
     def _next_fault_us(self, execution: WireExecution) -> int | None:

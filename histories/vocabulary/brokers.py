@@ -107,6 +107,11 @@ class LogAppend(RecordsEvent, f="log-append"):
     marker: tuple[Literal["COMMIT", "ABORT"], int] | None = None
     compacted_by: int | None = None
 
+    @property
+    def is_of_transaction(self) -> bool:
+        """Whether it is a transactional batch or a marker."""
+        return "transactional" in self.value or "marker" in self.value
+
 
 class LogCompacted(ReplicaEvent, f="log-compacted"):
     """A replica compacted its log.
@@ -132,7 +137,7 @@ class StableRead(ReplicaEvent, f="stable-read"):
 
     high_watermark: int
     last_stable_offset: int
-    from_offset: int | None = None
+    from_offset: int = SOME
     end_offset: int | None = None
     aborted: Sequence[tuple[int, int]] = SOME
     leader_epoch: Epoch
@@ -207,7 +212,7 @@ class RequestAccepted(CheckedRequest, f="request-accepted"):
     null. member, instance and current_member_of_instance describe a static member that was replaced.
     """
 
-    changed: Sequence[tuple[str, Any, Any]] = ()
+    changed: Sequence[tuple[str, Any, Any]] | None = None
     local_controller_epoch: int | None = None
     local_broker_epoch: int | None = None
     local_leader_epoch: int | None = None

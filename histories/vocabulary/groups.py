@@ -1,7 +1,7 @@
 """The observations of group and transaction coordinators, and of consumers."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Literal
+from typing import Literal, TypedDict
 
 from fencepost.histories.vocabulary.declaration import (
     EMPTY,
@@ -114,11 +114,25 @@ class GroupHeartbeats(KeyedObservation, f="group-heartbeats", section=Section.GR
     sending: bool
 
 
+class GroupMember(TypedDict):
+    """A member of a group of the consumer protocol."""
+
+    epoch: int
+    previous_epoch: int
+    state: str
+    protocol: str
+    instance: str | None
+    topics: Sequence[str]
+    target: Sequence[str]
+    assigned: Sequence[str]
+    revoking: Sequence[str]
+
+
 class ConsumerGroupChanged(GroupEvent, f="consumer-group-changed"):
     """A coordinator wrote or loaded a group of the consumer protocol.
 
     The whole group: topics has the id and the partition count of each topic, and held the member of each partition.
-    Each member has {epoch, previous_epoch, state, protocol, instance, topics, target, assigned, revoking}.
+    Partitions are named by topic id and index, such as `orders@1f-0`.
     """
 
     why: str
@@ -126,10 +140,20 @@ class ConsumerGroupChanged(GroupEvent, f="consumer-group-changed"):
     state: str
     partition: str
     topics: Mapping[str, tuple[str, int]]
-    members: Mapping[str, Mapping[str, Any]]
+    members: Mapping[str, GroupMember]
     held: Mapping[str, str]
     group_epoch: Epoch
     assignment_epoch: Epoch
+
+    @property
+    def is_dropped(self) -> bool:
+        """Whether the group is no longer a consumer group."""
+        return self.why in ("downgrade", "deletion")
+
+    def by_id(self, partition: str) -> str:
+        """Return the name that this event has for a partition such as `orders-0`."""
+        topic, _, index = partition.rpartition("-")
+        return f"{self.topics[topic][0]}-{index}" if topic in self.topics else partition
 
 
 class MemberEpochSent(GroupEvent, f="member-epoch-sent"):

@@ -82,9 +82,9 @@ class DerivedState(Observation, f="derived-state", section=Section.DERIVED, key=
     topic_id: str = SOME
     epochs_: Sequence[tuple[int, int]] = SOME
     checkpoint: Sequence[tuple[int, int]] | None = None
-    producers: Mapping[str, Any] = SOME
+    producers: Mapping[str, Any] | None = None
     transactions: Mapping[str, Any] | None = None
-    sessions: Sequence[int] = SOME
+    sessions: Sequence[int] | None = None
     unsettled: Sequence[str] = SOME
     coordinator_epoch: Epoch = SOME
 

@@ -108,9 +108,9 @@ class ZnodeOperation(Operation, section=Section.ENSEMBLE_OPERATIONS):
 
     key: str
     session: Epoch | None = None
-    version: Epoch | None = None
-    zxid: Epoch | None = None
-    owner: Epoch | None = None
+    version: Epoch = SOME
+    zxid: Epoch = SOME
+    owner: Epoch = 0
     expected_version: Epoch = SOME
 
 

@@ -116,8 +116,8 @@ class ZkAnswered(ZkEvent, f="zk-answered"):
     path: str | None
     zxid: int
     watch: bool = False
-    mzxid: int = SOME
-    pzxid: int = SOME
+    mzxid: int | None = None
+    pzxid: int | None = None
     owner: int = 0
 
 

@@ -91,11 +91,8 @@ class Comparison:
             self.gaps.append(f"{topic} has records without a key, but --expect final compares the last one of each key")
         wrong = [key for key in {**wanted, **last} if key is not None and last.get(key) != wanted.get(key)]
         if wrong and self._has_finished():
-            yield Finding(
-                SAME_OUTPUT,
-                self._damage(f"In {topic}, the last value of {count(len(wrong), 'key')} differs from that", wrong),
-                [topic],
-            )
+            what = f"In {topic}, the last value of {count(len(wrong), 'key')} differs from that"
+            yield Finding(SAME_OUTPUT, self._damage(what, wrong), [topic])
 
     def _all(self, topic: str, pairs: list[_Pair], expected: list[_Pair]) -> Iterator[Finding]:
         have, want, topics = Counter(pairs), Counter(expected), [*self._sources, topic]
@@ -129,13 +126,9 @@ class Comparison:
             for send in each.sends
             if send.owner is not None and not send.is_acknowledged
         ]
-        evidence = (
-            "its output depends on whether an instance is restarted"
-            if stops
-            else "its output depends on whether a write fails"
-            if failed
-            else ""
-        )
+        evidence = ""
+        if stops or failed:
+            evidence = f"its output depends on whether {'an instance is restarted' if stops else 'a write fails'}"
         return Damage(
             f"{what} of the runs without faults",
             Party.APPLICATION.blamed(evidence),

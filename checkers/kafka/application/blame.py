@@ -2,12 +2,13 @@
 
 from collections.abc import Mapping, Sequence
 
-from fencepost.checkers.core.observations import ACKS_ALL, NEVER
+from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import Party
 from fencepost.checkers.kafka.guarantees.traffic import Commit, Partition, Send, Stored
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import ACKS_ALL, AppCommit
 
 _NOT_ONE_TO_ONE = "If it is meant to filter or to fan out, use --expect baseline"
 
@@ -25,17 +26,11 @@ def repeated(reader: ApplicationReader, record: Stored | None, outputs: Sequence
     allow = f"accept this with --allow duplicates{f':{topic}' if topic else ''}"
     deliveries = [] if record is None else _deliveries(reader, record)
     is_reread = len(deliveries) > 1
+    if not outputs and is_reread:
+        evidence = "the record was delivered again, and its effect was repeated"
+        return Party.APPLICATION.blamed(evidence, f"Make the effect idempotent, or {allow}")
     if not outputs:
-        return Party.APPLICATION.blamed(
-            *(
-                (
-                    "the record was delivered again, and its effect was repeated",
-                    f"Make the effect idempotent, or {allow}",
-                )
-                if is_reread
-                else ("it read the record once, and its id is there twice",)
-            )
-        )
+        return Party.APPLICATION.blamed("it read the record once, and its id is there twice")
     one, other = (each.send for each in outputs)
     is_reread &= (one.owner, one.life) != (other.owner, other.life) or any(
         one.sent.index < each.index < other.sent.index for each in deliveries
@@ -43,12 +38,10 @@ def repeated(reader: ApplicationReader, record: Stored | None, outputs: Sequence
     is_restamped = one.stamps[outputs[0].place] != other.stamps[outputs[1].place]
     is_same = outputs[0].record == outputs[1].record and one.life == other.life and one.owner == other.owner
     if is_same and not one.is_acknowledged and not is_restamped:
-        return (
-            Party.LIBRARY.blamed("the producer is idempotent, but its retry was appended too")
-            if (one.is_idempotent)
-            else Party.SETTING.blamed(
-                "the producer retried its output without idempotence", "Set enable.idempotence=true"
-            )
+        if one.is_idempotent:
+            return Party.LIBRARY.blamed("the producer is idempotent, but its retry was appended too")
+        return Party.SETTING.blamed(
+            "the producer retried its output without idempotence", "Set enable.idempotence=true"
         )
     if record is None and one.life != other.life:
         return Party.APPLICATION.blamed(
@@ -104,7 +97,7 @@ def skipped(
             "Mark a row as sent only after its record is acknowledged" if reader.faults else "",
         ), ()
     if not _deliveries(reader, record):
-        if all(read.answer.value["offset"] > record.offset for read in _partition_of(reader, record).reads) and (
+        if all(read.from_offset > record.offset for read in _partition_of(reader, record).reads) and (
             not _passing_commits(reader, record, reader.facts.first_event)
         ):
             return Party.SETTING.blamed("the consumer began behind it", "Set auto.offset.reset=earliest"), ()
@@ -115,7 +108,7 @@ def skipped(
     if crash is not None and all(_crash_after_commit(reader, one) for one in lasts.values()):
         commit, stop = crash
         return Party.APPLICATION.blamed(
-            f"instance {commit.value['instance']} committed past it at {seconds(commit.time_us)}, and ended before "
+            f"instance {commit.instance} committed past it at {seconds(commit.time_us)}, and ended before "
             "it had written the output",
             "Commit an offset only after its output is stored; auto-commit does not wait for that",
         ), (commit.index, stop.index)
@@ -148,10 +141,10 @@ def _passing_commits(reader: ApplicationReader, record: Stored, before: int = NE
     )
 
 
-def _crash_after_commit(reader: ApplicationReader, record: Stored) -> tuple[Event, Event] | None:
+def _crash_after_commit(reader: ApplicationReader, record: Stored) -> tuple[AppCommit, Event] | None:
     """Return the first attempt to commit past a record, and the stop of that process, if it was stopped."""
     for commit in reader.commit_attempts:
-        if commit.value["offsets"].get(record.send.sent.key, -1) > record.offset:
-            stops = reader.stops.get(commit.value["instance"], ())
+        if commit.offsets.get(record.send.sent.key or "", -1) > record.offset:
+            stops = reader.stops.get(commit.instance, ())
             return next(((commit, stop) for stop in stops if stop.index > commit.index), None)
     return None

@@ -5,6 +5,7 @@ from typing import Any
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application import coverage, rules
 from fencepost.checkers.kafka.application.baseline import Comparison
@@ -20,6 +21,7 @@ from fencepost.checkers.kafka.guarantees.traffic import Partition
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import QuietEnd
 
 
 class Application(Guarantees):
@@ -53,10 +55,11 @@ class Application(Guarantees):
         self._facts = self.reader.facts
         self._end: Event | None = None
 
-    def feed(self, event: Event) -> None:
-        if event.f == "quiet-end":
-            self._end = event
-        super().feed(event)
+    def handler_for(self, event: Event) -> Handler | None:
+        return self._on_end if isinstance(event, QuietEnd) else super().handler_for(event)
+
+    def _on_end(self, event: QuietEnd) -> None:
+        self._end = event
 
     def finish(self) -> Result:
         facts = self._facts
@@ -73,11 +76,8 @@ class Application(Guarantees):
         else:
             self._check_progress(progress, self._end)
         pipelines = list(self._check_pipelines(progress, self._end))
-        if (
-            facts.verified
-            and facts.was_stopped
-            and any(one.left and one not in progress.unseen for one in progress.standings)
-        ):
+        has_work_left = any(one.left and one not in progress.unseen for one in progress.standings)
+        if facts.verified and facts.was_stopped and has_work_left:
             self.gap(
                 f"the command of --verify exited with code {facts.verified}, but the application was stopped "
                 "before it had caught up; use --until-caught-up",
@@ -86,14 +86,8 @@ class Application(Guarantees):
         elif facts.verified:
             self.report(rules.VERIFIED, f"The command of --verify exited with code {facts.verified}", self._end)
         has_read = any(one.advances for one in progress.standings) and facts.ended_us is not None
-        if not (
-            coverage.own_records(losses)
-            or has_read
-            or pipelines
-            or facts.verified is not None
-            or self.gaps
-            or self.violations
-        ):
+        has_checked = coverage.own_records(losses) or has_read or pipelines or facts.verified is not None
+        if not (has_checked or self.gaps or self.violations):
             self.gap(
                 "the application wrote no acknowledged record and consumed none in a group, so there was nothing "
                 "to check; if its work is outside Kafka, give --verify"

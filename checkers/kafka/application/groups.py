@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.kafka.application.requests import ApplicationReader, Group
 from fencepost.checkers.kafka.guarantees.traffic import Batch, Partition, Read, Stored
+from fencepost.histories.vocabulary import AppAssignment, AppJoin
 
 #: A consumer that has gone back so often without a fault is rebalancing endlessly.
 _MOST_REREADS = 2
@@ -59,7 +60,7 @@ class Standing:
 def standing_of(reader: ApplicationReader, group: Group, now_us: int, faults_end_us: int) -> Standing:
     """Return the group's position. Records that arrived after `now_us` do not count."""
     standing = Standing(group, _partitions(reader, group))
-    last = {event.value["instance"]: event for event in group.membership if event.time_us <= now_us}
+    last = {event.instance: event for event in group.membership if event.time_us <= now_us}
     if last and all(event.f == "app-leave" for event in last.values()):
         standing.left_us = max(event.time_us for event in last.values())
     standing.is_restarting = any(
@@ -77,9 +78,9 @@ def _partitions(reader: ApplicationReader, group: Group) -> list[Partition]:
     A client may take minutes to notice a topic that is created after it has subscribed. A partition of a
     pipeline's input that nobody reads counts too.
     """
-    joins = {(one.value["instance"], one.value["client_id"]): one for one in group.membership if one.f == "app-join"}
-    subscribed = {topic: one.index for one in joins.values() for topic in one.value["topics"]}
-    assigned = {key for one in group.membership if one.f == "app-assignment" for key in one.value["partitions"]}
+    joins = {(one.instance, one.client_id): one for one in group.membership if isinstance(one, AppJoin)}
+    subscribed = {topic: one.index for one in joins.values() for topic in one.topics}
+    assigned = {key for one in group.membership if isinstance(one, AppAssignment) for key in one.partitions}
     committed = {each.topic for each in reader.partitions.values() if group.name in each.commits}
     inputs = committed.intersection(topic for sources, _ in reader.facts.topics for topic in sources)
     return [
@@ -101,9 +102,9 @@ def _add_partition(standing: Standing, partition: Partition, now_us: int, faults
     assert partition.log is not None
     group, batches = standing.group, partition.log.batches
     instances = group.instances
-    reads = [read for read in partition.reads if not instances or read.answer.value["instance"] in instances]
+    reads = [read for read in partition.reads if not instances or read.instance in instances]
     commits = partition.commits.get(group.name, [])
-    start = reads[0].answer.value["offset"] if reads else partition.log.start_offset
+    start = reads[0].from_offset if reads else partition.log.start_offset
     steps = (
         [(commit.offset, commit.event.time_us) for commit in commits]
         if group.has_tried_to_commit
@@ -117,7 +118,7 @@ def _add_partition(standing: Standing, partition: Partition, now_us: int, faults
             standing.advances.append(Advance(time_us, _arrival_us(batches[place])))
         reached = max(reached, offset)
     position = commits[-1].offset if commits else start
-    if position > partition.log.event.value["end_offset"]:
+    if position > partition.log.next_offset:
         standing.beyond_end.append(partition.key)
     waiting = [batch for batch in batches[bisect_right(ends, position) :] if _arrival_us(batch) <= now_us]
     if not waiting or waiting[0].send is None:
@@ -138,5 +139,5 @@ def _arrival_us(batch: Batch) -> int:
 
 def _is_looping(reads: list[Read], position: int) -> bool:
     """Whether one connection has fetched the record at this position again and again. A new consumer has another."""
-    times = Counter(read.answer.value["connection"] for read in reads if position in read.offsets)
+    times = Counter(read.connection for read in reads if position in read.offsets)
     return any(number > _MOST_REREADS for number in times.values())

@@ -212,14 +212,12 @@ class Pipeline:
         passed = self._passed(missing) if self._sources else self._dropped(missing)
         if len(passed) < len(missing) and not self._progress.stalls:
             facts = self._reader.facts
-            advice = (
-                (
+            advice = "let it run until it is done"
+            if facts.must_catch_up and self._progress.unseen:
+                advice = (
                     "it was quiet, and no offset commit showed its progress; give it a --duration instead of "
                     "--until-caught-up"
                 )
-                if facts.must_catch_up and self._progress.unseen
-                else ("let it run until it is done")
-            )
             self.gaps.append(
                 f"the pipeline had not processed {count(len(missing) - len(passed), 'record')} of "
                 f"{self._source} when the application ended; {advice}"

@@ -16,7 +16,6 @@ from fencepost.checkers.kafka.application.rules import CONSUMER_PROGRESS, PRODUC
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party, reference
 from fencepost.checkers.kafka.guarantees.traffic import Send
 from fencepost.histories.durations import rough_duration, seconds
-from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
 
 #: For a client's backoff and the start of a process.
@@ -88,15 +87,10 @@ class Progress:
     def unread(self) -> list[str]:
         """The topics that the setup has filled, if the application has not begun to read any topic."""
         partitions = self.reader.finish()
-        return (
-            []
-            if self.standings or any(each.reads for each in partitions)
-            else list(
-                dict.fromkeys(
-                    each.topic for each in partitions if each.sends and all(send.owner is None for send in each.sends)
-                )
-            )
-        )
+        if self.standings or any(each.reads for each in partitions):
+            return []
+        filled = [each for each in partitions if each.sends and all(send.owner is None for send in each.sends)]
+        return list(dict.fromkeys(each.topic for each in filled))
 
     def _waited(self, since_us: int) -> str:
         after = f", although all faults had ended at {seconds(self.healed_us)}" if self.healed_us else ""
@@ -181,26 +175,22 @@ class Progress:
         assert standing.oldest is not None
         (partition, record), membership = standing.oldest, standing.group.membership
         assert partition.log is not None
-        self.stalls.append(
-            (
-                CONSUMER_PROGRESS,
-                Damage(
-                    f"Group {standing.group.name} {what}. It has {count(standing.left, 'record')} left, "
-                    f"the first at offset {record.offset} of {partition.key}",
-                    self._blame(standing),
-                    partition.log.event,
-                    [*record.send.events, *(event.index for event in membership[-3:])],
-                    standing.group.name,
-                    records=[reference(record.send, record.place)],
-                ),
-            )
+        damage = Damage(
+            f"Group {standing.group.name} {what}. It has {count(standing.left, 'record')} left, "
+            f"the first at offset {record.offset} of {partition.key}",
+            self._blame(standing),
+            partition.log.event,
+            [*record.send.events, *(event.index for event in membership[-3:])],
+            standing.group.name,
+            records=[reference(record.send, record.place)],
         )
+        self.stalls.append((CONSUMER_PROGRESS, damage))
 
     def _blame(self, standing: Standing) -> str:
         since_us = self._stalled_since_us(standing)
         assigned = [one for one in standing.group.membership if one.f == "app-assignment" and one.time_us > since_us]
         # A consumer that is expelled joins again over the same connection. A new process has another.
-        if len(assigned) > len({one.value["connection"] for one in assigned}) + 1:
+        if len(assigned) > len({one.connection for one in assigned}) + 1:
             return Party.APPLICATION.blamed(
                 f"its consumers rebalanced {count(len(assigned), 'time')}, and committed nothing new",
                 "If the records of one poll take longer than max.poll.interval.ms, poll fewer or raise it",
@@ -273,20 +263,10 @@ class Progress:
             )
 
     def _hang(self, send: Send, what: str, evidence: str) -> None:
-        last: Event = send.answer or send.sent
-        self.stalls.append(
-            (
-                PRODUCER_PROGRESS,
-                Damage(
-                    f"The {send.producer} {what}",
-                    f"The application or its client library is at fault: {evidence}",
-                    last,
-                    send.events,
-                    send.sent.key,
-                    records=[reference(send, 0)],
-                ),
-            )
-        )
+        what, last = f"The {send.producer} {what}", send.answer or send.sent
+        blame = f"The application or its client library is at fault: {evidence}"
+        damage = Damage(what, blame, last, send.events, send.sent.key, records=[reference(send, 0)])
+        self.stalls.append((PRODUCER_PROGRESS, damage))
 
 
 def end_of(window: Window, reader: ApplicationReader) -> int:
@@ -301,7 +281,7 @@ def _unacknowledged_tail(sends: list[Send]) -> list[Send]:
 def _limit_ms(reader: ApplicationReader) -> int:
     header, timeouts_ms = reader.header, reader.timeouts_ms
     names = [_CLUSTER_TIMEOUTS.get(header.get("mode", ""), ""), "replica.lag.time.max.ms"]
-    if reader.groups and not timeouts_ms.get("app-join session_timeout_ms"):
+    if reader.groups and not timeouts_ms.get("session"):
         names.append("group.consumer.session.timeout.ms")  # with KIP-848 the broker sets it
     cluster_ms = sum(int(header.get("properties", {}).get(name) or 0) for name in names)
     is_silent = any(one.event.f == "power-loss" for one in reader.faults.values())

@@ -1,24 +1,48 @@
 """Reads the requests of a real application. Each batch in a Produce request is a send of its own."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from fencepost.checkers.core.observations import ACKS_ALL, NEVER, Injected, LeaderStarted
+from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.checkers.kafka.black_box.settings import setting_that_permits_loss
 from fencepost.checkers.kafka.guarantees.traffic import Batch, Commit, Log, Partition, Read, Reader, Send, Sequenced
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OK, Event
-from fencepost.histories.vocabulary import APPLICATION_OPERATIONS, MARKS
+from fencepost.histories.event import COMPLETIONS, FAIL, INFO, INVOKE, OK, Event
+from fencepost.histories.vocabulary import (
+    ACKS_ALL,
+    AppAssignment,
+    AppCommit,
+    AppEndTransaction,
+    AppFetch,
+    AppFetchOffsets,
+    AppInitProducer,
+    AppJoin,
+    AppLeave,
+    AppLog,
+    AppProduce,
+    AppRecords,
+    AppRequest,
+    AppWait,
+    CreateTopic,
+    DeleteTopic,
+    EndedEarly,
+    Injected,
+    LeaderStart,
+    NodeStopped,
+    OffsetCommitAccepted,
+)
 
 
 class Contents(NamedTuple):
     """The hashes that pipelines compare, one for each record of a batch."""
 
-    ids: list[str | None]
-    keys: list[str | None]
-    values: list[str | None]
+    ids: Sequence[str | None]
+    keys: Sequence[str | None]
+    values: Sequence[str | None]
 
 
 @dataclass(slots=True)
@@ -37,12 +61,12 @@ class Group:
     """
 
     name: str
-    membership: list[Event] = field(default_factory=list)
+    membership: list[AppRequest] = field(default_factory=list)
     has_tried_to_commit: bool = False
 
     @property
     def instances(self) -> list[int]:
-        return list(dict.fromkeys(event.value["instance"] for event in self.membership))
+        return list(dict.fromkeys(event.instance for event in self.membership))
 
 
 class ApplicationReader(Reader):
@@ -53,19 +77,6 @@ class ApplicationReader(Reader):
     open_transactions: instance -> the last send of a transaction that it has not ended.
     timeouts_ms: the longest of each kind that the clients sent. commit_attempts: their invocations.
     """
-
-    CONSUMES = frozenset(
-        {
-            *APPLICATION_OPERATIONS,
-            "app-records",
-            "app-log",
-            "create-topic",
-            "delete-topic",
-            "leader-start",
-            "node-stopped",
-            "offset-commit-accepted",
-        }
-    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -78,18 +89,18 @@ class ApplicationReader(Reader):
         self.faults: dict[int | None, Window] = {}
         self.open_transactions: dict[int, Send] = {}
         self.timeouts_ms: dict[str, int] = {}
-        self.commit_attempts: list[Event] = []
+        self.commit_attempts: list[AppCommit] = []
         self._deleted: list[Partition] = []
         self._deletions: dict[str, int] = {}
         self._sends: dict[str, Send] = {}
         #: (producer id, epoch) -> the acknowledged batches and commits of its open transaction
-        self._pending: dict[tuple[int, ...], list[Send | Event]] = {}
+        self._pending: dict[tuple[int, ...], list[Send | AppCommit]] = {}
 
-    def is_own(self, request: Event) -> bool:
+    def is_own(self, request: AppRequest) -> bool:
         """Whether the application made this request, and not its setup, its verification or Fencepost."""
         facts = self.facts
         return facts.first_event <= request.index < facts.last_event and (
-            facts.own_client is None or request.value["client_id"] != facts.own_client
+            facts.own_client is None or request.client_id != facts.own_client
         )
 
     def of_topics(self, topics: list[str]) -> list[Partition]:
@@ -110,47 +121,40 @@ class ApplicationReader(Reader):
     def finish(self) -> list[Partition]:
         return [*self._deleted, *self.partitions.values()]
 
-    def take(self, event: Event) -> None:
-        if event.type == FAULT:
-            self._on_fault(event)
-        elif event.f in APPLICATION_OPERATIONS:
-            self._on_request(event)
-        elif event.f == "app-records":
-            self._on_records(event.value)
-        elif event.f == "app-log":
-            self._on_log(event)
-        elif event.f == "offset-commit-accepted":  # it resolves a commit whose acknowledgement is lost
-            self._commit(event, event)
-        elif event.f == "leader-start":
-            self._partition(event.key).leaders.append(event)
-        elif event.f == "node-stopped" and event.node in self.facts.hosts:
+    def _partition(self, key: str) -> Partition:
+        if key not in self.partitions:
+            partition = self.partitions[key] = Partition(key)
+            partition.topic_id = self._deletions.get(partition.topic, 0)
+        return self.partitions[key]
+
+    @handles()
+    def _on_fault(self, event: Injected | Event) -> None:
+        if isinstance(event, EndedEarly) and event.ended in self.faults:
+            self.faults[event.ended].end_us = event.time_us
+        elif isinstance(event, Injected) and event.error is None:
+            self.faults[event.fault] = Window(event, event.time_us + (0 if event.remains else event.duration_us))
+
+    @handles()
+    def _on_leader(self, event: LeaderStart) -> None:
+        self._partition(event.key).leaders.append(event)
+
+    @handles()
+    def _on_stopped(self, event: NodeStopped) -> None:
+        if event.node in self.facts.hosts:
             instance = self.facts.hosts.index(event.node)
             self.stops.setdefault(instance, []).append(event)
             self.open_transactions.pop(instance, None)
-        elif event.f == "create-topic" and event.type == OK:
-            self.created[event.key or ""] = event.index
-        elif event.f == "delete-topic":
-            self._on_deletion(event)
 
-    def _partition(self, key: str | None) -> Partition:
-        if key not in self.partitions:
-            partition = self.partitions[key or ""] = Partition(key or "")
-            partition.topic_id = self._deletions.get(partition.topic, 0)
-        return self.partitions[key or ""]
+    @handles(OK)
+    def _on_creation(self, event: CreateTopic) -> None:
+        self.created[event.key] = event.index
 
-    def _on_fault(self, event: Event) -> None:
-        if event.f == "ended-early" and event.value["ended"] in self.faults:
-            self.faults[event.value["ended"]].end_us = event.time_us
-        elif event.f not in MARKS and event.error is None:
-            fault = Injected(event)
-            duration_us = 0 if event.value.get("remains") else fault.duration_us
-            self.faults[fault.fault] = Window(event, event.time_us + duration_us)
-
-    def _on_deletion(self, event: Event) -> None:
+    @handles()
+    def _on_deletion(self, event: DeleteTopic) -> None:
         """The logs were recorded with the request. They are the last ones if it may have succeeded."""
         partitions = [each for each in self.partitions.values() if each.topic == event.key]
         if event.type == OK:
-            self._deletions[event.key or ""] = event.index
+            self._deletions[event.key] = event.index
             self._deleted += [self.partitions.pop(each.key) for each in partitions]
         for each in partitions:
             each.is_deleted = event.type in (OK, INFO)
@@ -159,61 +163,69 @@ class ApplicationReader(Reader):
 
     # --- requests -----------------------------------------------------------------------------------------------------
 
-    def _on_request(self, event: Event) -> None:
-        value = event.value
-        if event.type == INVOKE and self.is_own(event):
-            for name in ("timeout_ms", "session_timeout_ms", "rebalance_timeout_ms"):
-                kind = f"{event.f} {name}"
-                self.timeouts_ms[kind] = max(self.timeouts_ms.get(kind, 0), value.get(name) or 0)
-        if event.f == "app-produce":
-            self._on_send(event) if event.type == INVOKE else self._on_answer(event)
-        elif event.f == "app-end-transaction":
-            self._on_end(event)
-        elif event.f == "app-commit":
-            self._on_commit(event)
-        elif event.type != OK or not self.is_own(event):
+    @handles(INVOKE)
+    def _note_timeouts(self, event: AppProduce | AppInitProducer | AppJoin) -> None:
+        if isinstance(event, AppJoin):
+            timeouts_ms = {"session": event.session_timeout_ms, "rebalance": event.rebalance_timeout_ms}
+        else:
+            timeouts_ms = {event.f: event.timeout_ms}
+        for kind, timeout_ms in timeouts_ms.items() if self.is_own(event) else ():
+            self.timeouts_ms[kind] = max(self.timeouts_ms.get(kind, 0), timeout_ms or 0)
+
+    @handles(OK)
+    def _on_response(self, event: AppRequest) -> None:
+        if not self.is_own(event):
             return
-        elif event.f in ("app-fetch", "app-wait"):
-            end = value["batches"][-1][2] if event.f == "app-fetch" else value["offset"]
-            self._partition(event.key).reads.append(Read(event, event, range(value["offset"], end)))
-        elif event.f == "app-fetch-offsets":  # the same for a transaction
-            self._commit(event, event)
-        elif event.f == "app-init-producer":
-            self.open_transactions.pop(value["instance"], None)
-        elif event.f in ("app-join", "app-leave", "app-assignment"):
-            self._group(event).membership.append(event)
+        match event:
+            case AppFetch() | AppWait():
+                offsets = range(event.offset, event.batches[-1][2] if isinstance(event, AppFetch) else event.offset)
+                read = Read(event, event, offsets, (), False, event.offset, event.instance, event.connection)
+                self._partition(event.key).reads.append(read)
+            case AppFetchOffsets():  # it resolves a transaction whose acknowledgement is lost
+                self._commit(event, event)
+            case AppInitProducer():
+                self.open_transactions.pop(event.instance, None)
+            case AppJoin() | AppLeave() | AppAssignment():
+                self._group(event).membership.append(event)
 
-    def _group(self, event: Event) -> Group:
-        return self.groups.setdefault(event.key or "", Group(event.key or ""))
+    @handles()
+    def _on_accepted(self, event: OffsetCommitAccepted) -> None:
+        """Resolve a commit whose acknowledgement is lost."""
+        self._commit(event, event)
 
-    def _on_send(self, event: Event) -> None:
-        value, instance = event.value, event.value["instance"]
-        is_transactional = value["transactional_id"] is not None
+    def _group(self, event: AppRequest) -> Group:
+        return self.groups.setdefault(event.key, Group(event.key))
+
+    @handles(INVOKE)
+    def _on_send(self, event: AppProduce) -> None:
+        instance = event.instance
+        is_transactional = event.transactional_id is not None
         # Two producers can have one client id, but not one connection. After an abort, any order is right.
-        send = self._sends[value["batch"]] = Send(
+        send = self._sends[event.batch] = Send(
             event,
             (),
             event.index,
-            value["acks"],
-            f"producer {value['client_id']!r:.60} of instance {instance}",
-            value["batch"],
-            None if is_transactional else value["connection"],
+            event.acks,
+            f"producer {event.client_id!r:.60} of instance {instance}",
+            event.batch,
+            None if is_transactional else event.connection,
             instance if self.is_own(event) else None,
             len(self.stops.get(instance, ())) if self.is_own(event) else 0,
-            sequenced=value["producer"] and Sequenced(*value["producer"]),
-            is_idempotent=value["producer"] is not None,
+            sequenced=None if event.producer is None else Sequenced(*event.producer),
+            is_idempotent=event.producer is not None,
             is_transactional=is_transactional,
             doubt=NEVER,
         )
         self._partition(event.key).sends.append(send)
 
-    def _on_answer(self, event: Event) -> None:
-        send = self._sends[event.value["batch"]]
+    @handles(*COMPLETIONS)
+    def _on_answer(self, event: AppProduce) -> None:
+        send = self._sends[event.batch]
         send.answer = event
         if event.type != OK:
             send.doubt = event.index
             return
-        send.offset = event.value["base_offset"]
+        send.offset = event.base_offset
         if not send.is_transactional or send.sequenced is None:
             send.promise, send.doubt = event, None
             return
@@ -224,26 +236,28 @@ class ApplicationReader(Reader):
         if send.owner is not None:
             self.open_transactions[send.owner] = send
 
-    def _on_commit(self, event: Event) -> None:
+    @handles()
+    def _on_commit(self, event: AppCommit) -> None:
         if self.is_own(event):
             self._group(event).has_tried_to_commit = True
             self.commit_attempts += [event] * (event.type == INVOKE)
-        if event.type == OK and event.value["producer"] is not None:
-            self._pending.setdefault(tuple(event.value["producer"]), []).append(event)
+        if event.type == OK and event.producer is not None:
+            self._pending.setdefault(tuple(event.producer), []).append(event)
         elif event.type == OK:
             self._commit(event, event)
 
-    def _commit(self, commit: Event, done: Event) -> None:
-        for key, offset in commit.value["offsets"].items() if commit.index < self.facts.last_event else ():
-            known = self._partition(key).commits.get(commit.key or "")
+    def _commit(self, commit: AppCommit | AppFetchOffsets | OffsetCommitAccepted, done: Event) -> None:
+        for key, offset in commit.offsets.items() if commit.index < self.facts.last_event else ():
+            known = self._partition(key).commits.get(commit.key)
             if offset >= 0 and not (known and known[-1].offset == offset):
-                self._partition(key).commits.setdefault(commit.key or "", []).append(Commit(offset, done))
+                self._partition(key).commits.setdefault(commit.key, []).append(Commit(offset, done))
 
-    def _on_end(self, event: Event) -> None:
+    @handles()
+    def _on_end(self, event: AppEndTransaction) -> None:
         """A commit that was not acknowledged stays pending, because the client may repeat it."""
-        producer, commits = tuple(event.value["producer"]), event.value["commit"]
+        producer, commits = tuple(event.producer), event.commit
         if event.type in (OK, FAIL):
-            self.open_transactions.pop(event.value["instance"], None)
+            self.open_transactions.pop(event.instance, None)
         if event.type == INVOKE and commits:
             return
         is_committed = commits and event.type == OK
@@ -257,46 +271,46 @@ class ApplicationReader(Reader):
 
     # --- the end ------------------------------------------------------------------------------------------------------
 
-    def _on_records(self, value: dict[str, Any]) -> None:
-        send, ids = self._sends[value["batch"]], value.get("ids", [])
-        records = value.get("bodies") or value["hashes"]
+    @handles()
+    def _on_records(self, event: AppRecords) -> None:
+        send, records = self._sends[event.batch], list(event.bodies or event.hashes)
         if isinstance(send.records, list):  # a log that was recorded before a deletion shares this list
             send.records[:] = records
         else:
             send.records = records
-        send.stamps = value.get("times_ms") or value["hashes"]
-        self.contents[send] = Contents(ids, value.get("keys", ids), value.get("values", []))
+        send.stamps = event.times_ms or event.hashes
+        self.contents[send] = Contents(event.ids, event.ids if event.keys is None else event.keys, event.values)
 
-    def _on_log(self, event: Event) -> None:
-        value, partition, batches = event.value, self._partition(event.key), []
-        for name, offset, state in value["batches"]:
-            if state == "committed" and (send := self._sends.get(name)) is not None:
-                send.records = send.records or [""] * send.sent.value["count"]
+    @handles()
+    def _on_log(self, event: AppLog) -> None:
+        partition, batches = self._partition(event.key), []
+        for name, offset, state in event.batches:
+            if (
+                state == "committed"
+                and (send := self._sends.get(name)) is not None
+                and isinstance(send.sent, AppProduce)
+            ):
+                send.records = send.records or [""] * send.sent.count_
                 batches.append(Batch(offset, send.records, send))
         partition.log = Log(
             batches,
             event,
             "The log",
             event.index,
-            value["start_offset"],
+            event.start_offset,
             is_whole=True,
-            compacted_below=value["end_offset"] if value["is_compacted"] else 0,
+            compacted_below=event.end_offset if event.is_compacted else 0,
+            next_offset=event.end_offset,
         )
         partition.finals = [partition.log]
 
-    def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, Event | None]:
+    def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, LeaderStart | None]:
         end_offset = NEVER if send.offset is None else send.offset + len(send.records)
-        leader = next(
-            (
-                one
-                for one in partition.leaders
-                if one.index > send.sent.index and LeaderStarted(one).end_offset < end_offset
-            ),
-            None,
-        )
+        later = (one for one in partition.leaders if isinstance(one, LeaderStart) and one.index > send.sent.index)
+        leader = next((one for one in later if one.end_offset < end_offset), None)
         setting = setting_that_permits_loss(self.header, send.acks) if leader or send.acks != ACKS_ALL else None
-        if leader is not None and send.acks == ACKS_ALL and len(leader.value["replicas"]) == 1:
+        if leader is not None and send.acks == ACKS_ALL and len(leader.replicas) == 1:
             setting = "replication.factor=1"
-        elif leader is not None and setting is None and LeaderStarted(leader).min_isr == 1:
+        elif leader is not None and setting is None and leader.min_isr == 1:
             setting = "min.insync.replicas=1"
         return Cause(setting=setting), leader

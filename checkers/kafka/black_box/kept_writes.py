@@ -13,16 +13,29 @@ setting. A transaction writes its offsets. With auto-commit,
 the position after each poll counts as an indeterminate write.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.metadata.reads import ACKNOWLEDGED
 from fencepost.checkers.kafka.offsets.committed_offsets import READABLE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
+from fencepost.histories.vocabulary import (
+    AlterConfig,
+    CommitOffsets,
+    CreateTopic,
+    DeleteTopic,
+    DescribeConfig,
+    DescribeTopics,
+    FinalOffsets,
+    Poll,
+    Txn,
+)
 
 GRACE_US = 5_000_000
 #: The two values of a topic. Its id is not compared.
@@ -31,22 +44,20 @@ _PRESENT, _ABSENT = "present", "absent"
 _DEFAULT = "its default"
 #: What Kafka answers for a partition without a committed offset.
 _NO_OFFSET = -1
-_WRITES = ("commit-offsets", "create-topic", "delete-topic", "alter-config")
-_READS = ("final-offsets", "describe-topics", "describe-config")
+_Writing = CommitOffsets | CreateTopic | DeleteTopic | AlterConfig
+_Reading = FinalOffsets | DescribeTopics | DescribeConfig
 
 #: The target of a write or read: ("offset", group, partition), ("topic", name) or ("setting", topic, name).
 Place = tuple[str, ...]
 
 
+@dataclass(slots=True)
 class _Write:
     """The value that an operation wrote to one place. answer: None if the write is indeterminate."""
 
-    __slots__ = ("answer", "invocation", "value")
-
-    def __init__(self, value: Any, invocation: Event, answer: Event | None) -> None:
-        self.value = value
-        self.invocation = invocation
-        self.answer = answer
+    value: Any
+    invocation: Event
+    answer: Event | None
 
 
 class KeptWrites(BaseChecker):
@@ -58,8 +69,8 @@ class KeptWrites(BaseChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        commits_polls = (header.get("consumer_properties") or {}).get("enable.auto.commit") == "true"
-        self.consumes = frozenset((*_WRITES, *_READS, "txn", *(["poll"] if commits_polls else [])))
+        if (header.get("consumer_properties") or {}).get("enable.auto.commit") == "true":
+            self.consumes = frozenset({*(self.consumes or ()), Poll.F})
         self._open: dict[int, Event] = {}
         self._writes: dict[Place, list[_Write]] = {}
         #: place -> (value, invocation, completion) of its last read
@@ -67,43 +78,38 @@ class KeptWrites(BaseChecker):
         #: topic -> the names in the last answer about its settings
         self._described: dict[str, frozenset[str]] = {}
 
-    def feed(self, event: Event) -> None:
+    @handles()
+    def _on_operation(self, event: _Writing | _Reading | Txn | Event) -> None:
         if event.process is None:
             return
         if event.type == INVOKE:
             self._open[event.process] = event
-            return
-        invocation = self._open.pop(event.process, None)
-        if invocation is not None:
+        elif (invocation := self._open.pop(event.process, None)) is not None and event.type != FAIL:
             self._complete(invocation, event)
 
     def _complete(self, invocation: Event, event: Event) -> None:
-        if event.f in _WRITES and event.type != FAIL:
-            self._note(invocation, event if event.type == OK else None)
-        elif event.f == "txn" and event.type != FAIL:
-            for partition, offset in event.value.get("offsets", {}).items():
-                self._writes.setdefault(("offset", event.value["group"], partition), []).append(
-                    _Write(offset, invocation, event if event.type == OK else None)
-                )
-        elif event.f == "poll" and event.type == OK:
-            for partition, records in event.value["records"].items():
-                self._writes.setdefault(("offset", event.value["group"], partition), []).append(
-                    _Write(records[-1][0] + 1, invocation, None)
-                )
-        elif event.f in _READS and event.type == OK:
-            if event.f == "describe-config":
-                self._described[event.key or ""] = frozenset(event.value["entries"])
-            for place, value in _values_read(event, self._writes):
+        answer = event if event.type == OK else None
+        if isinstance(invocation, _Writing):
+            self._note(_values_written(invocation), invocation, answer)
+        elif isinstance(event, Txn):
+            self._note(_offsets(event.group, event.offsets), invocation, answer)
+        elif isinstance(event, Poll) and answer:
+            positions = {partition: records[-1][0] + 1 for partition, records in event.records.items()}
+            self._note(_offsets(event.group, positions), invocation, None)
+        elif isinstance(event, _Reading) and answer:
+            if isinstance(event, DescribeConfig):
+                self._described[event.key] = frozenset(event.entries)
+            for place, value in _values_read(event, self._writes).items():
                 self._read[place] = (value, invocation, event)
 
-    def _note(self, invocation: Event, answer: Event | None) -> None:
-        for place, value in _values_written(invocation):
+    def _note(self, values: dict[Place, Any], invocation: Event, answer: Event | None) -> None:
+        for place, value in values.items():
             self._writes.setdefault(place, []).append(_Write(value, invocation, answer))
 
     def finish(self) -> Result:
         for invocation in self._open.values():
-            if invocation.f in _WRITES:
-                self._note(invocation, None)
+            if isinstance(invocation, _Writing):
+                self._note(_values_written(invocation), invocation, None)
         deleted = {
             place[1]
             for place, writes in self._writes.items()
@@ -165,28 +171,24 @@ def _is_overwritten(write: _Write, settled: Iterable[_Write]) -> bool:
     return answer is not None and any(other.invocation.index > answer.index for other in settled)
 
 
-def _values_written(invocation: Event) -> Iterator[tuple[Place, Any]]:
-    key, value = invocation.key or "", invocation.value
-    if invocation.f == "commit-offsets":
-        yield from ((("offset", key, partition), offset) for partition, offset in value["offsets"].items())
-    elif invocation.f == "alter-config":
-        yield ("setting", key, value["name"]), _DEFAULT if value["value"] is None else str(value["value"])
-    else:
-        yield ("topic", key), _PRESENT if invocation.f == "create-topic" else _ABSENT
+def _offsets(group: str | None, offsets: Mapping[str, int]) -> dict[Place, Any]:
+    return {("offset", group or "", partition): offset for partition, offset in offsets.items()}
 
 
-def _values_read(read: Event, written: Iterable[Place]) -> Iterator[tuple[Place, Any]]:
-    key, value = read.key or "", read.value
-    if read.f == "final-offsets":
-        yield from ((("offset", key, partition), offset) for partition, offset in value["offsets"].items())
-    elif read.f == "describe-config":
-        yield from ((("setting", key, name), str(setting)) for name, setting in value["entries"].items())
-    else:
-        yield from (
-            (place, _PRESENT if place[1] in value["topics"] else _ABSENT)
-            for place in list(written)
-            if place[0] == "topic"
-        )
+def _values_written(write: _Writing) -> dict[Place, Any]:
+    if isinstance(write, CommitOffsets):
+        return _offsets(write.key, write.offsets or {})
+    if isinstance(write, AlterConfig):
+        return {("setting", write.key, write.name): _DEFAULT if write.value_ is None else str(write.value_)}
+    return {("topic", write.key): _PRESENT if isinstance(write, CreateTopic) else _ABSENT}
+
+
+def _values_read(read: _Reading, written: Iterable[Place]) -> dict[Place, Any]:
+    if isinstance(read, FinalOffsets):
+        return _offsets(read.key, read.offsets)
+    if isinstance(read, DescribeConfig):
+        return {("setting", read.key, name): str(setting) for name, setting in read.entries.items()}
+    return {place: _PRESENT if place[1] in read.topics else _ABSENT for place in written if place[0] == "topic"}
 
 
 def _topic_of(place: Place) -> str:

@@ -8,13 +8,13 @@ Examples of violations:
 
 from typing import Any
 
-from fencepost.checkers.core.observations import Epochs
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.replication.isr_membership import ONE_LEADER
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import LeaderSeen, NodeStarted
 
 FORWARD = Rule(
     "MetadataGoesForward",
@@ -30,21 +30,21 @@ class ReportedLeaders(BaseChecker):
     rules = (ONE_LEADER,)
     targets = (Target.REAL_KAFKA,)
     needs = frozenset({"leader-seen"})
-    consumes = frozenset({"leader-seen"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: (partition, topic id, epoch) -> the first report of its leader
-        self._named: dict[tuple[str | None, str, int], Event] = {}
+        self._named: dict[tuple[str | None, str, int], LeaderSeen] = {}
 
-    def feed(self, event: Event) -> None:
-        epoch = Epochs(event).leader_epoch
-        first = self._named.setdefault((event.key, event.value.get("topic_id") or "", epoch), event)
+    @handles()
+    def _check(self, event: LeaderSeen) -> None:
+        epoch = event.leader_epoch
+        first = self._named.setdefault((event.key, event.topic_id or "", epoch), event)
         if first.node != event.node:
             self.report(
                 ONE_LEADER,
-                f"At {seconds(event.time_us)} broker {event.value['told_by']} reported {event.node} as the "
-                f"leader of {event.key} in epoch {epoch}. At {seconds(first.time_us)} broker {first.value['told_by']} "
+                f"At {seconds(event.time_us)} broker {event.told_by} reported {event.node} as the "
+                f"leader of {event.key} in epoch {epoch}. At {seconds(first.time_us)} broker {first.told_by} "
                 f"had reported {first.node}. An epoch must have only one leader.",
                 event,
                 (first.index,),
@@ -58,30 +58,31 @@ class ReportedEpochs(BaseChecker):
     rules = (FORWARD,)
     targets = (Target.REAL_KAFKA,)
     needs = frozenset({"leader-seen", "node-started"})
-    consumes = frozenset({"leader-seen", "node-started"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: broker -> (partition, topic id) -> its report with the highest epoch
-        self._newest: dict[int, dict[tuple[str | None, str], Event]] = {}
+        self._newest: dict[int, dict[tuple[str | None, str], LeaderSeen]] = {}
 
-    def feed(self, event: Event) -> None:
-        if event.f == "node-started":
-            self._newest.pop(event.node or 0, None)
-            return
-        reports = self._newest.setdefault(event.value["told_by"], {})
-        about = event.key, event.value.get("topic_id") or ""
+    @handles()
+    def _on_started(self, event: NodeStarted) -> None:
+        self._newest.pop(event.node, None)
+
+    @handles()
+    def _check(self, event: LeaderSeen) -> None:
+        reports = self._newest.setdefault(event.told_by, {})
+        about = event.key, event.topic_id or ""
         newest = reports.setdefault(about, event)
-        epoch, before = Epochs(event).leader_epoch, Epochs(newest).leader_epoch
+        epoch, before = event.leader_epoch, newest.leader_epoch
         if epoch >= before:
             reports[about] = event
             return
         self.report(
             FORWARD,
-            f"At {seconds(event.time_us)} broker {event.value['told_by']} reported {event.node} as the leader "
+            f"At {seconds(event.time_us)} broker {event.told_by} reported {event.node} as the leader "
             f"of {event.key} in epoch {epoch}. At {seconds(newest.time_us)} it had reported {newest.node} in epoch "
             f"{before}. It has gone back to stale metadata, and sends clients to a former leader.",
             event,
             (newest.index,),
-            event.value["told_by"],
+            event.told_by,
         )

@@ -11,11 +11,13 @@ the group still lists it after it has left.
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.event import INVOKE, OK
+from fencepost.histories.vocabulary import ConsumerRebalanced, DescribeGroup
 
 
 class DescribedOwners(BaseChecker):
@@ -25,53 +27,52 @@ class DescribedOwners(BaseChecker):
     rules = (DOUBLE_OWNER,)
     targets = (Target.REAL_KAFKA,)
     needs = frozenset({"consumer-rebalanced"})
-    consumes = frozenset({"consumer-rebalanced", "describe-group"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: (group, partition) -> consumer -> the callback that assigned it, oldest first
-        self._owners: dict[tuple[str | None, str], dict[str, Event]] = {}
+        self._owners: dict[tuple[str | None, str], dict[str, ConsumerRebalanced]] = {}
         self._begun: dict[int | None, int] = {}
         self._reported: set[tuple[str, int]] = set()
         self._is_described = False
 
-    def feed(self, event: Event) -> None:
-        if event.f == "consumer-rebalanced":
-            for partition in event.value["partitions"]:
-                owners = self._owners.setdefault((event.key, partition), {})
-                owners.pop(event.value["consumer"], None)
-                if event.value["how"] == "assigned":
-                    owners[event.value["consumer"]] = event
-        elif event.type == INVOKE:
+    @handles()
+    def _on_rebalanced(self, event: ConsumerRebalanced) -> None:
+        for partition in event.partitions:
+            owners = self._owners.setdefault((event.key, partition), {})
+            owners.pop(event.consumer, None)
+            if event.how == "assigned":
+                owners[event.consumer] = event
+
+    @handles()
+    def _on_description(self, event: DescribeGroup) -> None:
+        if event.type == INVOKE:
             self._begun[event.process] = event.index
         elif event.type == OK:
             self._is_described = True
-            for member, partitions in event.value["members"].items():
+            for member, partitions in event.members.items():
                 for partition in partitions:
                     self._check(partition, member, event)
 
-    def _check(self, partition: str, member: str, description: Event) -> None:
+    def _check(self, partition: str, member: str, description: DescribeGroup) -> None:
         """Look for a member that got the partition before `member`, to which the coordinator has assigned it."""
         callbacks = [
             callback
             for callback in self._owners.get((description.key, partition), {}).values()
             if callback.index < self._begun.get(description.process, 0)
         ]
-        heir = next((callback for callback in reversed(callbacks) if callback.value["member"] == member), None)
-        others = description.value["members"].keys() - {member, *description.value["static"]}
+        heir = next((callback for callback in reversed(callbacks) if callback.member == member), None)
+        if heir is None:
+            return
+        others = description.members.keys() - {member, *description.static}
         for first in callbacks:
-            if (
-                heir is None
-                or first.index > heir.index
-                or first.value["member"] not in others
-                or ((partition, heir.index) in self._reported)
-            ):
+            if first.index > heir.index or first.member not in others or (partition, heir.index) in self._reported:
                 continue
             self._reported.add((partition, heir.index))
             self.report(
                 DOUBLE_OWNER,
                 f"{partition} has two owners in group {description.key}. Consumer "
-                f"{first.value['consumer']} got it at {seconds(first.time_us)}, and consumer {heir.value['consumer']} "
+                f"{first.consumer} got it at {seconds(first.time_us)}, and consumer {heir.consumer} "
                 f"at {seconds(heir.time_us)}. At {seconds(description.time_us)} both were members, and neither had "
                 "revoked or lost it",
                 description,

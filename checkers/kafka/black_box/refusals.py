@@ -11,6 +11,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.vocabulary import Poll
 
 LOGIN_REFUSED = "SASL_AUTHENTICATION_FAILED"
 #: Errors that follow from the settings of the cluster or client, even if the cluster is healthy.
@@ -68,7 +69,7 @@ class Refusals(BaseChecker):
     def feed(self, event: Event) -> None:
         if event.type == INVOKE:
             return
-        about = event.f, event.key or (event.value or {}).get("group", "")
+        about = event.f, (event.group if isinstance(event, Poll) else event.key) or ""
         if event.type == OK:
             self._refused[about] = None
         elif is_refusal(event.error) and self._refused.get(about, "") is not None:
@@ -81,10 +82,8 @@ class Refusals(BaseChecker):
             if error is not None:
                 first.setdefault((f, error), key)
         for (f, error), key in first.items():
-            why = (
-                "the login was refused"
-                if error == LOGIN_REFUSED
-                else (f"the user lacks the right {_RIGHTS[f]}" if is_denied(error) else "the settings do not allow it")
-            )
+            why = f"the user lacks the right {_RIGHTS[f]}" if is_denied(error) else "the settings do not allow it"
+            if error == LOGIN_REFUSED:
+                why = "the login was refused"
             self.gap(f"{f} of {key} was refused with {error}: {why}")
         return super().finish()

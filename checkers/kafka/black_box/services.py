@@ -17,6 +17,7 @@ from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.vocabulary import Heal
 
 
 class Services(BaseChecker):
@@ -29,7 +30,7 @@ class Services(BaseChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._heal: Event | None = None
+        self._heal: Heal | None = None
         #: topic -> whether every attempt to create it was refused. Requests for such a topic cannot succeed.
         self._lacking: dict[str | None, bool] = {}
         #: (operation, key) -> its last failure after the heal, or None once it has succeeded
@@ -38,7 +39,7 @@ class Services(BaseChecker):
     def feed(self, event: Event) -> None:
         if event.f == "create-topic" and (event.type == OK or is_refusal(event.error)):
             self._lacking[event.key] = event.type != OK and self._lacking.get(event.key, True)
-        if event.f == "heal":
+        if isinstance(event, Heal):
             self._heal = event
         elif self._heal is not None and event.type != INVOKE:
             about = (event.f, event.key or "" if SERVICES[event.f].about != "cluster" else "")
@@ -50,11 +51,7 @@ class Services(BaseChecker):
     def finish(self) -> Result:
         for (f, key), last in sorted(self._refused.items()):
             assert self._heal is not None
-            if (
-                last is None
-                or is_refusal(last.error)
-                or (last.time_us < self._heal.time_us + self._heal.value["quiet_us"])
-            ):
+            if last is None or is_refusal(last.error) or (last.time_us < self._heal.time_us + self._heal.quiet_us):
                 continue
             service = SERVICES[f]
             words = (

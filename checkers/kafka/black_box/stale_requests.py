@@ -5,10 +5,11 @@ to clusters that it started itself. Example: a heartbeat of broker 2 has the bro
 controller must answer STALE_BROKER_EPOCH.
 """
 
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.metadata.epoch_fencing import EPOCH_FENCING
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import StaleRequest
 
 
 class StaleRequests(BaseChecker):
@@ -18,14 +19,14 @@ class StaleRequests(BaseChecker):
     rules = (EPOCH_FENCING,)
     targets = (Target.REAL_KAFKA,)
     needs = frozenset({"stale-request"})
-    consumes = frozenset({"stale-request"})
 
-    def feed(self, event: Event) -> None:
+    @handles()
+    def _check(self, event: StaleRequest) -> None:
         if event.error is None:
             epochs = ", ".join(f"{name.replace('_', ' ')} {epoch}" for name, epoch in (event.epochs or {}).items())
             self.report(
                 EPOCH_FENCING,
-                f"At {seconds(event.time_us)} node {event.node} accepted {event.value['request']} with "
+                f"At {seconds(event.time_us)} node {event.node} accepted {event.request} with "
                 f"{epochs}. It must refuse this stale request.",
                 event,
             )

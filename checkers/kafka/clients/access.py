@@ -13,15 +13,25 @@ A produce with acks=0 has no response and is not checked. ZooKeeper-mode brokers
 report what they have applied.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
-from fencepost.checkers.core.routing import ClientEvent, Handler
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INFO, INVOKE, OK, Event
+from fencepost.histories.vocabulary import (
+    CommitOffsets,
+    CreateAcl,
+    DeleteAcl,
+    DescribeConfig,
+    FetchOffsets,
+    MetadataApplied,
+    Poll,
+    Produce,
+)
 
 DENIAL = Rule(
     "DenialEnforced",
@@ -33,6 +43,8 @@ DENIAL = Rule(
 
 #: principal, operation, resource type, resource name
 Denial = tuple[str, str, str, str]
+#: The operations whose permissions are checked.
+Checked = Produce | Poll | CommitOffsets | FetchOffsets | DescribeConfig
 
 
 class DenialEnforced(BaseChecker):
@@ -41,18 +53,7 @@ class DenialEnforced(BaseChecker):
     name = "access"
     rules = (DENIAL,)
     needs = frozenset({"metadata-applied"})
-    consumes = frozenset(
-        {
-            "metadata-applied",
-            "create-acl",
-            "delete-acl",
-            "produce",
-            "poll",
-            "commit-offsets",
-            "fetch-offsets",
-            "describe-config",
-        }
-    )
+    consumes = frozenset({CreateAcl.F})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -66,7 +67,7 @@ class DenialEnforced(BaseChecker):
         self._in_force: dict[Denial, int] = {}
         #: process -> the denial that it is deleting; and the denials with an indeterminate deletion
         self._deleting: dict[int, Denial] = {}
-        self._in_doubt: dict[Denial, None] = {}
+        self._in_doubt: set[Denial] = set()
         #: process -> its open invocation, and the denials in force when it started
         self._open: dict[int, tuple[Event, dict[Denial, int]]] = {}
 
@@ -75,27 +76,19 @@ class DenialEnforced(BaseChecker):
         """Only if the header names the clients' principals, and the brokers have an authorizer."""
         return bool(header.get("principals")) and (header.get("properties") or {}).get("authorizer.class.name") != ""
 
-    def handler_for(self, event: Event) -> Handler | None:
-        if event.f == "metadata-applied":
-            return self._on_applied
-        if event.process is None or event.f == "create-acl":
-            return None
-        return self._on_deletion if event.f == "delete-acl" else self._on_request
-
     # --- the denials in force -------------------------------------------------------------------------------------
 
-    def _on_applied(self, event: Event) -> None:
-        value = event.value
-        for offset, kind, fields in value.get("records") or ():
+    @handles()
+    def _on_applied(self, event: MetadataApplied) -> None:
+        for offset, kind, fields in event.records:
             if offset >= self._known_end and kind == "AccessControlEntryRecord" and fields["permission"] == "DENY":
                 denial = (fields["principal"], fields["operation"], fields["resource_type"], fields["resource_name"])
                 if denial not in self._in_doubt and denial not in self._deleting.values():
                     self._denials[denial] = (offset, event.index)
-        if value["role"] == "controller":
-            if value["end_offset"] > self._known_end:
-                self._known_end = value["end_offset"]
-        elif event.node in self._applied and value["end_offset"] > self._applied[event.node]:
-            self._applied[event.node] = value["end_offset"]
+        if event.role == "controller":
+            self._known_end = max(self._known_end, event.end_offset)
+        elif event.node in self._applied and event.end_offset > self._applied[event.node]:
+            self._applied[event.node] = event.end_offset
         if len(self._in_force) == len(self._denials):
             return
         everywhere = min(self._applied.values(), default=0)
@@ -103,22 +96,24 @@ class DenialEnforced(BaseChecker):
             if denial not in self._in_force and offset < everywhere:
                 self._in_force[denial] = index
 
-    def _on_deletion(self, event: ClientEvent) -> None:
+    @handles()
+    def _on_deletion(self, event: DeleteAcl) -> None:
         """A deletion may take effect as soon as it is requested, and at any later time if it is indeterminate."""
         if event.type == INVOKE:
-            resource_type, _, name = (event.key or "").partition(":")
-            denial = (event.value["principal"], event.value["operation"], resource_type, name)
+            resource_type, _, name = event.key.partition(":")
+            denial = (event.principal, event.operation, resource_type, name)
             self._deleting[event.process] = denial
             self._denials.pop(denial, None)
             self._in_force.pop(denial, None)
         else:
             denied = self._deleting.pop(event.process, None)
             if denied is not None and event.type == INFO:
-                self._in_doubt[denied] = None
+                self._in_doubt.add(denied)
 
     # --- the clients' results -------------------------------------------------------------------------------------
 
-    def _on_request(self, event: ClientEvent) -> None:
+    @handles()
+    def _on_request(self, event: Checked) -> None:
         if event.type == INVOKE:
             if self._in_force:
                 self._open[event.process] = (event, dict(self._in_force))
@@ -154,22 +149,20 @@ def _denies(denial: Denial, principal: str, operation: str, resource_type: str, 
 
 def needed_permissions(invocation: Event, completion: Event) -> Iterator[tuple[str, str, str]]:
     """Yield the permissions that a successful request needed: (operation, resource type, resource name)."""
-    request, response = invocation.value or {}, completion.value or {}
-    key = invocation.key or ""
-    if invocation.f == "produce" and request.get("acks") != 0:
-        yield "WRITE", "topic", _topic(key)
-    elif invocation.f == "poll":
-        yield from (("READ", "topic", topic) for topic in dict.fromkeys(map(_topic, response["records"])))
-    elif invocation.f == "commit-offsets":
-        yield "READ", "group", key
-        offsets = response.get("offsets") or request["offsets"]
-        yield from (("READ", "topic", topic) for topic in dict.fromkeys(map(_topic, offsets)))
-    elif invocation.f == "fetch-offsets":
-        yield "DESCRIBE", "group", key
-        yield from (("DESCRIBE", "topic", topic) for topic in dict.fromkeys(map(_topic, request["partitions"])))
-    elif invocation.f == "describe-config":
-        yield "DESCRIBE", "topic", key
+    match invocation, completion:
+        case Produce(), _ if invocation.acks != 0:
+            yield from _on_topics("WRITE", [invocation.key])
+        case Poll(), Poll():
+            yield from _on_topics("READ", completion.records)
+        case CommitOffsets(), CommitOffsets():
+            yield "READ", "group", invocation.key
+            yield from _on_topics("READ", completion.offsets or invocation.offsets or ())
+        case FetchOffsets(), _:
+            yield "DESCRIBE", "group", invocation.key
+            yield from _on_topics("DESCRIBE", invocation.partitions)
+        case DescribeConfig(), _:
+            yield "DESCRIBE", "topic", invocation.key
 
 
-def _topic(partition: str) -> str:
-    return partition.rpartition("-")[0]
+def _on_topics(operation: str, partitions: Iterable[str]) -> Iterable[tuple[str, str, str]]:
+    return dict.fromkeys((operation, "topic", partition.rpartition("-")[0]) for partition in partitions)

@@ -10,14 +10,17 @@ An empty poll proves nothing. Records whose loss is already recorded are not req
 from collections import defaultdict
 from typing import Any
 
-from fencepost.checkers.core.observations import FinalRead, polls_of
+from fencepost.checkers.core.observations import polls_of
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
+from fencepost.checkers.state import partition_ledger
+from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.event import COMPLETIONS, OK, Event
+from fencepost.histories.vocabulary import FinalRead, LeaderStart, Poll, Records, Txn
 
 CONSISTENT = Rule(
     "ConsistentRead", "A record that a consumer has read stays at its offset.", "TLA+", assumes=INTACT_RECORDS
@@ -30,7 +33,6 @@ class ConsistentRead(BaseChecker):
     name = "consistent-read"
     rules = (CONSISTENT,)
     needs = frozenset({"log-append", "leader-start", "metadata-applied"})
-    consumes = frozenset({"poll", "final-read", "txn", "leader-start"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -39,18 +41,17 @@ class ConsistentRead(BaseChecker):
         #: partition -> the entries that were read before the ledger counted them as committed
         self._uncommitted_reads: dict[str, list[tuple[LogEntry, Event]]] = {}
 
-    def feed(self, event: Event) -> None:
-        if event.f == "leader-start":
-            self._leader_start(event)
-        elif event.type != INVOKE and event.f != "final-read":
-            for poll in polls_of(event):
-                for key, records in poll.items():
-                    self._read(key, None, records, event)
-        elif event.type == OK and event.f == "final-read":
-            read = FinalRead(event)
-            self._read(event.key or "", read.topic_id, read.records or (), event)
+    @handles(*COMPLETIONS)
+    def _on_polls(self, event: Poll | Txn) -> None:
+        for poll in polls_of(event):
+            for key, records in poll.items():
+                self._read(key, None, records, event)
 
-    def _read(self, key: str, topic_id: str | None, records: Any, event: Event) -> None:
+    @handles(OK)
+    def _on_final_read(self, event: FinalRead) -> None:
+        self._read(event.key, event.topic_id, event.records, event)
+
+    def _read(self, key: str, topic_id: str | None, records: Records, event: Event) -> None:
         for offset, record in records:
             written = self.state.ledger.written(key, record)
             if len(written) == 1:
@@ -108,7 +109,8 @@ class ConsistentRead(BaseChecker):
                 self._uncommitted_reads.setdefault(partition.name, []).append((entry, event))
                 self._check(partition, partition.newest, entry, event, event)
 
-    def _leader_start(self, event: Event) -> None:
+    @handles()
+    def _leader_start(self, event: LeaderStart) -> None:
         partition = self.state.ledger.of(event)
         acknowledged_only = self._uncommitted_reads.get(partition.name)
         newest = partition.newest
@@ -120,7 +122,12 @@ class ConsistentRead(BaseChecker):
             self._check(partition, newest, entry, read, event)
 
     def _check(
-        self, partition: PartitionLedger, start: LeaderStart | None, entry: LogEntry, read: Event, event: Event
+        self,
+        partition: PartitionLedger,
+        start: partition_ledger.LeaderStart | None,
+        entry: LogEntry,
+        read: Event,
+        event: Event,
     ) -> None:
         if start is None or not start.follows(entry):
             return

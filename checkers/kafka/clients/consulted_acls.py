@@ -9,16 +9,16 @@ Only ACLs that reached every broker before the first fault count. A broker that 
 
 from typing import Any
 
-from fencepost.checkers.core.routing import ClientEvent, Handler
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
-from fencepost.checkers.kafka.clients.access import DenialEnforced, needed_permissions
+from fencepost.checkers.kafka.clients.access import Checked, DenialEnforced, needed_permissions
 from fencepost.checkers.kafka.stability.disruptions import has_known_timing
 from fencepost.checkers.state.fault_windows import FOREVER_US
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import FAULT, INVOKE, OK, Event
-from fencepost.histories.vocabulary import MARKS
+from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.vocabulary import AclChange, Authorised, CreateAcl, DeleteAcl, Injected, Poll, Produce
 
 CONSULTED = Rule("AclsConsulted", "No request succeeds without a check of its resource's ACLs.", "KIP-11")
 
@@ -36,16 +36,6 @@ class ConsultedAcls(BaseChecker):
     rules = (CONSULTED,)
     views = (View.WHOLE,)
     needs = frozenset({"authorised"})
-    consumes = needs | {
-        "create-acl",
-        "delete-acl",
-        "produce",
-        "poll",
-        "commit-offsets",
-        "fetch-offsets",
-        "describe-config",
-    }
-    consumes_faults = True
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -67,40 +57,35 @@ class ConsultedAcls(BaseChecker):
         self._decided: dict[tuple[str, str, str | None], int] = {}
         self._open: dict[int, Event] = {}
 
-    def handler_for(self, event: Event) -> Handler | None:
-        if event.process is None:
-            return self._on_fault if event.type == FAULT else self._on_decision
-        if event.f in self._unchecked:
-            return None
-        if event.f == "delete-acl":
-            return self._on_deletion if event.type == INVOKE else None
-        return {INVOKE: self._on_invocation, OK: self._on_created if event.f == "create-acl" else self._check}.get(
-            event.type
-        )
-
-    def _on_fault(self, event: Event) -> None:
-        if event.f not in MARKS and event.error is None:
+    @handles()
+    def _on_fault(self, event: Injected) -> None:
+        if event.error is None:
             self._first_fault_us = min(self._first_fault_us, event.time_us)
 
-    def _on_decision(self, event: Event) -> None:
-        self._decided[event.value["principal"], event.value["operation"], event.key] = event.index
+    @handles()
+    def _on_decision(self, event: Authorised) -> None:
+        self._decided[event.principal, event.operation, event.key] = event.index
 
-    def _on_invocation(self, event: ClientEvent) -> None:
+    @handles(INVOKE)
+    def _on_invocation(self, event: Checked) -> None:
         self._open[event.process] = event
 
-    def _on_deletion(self, event: Event) -> None:
+    @handles(INVOKE)
+    def _on_deletion(self, event: DeleteAcl) -> None:
         self._deleted.add((event.key, _acl(event)))
         self._acls.get(event.key, {}).pop(_acl(event), None)
 
-    def _on_created(self, event: ClientEvent) -> None:
-        acl = _acl(self._open[event.process])
+    @handles(OK)
+    def _on_created(self, event: CreateAcl) -> None:
+        acl = _acl(event)
         if (event.key, acl) not in self._deleted and event.time_us + _SPREAD_US <= self._first_fault_us:
             self._acls.setdefault(event.key, {}).setdefault(acl, event)
 
-    def _check(self, event: ClientEvent) -> None:
-        if event.f == "produce" and f"topic:{(event.key or '').rpartition('-')[0]}" not in self._acls:
+    @handles(OK)
+    def _check(self, event: Checked) -> None:
+        if isinstance(event, Produce) and f"topic:{event.key.rpartition('-')[0]}" not in self._acls:
             return  # The usual case.
-        if event.f == "poll" and not event.value["records"]:
+        if event.f in self._unchecked or (isinstance(event, Poll) and not event.records):
             return
         invocation, principal = self._open[event.process], self._principals[event.process % len(self._principals)]
         for operation, resource_type, name in needed_permissions(invocation, event):
@@ -122,5 +107,5 @@ class ConsultedAcls(BaseChecker):
                 )
 
 
-def _acl(invocation: Event) -> _Acl:
-    return invocation.value["principal"], invocation.value["operation"], invocation.value["permission"]
+def _acl(change: AclChange) -> _Acl:
+    return change.principal, change.operation, change.permission

@@ -17,11 +17,33 @@ An error is reported only if nothing in the history could explain it:
 
 from typing import Any
 
-from fencepost.checkers.core.routing import ClientEvent, Handler
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.vocabulary import (
+    AlterConfig,
+    Authorised,
+    CommitOffsets,
+    ConsumerState,
+    CreateTopic,
+    DeleteTopic,
+    DescribeConfig,
+    DiskLost,
+    ElectLeader,
+    FetchOffsets,
+    FinalRead,
+    Heal,
+    ListOffsets,
+    LogTruncate,
+    Poll,
+    Produce,
+    Reassign,
+    Recovered,
+    ReplicaStopped,
+    Subscribe,
+)
 
 FALSE_REFUSAL = Rule(
     "NoFalseRefusal",
@@ -30,9 +52,9 @@ FALSE_REFUSAL = Rule(
     assumes=INTACT_RECORDS,
 )
 
-_ON_PARTITION = ("produce", "list-offsets", "final-read")
-_ON_TOPIC = ("describe-config", "alter-config")
-_ON_GROUP = ("poll", "subscribe", "commit-offsets", "fetch-offsets")
+_OnPartition = Produce | ListOffsets | FinalRead
+_OnTopic = DescribeConfig | AlterConfig
+_OnGroup = Poll | Subscribe | CommitOffsets | FetchOffsets
 #: No timeout is this short, so a faster response is not that of a retry.
 _QUICK_US = 100_000
 
@@ -44,33 +66,15 @@ class FalseRefusals(BaseChecker):
     rules = (FALSE_REFUSAL,)
     views = (View.WHOLE,)
     needs = frozenset({"authorised", "log-truncate"})
-    consumes = frozenset(
-        {
-            *_ON_PARTITION,
-            *_ON_TOPIC,
-            *_ON_GROUP,
-            "create-topic",
-            "delete-topic",
-            "authorised",
-            "log-truncate",
-            "disk-lost",
-            "replica-stopped",
-            "heal",
-            "recovered",
-            "consumer-state",
-            "elect-leader",
-            "reassign",
-        }
-    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: A broker records no decision about a resource without ACLs.
         self._may_deny = (header.get("properties") or {}).get("allow.everyone.if.no.acl.found") != "true"
-        self._heal: Event | None = None
+        self._heal: Heal | None = None
         self._has_recovered = False
         #: topic -> its acknowledged creation, or None once a client has asked to delete it
-        self._created: dict[str, Event | None] = {}
+        self._created: dict[str, CreateTopic | None] = {}
         #: The partitions in which a sequence may have a gap.
         self._with_gaps: set[str] = set()
         #: process -> whether its open operation began after the recovery
@@ -78,43 +82,36 @@ class FalseRefusals(BaseChecker):
         #: The topics that were created before any fault on a server.
         self._created_early: set[str | None] = set()
         #: process -> its open election or reassignment
-        self._moves: dict[int, Event] = {}
+        self._moves: dict[int, ElectLeader | Reassign] = {}
         #: topic -> the request to create it; None if there were several, or if the topic existed before
         self._first_creations: dict[str | None, Event | None] = {}
 
-    def handler_for(self, event: Event) -> Handler | None:
-        if event.f == "consumer-state":
-            return self._on_consumer
-        if event.f in ("elect-leader", "reassign"):
-            return None if event.process is None else self._on_move
-        if event.f == "create-topic" and event.process is not None:
-            return self._on_creation
-        return self._on_other if event.process is None else self._on_operation
-
-    def _on_consumer(self, event: Event) -> None:
-        if event.error == "INVALID_REQUEST" and event.value["state"] == "left":
+    @handles()
+    def _on_consumer(self, event: ConsumerState) -> None:
+        if event.error == "INVALID_REQUEST" and event.state == "left":
             self.report(
                 FALSE_REFUSAL,
-                f"The leave of member {event.value['member']} from group {event.key} was "
+                f"The leave of member {event.member} from group {event.key} was "
                 "refused with INVALID_REQUEST, although its client had been able to join",
                 event,
             )
 
-    def _on_move(self, event: ClientEvent) -> None:
+    @handles()
+    def _on_move(self, event: ElectLeader | Reassign) -> None:
         if event.type == INVOKE:
             self._moves[event.process] = event
             return
         asked = self._moves.pop(event.process)
-        topic, _, index = (event.key or "").rpartition("-")
+        topic, _, index = event.key.rpartition("-")
         created = self._created.get(topic)
         is_known = (
             created is not None
             and topic in self._created_early
             and created.index < asked.index
             and index.isdecimal()
-            and int(index) < created.value["partitions"]
+            and int(index) < created.partitions
         )
-        if event.error == "NO_REASSIGNMENT_IN_PROGRESS" and asked.value.get("replicas") is not None:
+        if event.error == "NO_REASSIGNMENT_IN_PROGRESS" and isinstance(asked, Reassign) and asked.replicas is not None:
             why = "it did not ask to cancel one"
         elif created and (
             event.error == "INVALID_TOPIC_EXCEPTION" or (event.error == "UNKNOWN_TOPIC_OR_PARTITION" and is_known)
@@ -129,7 +126,8 @@ class FalseRefusals(BaseChecker):
             (asked.index,),
         )
 
-    def _on_creation(self, event: ClientEvent) -> None:
+    @handles()
+    def _on_creation(self, event: CreateTopic) -> None:
         first = self._first_creations.get(event.key)
         if event.type == INVOKE:
             is_new = (
@@ -150,26 +148,32 @@ class FalseRefusals(BaseChecker):
                 event,
                 (first.index,),
             )
-        self._on_operation(event)
 
-    def _on_other(self, event: Event) -> None:
-        if event.f == "authorised":
-            self._may_deny = self._may_deny or not event.value["allowed"]
-        elif event.f == "heal":
-            self._heal = event
-        elif event.f == "recovered":
-            self._has_recovered = self._heal is not None and not (self._heal.value or {}).get("outside")
-        else:
-            self._with_gaps.add((event.key or "").partition("/")[0])
+    @handles()
+    def _on_decision(self, event: Authorised) -> None:
+        self._may_deny = self._may_deny or not event.allowed
 
-    def _on_operation(self, event: ClientEvent) -> None:
+    @handles()
+    def _on_heal(self, event: Heal) -> None:
+        self._heal = event
+
+    @handles()
+    def _on_recovered(self, event: Recovered) -> None:
+        self._has_recovered = self._heal is not None and not self._heal.outside
+
+    @handles()
+    def _on_loss(self, event: LogTruncate | DiskLost | ReplicaStopped) -> None:
+        self._with_gaps.add(event.key.partition("/")[0])
+
+    @handles()
+    def _on_operation(self, event: _OnPartition | _OnTopic | _OnGroup | CreateTopic | DeleteTopic) -> None:
         process, key = event.process, event.key or ""
         if event.f == "delete-topic":
             self._created[key] = None
         elif event.type == INVOKE:
             self._is_late[process] = self._has_recovered
         elif event.type == OK:
-            if event.f == "create-topic" and self._heal is None:
+            if isinstance(event, CreateTopic) and self._heal is None:
                 self._created.setdefault(key, event)
         else:
             why = self._why_false(event, key, self._is_late.get(process, False))
@@ -181,9 +185,9 @@ class FalseRefusals(BaseChecker):
     def _why_false(self, event: Event, key: str, is_late: bool) -> str | None:
         if event.error in ("TOPIC_AUTHORIZATION_FAILED", "GROUP_AUTHORIZATION_FAILED"):
             return None if self._may_deny else "although no ACL had denied a request"
-        topic, _, index = key.rpartition("-") if event.f in _ON_PARTITION else (key, "", "0")
-        created = self._created.get(topic) if event.f in (*_ON_PARTITION, *_ON_TOPIC) else None
-        if created is None or int(index) >= max(1, created.value["partitions"]):
+        topic, _, index = key.rpartition("-") if isinstance(event, _OnPartition) else (key, "", "0")
+        created = self._created.get(topic) if isinstance(event, _OnPartition | _OnTopic) else None
+        if created is None or int(index) >= max(1, created.partitions):
             return None
         if event.error == "UNKNOWN_TOPIC_OR_PARTITION" and is_late:
             return f"although all servers had recovered, and the topic has existed since event {created.index}"

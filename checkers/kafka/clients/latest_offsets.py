@@ -12,12 +12,14 @@ read_committed the response is the last stable offset, which `LsoIsRight` checks
 from typing import Any
 
 from fencepost.checkers.core.observations import is_read_committed
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.event import INVOKE, OK
+from fencepost.histories.vocabulary import HighWatermark, LeaderStart, ListOffsets
 
 RULE = Rule(
     "LatestOffsetCommitted",
@@ -33,7 +35,6 @@ class LatestOffsets(BaseChecker):
     name = "latest-offsets"
     rules = (RULE,)
     needs = frozenset({"leader-start", "high-watermark"})
-    consumes = frozenset({*needs, "list-offsets"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -42,17 +43,18 @@ class LatestOffsets(BaseChecker):
         #: process -> the index of its invocation
         self._invoked: dict[int, int] = {}
 
-    def feed(self, event: Event) -> None:
-        if event.process is None:
-            if event.value["high_watermark"] > self._highest.get(event.key, 0):
-                self._highest[event.key] = event.value["high_watermark"]
-        elif event.type == INVOKE:
-            self._invoked[event.process] = event.index
-        elif event.type == OK:
-            self._check(self._invoked.pop(event.process), event)
+    @handles()
+    def _on_high_watermark(self, event: LeaderStart | HighWatermark) -> None:
+        if event.high_watermark > self._highest.get(event.key, 0):
+            self._highest[event.key] = event.high_watermark
 
-    def _check(self, invoked: int, event: Event) -> None:
-        offset, epoch = event.value["offset"], (event.epochs or {})["leader_epoch"]
+    @handles(INVOKE)
+    def _on_invocation(self, event: ListOffsets) -> None:
+        self._invoked[event.process] = event.index
+
+    @handles(OK)
+    def _check(self, event: ListOffsets) -> None:
+        invoked, offset, epoch = self._invoked.pop(event.process), event.offset, event.leader_epoch
         words = f"At {seconds(event.time_us)} the leader of {event.key} in epoch {epoch} listed offset {offset}"
         highest = self._highest.get(event.key, 0)
         if offset > highest:

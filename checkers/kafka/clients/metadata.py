@@ -19,6 +19,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.linearizability import Counterexample
@@ -26,8 +27,9 @@ from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.models import Log, SequentialModel
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories.event import FAIL, INFO, INVOKE, OBSERVE, OK, Event
+from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import AlterConfig, CreateTopic, DeleteTopic, MetadataApplied, TopicChange
 
 LINEARIZABLE = Rule(
     "MetadataWritesLinearizable",
@@ -47,36 +49,30 @@ class TopicName(SequentialModel):
     name: str = "topic-name"
 
     def step(self, state: Any, operation: Operation) -> Any:
+        topic_id = operation.argument
         if operation.f == "create":
-            return (
-                operation.argument
-                if state is None
-                else Inconsistent(f"{operation.argument} was created while {state} had the name")
-            )
-        return (
-            None
-            if state == operation.argument
-            else Inconsistent(f"{operation.argument} was deleted while {state or 'no topic'} had the name")
-        )
+            return topic_id if state is None else Inconsistent(f"{topic_id} was created while {state} had the name")
+        if state != topic_id:
+            return Inconsistent(f"{topic_id} was deleted while {state or 'no topic'} had the name")
+        return None
 
 
 _NAME = TopicName()
+_Change = CreateTopic | DeleteTopic | AlterConfig
 
 
+@dataclass(slots=True)
 class _Write:
     """A client's write. `completion` is None while it is open."""
 
-    __slots__ = ("completion", "invocation")
-
-    def __init__(self, invocation: Event) -> None:
-        self.invocation = invocation
-        self.completion: Event | None = None
+    invocation: _Change
+    completion: _Change | None = None
 
     @property
-    def success(self) -> Event | None:
+    def success(self) -> _Change | None:
         """The successful completion, if it identifies the change. Real ZooKeeper-mode brokers omit the topic id."""
         done = self.completion
-        is_identified = done is not None and done.type == OK and (done.f == "alter-config" or "topic_id" in done.value)
+        is_identified = done is not None and done.type == OK and (isinstance(done, AlterConfig) or done.topic_id)
         return done if is_identified else None
 
     @property
@@ -108,7 +104,6 @@ class ClientMetadata(BaseChecker):
     rules = (LINEARIZABLE,)
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     needs = frozenset({"metadata-applied"})
-    consumes = frozenset({"create-topic", "delete-topic", "alter-config", "metadata-applied"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -120,20 +115,18 @@ class ClientMetadata(BaseChecker):
         self._last: Event | None = None
         self._with_zookeeper = header.get("mode") in ("zk", "migration")
 
-    def feed(self, event: Event) -> None:
+    @handles()
+    def _on_write(self, event: _Change) -> None:
         self._last = event
-        if event.type == OBSERVE:
-            if self.state.metadata.new_records:
-                self._applied(event)
-        elif event.process is None:
-            return
-        elif event.type == INVOKE:
+        if event.type == INVOKE:
             write = self._open[event.process] = _Write(event)
-            self._writes.setdefault((event.f, event.key or ""), []).append(write)
+            self._writes.setdefault((event.f, event.key), []).append(write)
         elif event.process in self._open:
             self._open.pop(event.process).completion = event
 
-    def _applied(self, event: Event) -> None:
+    @handles()
+    def _applied(self, event: MetadataApplied) -> None:
+        self._last = event
         for _, kind, fields in self.state.metadata.new_records:
             if kind == "TopicRecord":
                 self._names[fields["topic_id"]] = fields["name"]
@@ -147,35 +140,32 @@ class ClientMetadata(BaseChecker):
 
     def finish(self) -> Result:
         """Match the records with the clients' writes. Check their order, and the creations and deletions by name."""
-        if self._last is not None and self.is_applicable and self.state.metadata.contradicted is None:
-            appends: list[Operation] = []
-            names: dict[str, list[Operation]] = {}
-            resolved = 0
-            created_us: dict[str, int] = {}
-            for record in self._records:
-                found = self._interval(record)
-                if found is None:
-                    if record.f == "delete-topic" and record.details[0] in created_us:
-                        # No client's request matches, but the name is free from now on.
-                        names[record.key].append(
-                            Operation(
-                                created_us[record.details[0]], record.committed.time_us, "delete", record.details[0]
-                            )
-                        )
-                    continue
-                call, ret, was_resolved = found
-                resolved += was_resolved
-                appends.append(
-                    Operation(call.time_us, ret.time_us, "append", record.description, len(appends), call.process)
-                )
-                if record.f != "alter-config":
-                    created_us.setdefault(record.details[0], call.time_us)
-                    f = record.f.partition("-")[0]
-                    names.setdefault(record.key, []).append(
-                        Operation(call.time_us, ret.time_us, f, record.details[0], None, call.process)
+        if self._last is None or not self.is_applicable or self.state.metadata.contradicted is not None:
+            return super().finish()
+        appends: list[Operation] = []
+        names: dict[str, list[Operation]] = {}
+        resolved = 0
+        created_us: dict[str, int] = {}
+        for record in self._records:
+            found, topic_id = self._interval(record), record.details[0]
+            if found is None:
+                if record.f == "delete-topic" and topic_id in created_us:
+                    # No client's request matches, but the name is free from now on.
+                    names[record.key].append(
+                        Operation(created_us[topic_id], record.committed.time_us, "delete", topic_id)
                     )
-            self._check(appends, names, self._last)
-            self._note_indeterminate(resolved)
+                continue
+            call, ret, was_resolved = found
+            resolved += was_resolved
+            appends.append(
+                Operation(call.time_us, ret.time_us, "append", record.description, len(appends), call.process)
+            )
+            if record.f != "alter-config":
+                created_us.setdefault(topic_id, call.time_us)
+                change = Operation(call.time_us, ret.time_us, record.f.partition("-")[0], topic_id, None, call.process)
+                names.setdefault(record.key, []).append(change)
+        self._check(appends, names, self._last)
+        self._note_indeterminate(resolved)
         return super().finish()
 
     def _interval(self, record: _Record) -> tuple[Event, Event, bool] | None:
@@ -247,18 +237,17 @@ def _may_be(write: _Write, record: _Record) -> bool:
     """Whether the record may come from that write."""
     if write.completion is not None and write.completion.type == FAIL:
         return False
-    if record.f == "alter-config":
-        value = write.invocation.value
-        return (value["name"], str(value["value"])) == record.details
-    if write.success is None:
-        return write.invocation.index < record.committed.index
-    return bool(write.success.value["topic_id"] == record.details[0])
+    if isinstance(write.invocation, AlterConfig):
+        return (write.invocation.name, str(write.invocation.value_)) == record.details
+    if isinstance(write.success, TopicChange):
+        return write.success.topic_id == record.details[0]
+    return write.invocation.index < record.committed.index
 
 
 def _may_be_late_attempt(write: _Write, record: _Record) -> bool:
     """Whether the record may come from an attempt that the client gave up, but that another broker still had."""
     success = write.success
-    return success is not None and "repeated" in (success.value or {}) and success.index < record.committed.index
+    return isinstance(success, AlterConfig) and success.repeated and success.index < record.committed.index
 
 
 def _may_be_first_copy(write: _Write, record: _Record) -> bool:

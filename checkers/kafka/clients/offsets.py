@@ -19,22 +19,11 @@ neither is an epoch in which the group's partition was loaded more than once. `S
 that transactions commit.
 """
 
-from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import (
-    KAFKA,
-    OFFSET_FETCHES,
-    ZOOKEEPER,
-    Epochs,
-    OffsetCommit,
-    OffsetCommitAccepted,
-    OffsetFetch,
-    OptionalEpochs,
-    Tombstone,
-)
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.committed_offsets import NONE_COMMITTED
@@ -43,8 +32,23 @@ from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.models import ConsumerOffset
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories.event import FAIL, INFO, INVOKE, OBSERVE, OK, Event
+from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import (
+    KAFKA,
+    ZOOKEEPER,
+    CommitOffsets,
+    ConsumerGroupChanged,
+    CoordinatorEvent,
+    CoordinatorLoaded,
+    DeleteTopic,
+    GroupGeneration,
+    OffsetCommitAccepted,
+    OffsetFetch,
+    OffsetsAccepted,
+    Tombstone,
+    TxnOffsetsAccepted,
+)
 
 OFFSETS = Rule(
     "CommittedOffsetLinearizable",
@@ -92,18 +96,17 @@ class CoordinatedOffset(ConsumerOffset):
 
 
 _MODEL = CoordinatedOffset()
+#: An invocation and its completion.
+_Fetch = tuple[OffsetFetch, OffsetFetch]
 
 
+@dataclass(slots=True)
 class _Accepted:
     """A commit that a coordinator accepted. call, ret: the client's invocation and completion, if it succeeded."""
 
-    __slots__ = ("call", "observed", "offsets", "ret")
-
-    def __init__(self, observed: Event, offsets: Mapping[str, int]) -> None:
-        self.offsets = offsets
-        self.observed = observed
-        self.call = observed
-        self.ret: Event | None = None
+    observed: OffsetCommitAccepted
+    call: Event
+    ret: Event | None = None
 
 
 class ClientOffsets(BaseChecker):
@@ -112,20 +115,6 @@ class ClientOffsets(BaseChecker):
     name = "client-offsets"
     rules = (OFFSETS, GENERATIONS)
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded", "group-generation"})
-    consumes = frozenset(
-        {
-            "offset-commit-accepted",
-            "coordinator-loaded",
-            "group-generation",
-            "commit-offsets",
-            "delete-topic",
-            "offset-expired",
-            "offset-deleted",
-            "txn-offsets-accepted",
-            "consumer-group-changed",
-            *OFFSET_FETCHES,
-        }
-    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -133,10 +122,10 @@ class ClientOffsets(BaseChecker):
         self._open: dict[int, Event] = {}
         #: (group, coordinator epoch) -> the accepted commits, by the offset of their last record
         self._accepted: dict[tuple[str, int], dict[int, _Accepted]] = {}
-        self._joins: dict[tuple[str, int], list[Event]] = {}
-        self._fetched: dict[tuple[str, int], list[tuple[Event, Event]]] = {}
+        self._joins: dict[tuple[str, int], list[GroupGeneration]] = {}
+        self._fetched: dict[tuple[str, int], list[_Fetch]] = {}
         self._deletions: dict[str, list[Event]] = {}
-        self._tombstones: dict[tuple[str, int], list[Event]] = {}
+        self._tombstones: dict[tuple[str, int], list[Tombstone]] = {}
         #: The events after which a consumer group may be a classic one, with other generations.
         self._conversions: dict[tuple[str, int], list[Event]] = {}
         self._loads: dict[tuple[str, int], int] = {}
@@ -145,53 +134,58 @@ class ClientOffsets(BaseChecker):
         self._unknown = 0
         self._last: Event | None = None
 
-    def feed(self, event: Event) -> None:
+    @handles()
+    def _on_any(self, event: Event) -> None:
         self._last = event
-        if event.type == OBSERVE:
-            self._observe(event, OptionalEpochs(event).coordinator_epoch)
-        elif event.process is None:
-            return
-        elif event.type == INVOKE:
+
+    @handles()
+    def _on_loaded(self, event: CoordinatorLoaded) -> None:
+        self._loads[_where(event)] = self._loads.get(_where(event), 0) + 1
+
+    @handles()
+    def _on_generation(self, event: GroupGeneration) -> None:
+        self._joins.setdefault(_where(event), []).append(event)
+
+    @handles()
+    def _on_changed(self, event: ConsumerGroupChanged) -> None:
+        if event.is_dropped:
+            self._conversions.setdefault(_where(event), []).append(event)
+
+    @handles()
+    def _on_tombstone(self, event: Tombstone) -> None:
+        if event.error is None:
+            self._tombstones.setdefault(_where(event), []).append(event)
+
+    @handles()
+    def _on_accepted(self, event: OffsetCommitAccepted | TxnOffsetsAccepted) -> None:
+        if isinstance(event, TxnOffsetsAccepted):
+            self._transactional.update((event.key, partition) for partition in event.offsets)
+        elif event.store != ZOOKEEPER:
+            self._partition_of[event.key] = event.partition
+            if event.record_offsets:
+                self._accepted.setdefault(_where(event), {})[max(event.record_offsets.values())] = _Accepted(
+                    event, event
+                )
+
+    @handles()
+    def _on_operation(self, event: CommitOffsets | OffsetFetch | DeleteTopic) -> None:
+        if event.type == INVOKE:
             self._open[event.process] = event
-            if event.f == "delete-topic":
-                self._deletions.setdefault(event.key or "", []).append(event)
-        else:
-            invocation = self._open.pop(event.process, None)
-            if invocation is not None:
-                self._completed(invocation, event)
-
-    def _observe(self, event: Event, epoch: int) -> None:
-        key = event.key or ""
-        if event.f == "coordinator-loaded":
-            self._loads[key, epoch] = self._loads.get((key, epoch), 0) + 1
-        elif event.f == "group-generation":
-            self._joins.setdefault((key, epoch), []).append(event)
-        elif event.f == "txn-offsets-accepted":
-            self._transactional.update((key, partition) for partition in OffsetCommitAccepted(event).offsets)
-        elif event.f == "consumer-group-changed":
-            if event.value["why"] in ("downgrade", "deletion"):
-                self._conversions.setdefault((key, epoch), []).append(event)
-        elif event.f in ("offset-expired", "offset-deleted"):
-            if event.error is None:
-                self._tombstones.setdefault((key, epoch), []).append(event)
-        elif (commit := OffsetCommitAccepted(event)).store != ZOOKEEPER:
-            records = commit.record_offsets
-            self._partition_of[key] = commit.partition
-            if records:
-                self._accepted.setdefault((key, epoch), {})[max(records.values())] = _Accepted(event, commit.offsets)
-
-    def _completed(self, invocation: Event, event: Event) -> None:
-        where = event.key or "", OptionalEpochs(event).coordinator_epoch
-        if event.f == "delete-topic":
-            if event.type == FAIL:
-                self._deletions[event.key or ""].remove(invocation)
-        elif event.f == "commit-offsets":
-            accepted = self._accepted.get(where, {}).get(OffsetCommit(event).record_offset)
-            if event.type == OK and accepted is not None:
-                accepted.call, accepted.ret = invocation, event
-            self._unknown += event.type == INFO and not self._in_zookeeper
-        elif event.type == OK and OffsetFetch(event).is_from_coordinator:
-            self._fetched.setdefault(where, []).append((invocation, event))
+            if isinstance(event, DeleteTopic):
+                self._deletions.setdefault(event.key, []).append(event)
+            return
+        if (invocation := self._open.pop(event.process, None)) is None:
+            return
+        match invocation, event:
+            case DeleteTopic(), _ if event.type == FAIL:
+                self._deletions[event.key].remove(invocation)
+            case CommitOffsets(), CommitOffsets():
+                accepted = self._accepted.get(_where(event), {}).get(event.record_offset)
+                if event.type == OK and accepted is not None:
+                    accepted.call, accepted.ret = invocation, event
+                self._unknown += event.type == INFO and not self._in_zookeeper
+            case OffsetFetch(), OffsetFetch() if event.type == OK and event.is_from_coordinator:
+                self._fetched.setdefault(_where(event), []).append((invocation, event))
 
     def finish(self) -> Result:
         if self._last is not None and self.is_applicable:
@@ -212,7 +206,7 @@ class ClientOffsets(BaseChecker):
     def _is_loaded_once(self, group: str, epoch: int) -> bool:
         return self._loads.get((self._partition_of.get(group, ""), epoch), 0) <= 1
 
-    def _check(self, group: str, epoch: int, fetches: list[tuple[Event, Event]], end: Event) -> None:
+    def _check(self, group: str, epoch: int, fetches: list[_Fetch], end: Event) -> None:
         commits = list(self._accepted.get((group, epoch), {}).values())
         for partition, fetched in _fetches(_settled(fetches, commits)).items():
             if (group, partition) in self._transactional:
@@ -228,48 +222,32 @@ class ClientOffsets(BaseChecker):
             for _, counterexample in linearizable(operations, _MODEL).counterexamples:
                 self._report(OFFSETS, group, epoch, f"commits and fetches of {partition}", counterexample, end)
 
-    def _tombstones_of(self, group: str, epoch: int, partition: str | None) -> list[Event]:
+    def _tombstones_of(self, group: str, epoch: int, partition: str | None) -> list[Tombstone]:
         """Return the tombstones of a partition's offset; for None, those of the group."""
-        return [event for event in self._tombstones.get((group, epoch), ()) if Tombstone(event).of == partition]
+        return [event for event in self._tombstones.get((group, epoch), ()) if event.of == partition]
 
-    def _check_generations(self, group: str, epoch: int, joins: list[Event], end: Event) -> None:
+    def _check_generations(self, group: str, epoch: int, joins: list[GroupGeneration], end: Event) -> None:
         operations = [
-            Operation(event.time_us, event.time_us, "join", None, Epochs(event).generation, event.node)
-            for event in joins
+            Operation(event.time_us, event.time_us, "join", None, event.generation, event.node) for event in joins
         ]
         operations += [
             Operation(event.time_us, event.time_us, "reset", None, None, event.node)
             for event in (*self._tombstones_of(group, epoch, None), *self._conversions.get((group, epoch), ()))
         ]
         for accepted in self._accepted.get((group, epoch), {}).values():
-            if OffsetCommitAccepted(accepted.observed).protocol is not None:
+            if accepted.observed.protocol is not None:
                 continue
-            generation = OptionalEpochs(accepted.observed).generation
-            until = accepted.observed if accepted.ret is None else accepted.ret
-            operations.append(
-                Operation(
-                    accepted.call.time_us,
-                    until.time_us,
-                    "commit",
-                    (generation, NONE_COMMITTED),
-                    None,
-                    accepted.call.process,
-                )
-            )
+            call, until = accepted.call, accepted.ret or accepted.observed
+            commit = accepted.observed.generation, NONE_COMMITTED
+            operations.append(Operation(call.time_us, until.time_us, "commit", commit, None, call.process))
         for _, counterexample in linearizable(operations, _MODEL).counterexamples:
             self._report(GENERATIONS, group, epoch, "commits and generations", counterexample, end)
 
     def _report(
-        self,
-        rule: Rule,
-        group: str,
-        epoch: int,
-        what: str,
-        counterexample: Counterexample,
-        end: Event,
+        self, rule: Rule, group: str, epoch: int, what: str, counterexample: Counterexample, end: Event
     ) -> None:
         operation = counterexample.operation
-        events = [event for fetch in self._fetched.get((group, epoch), ()) for event in fetch]
+        events: list[Event] = [event for fetch in self._fetched.get((group, epoch), ()) for event in fetch]
         events += [
             event
             for accepted in self._accepted.get((group, epoch), {}).values()
@@ -292,19 +270,23 @@ class ClientOffsets(BaseChecker):
         )
 
 
-def _settled(fetches: list[tuple[Event, Event]], commits: list[_Accepted]) -> list[tuple[Event, Event]]:
+def _where(event: CoordinatorEvent | OffsetsAccepted | CommitOffsets | OffsetFetch) -> tuple[str, int]:
+    return event.key, event.coordinator_epoch
+
+
+def _settled(fetches: list[_Fetch], commits: list[_Accepted]) -> list[_Fetch]:
     """Leave out the fetches without requireStable that may be stale.
 
     They may be stale until a stable fetch or an acknowledged commit shows that the high watermark covers what the
     coordinator loaded.
     """
-    indexes = [completion.index for invocation, completion in fetches if OffsetFetch(invocation).require_stable]
+    indexes = [completion.index for invocation, completion in fetches if invocation.require_stable]
     indexes += [commit.ret.index for commit in commits if commit.ret is not None]
     first = min(indexes, default=None)
     return [
         (invocation, completion)
         for invocation, completion in fetches
-        if OffsetFetch(invocation).require_stable or (first is not None and first < invocation.index)
+        if invocation.require_stable or (first is not None and first < invocation.index)
     ]
 
 
@@ -314,20 +296,20 @@ def _commits(commits: list[_Accepted], partition: str) -> list[Operation]:
             accepted.call.time_us,
             None if accepted.ret is None else accepted.ret.time_us,
             "commit",
-            (None, accepted.offsets[partition]),
+            (None, accepted.observed.offsets[partition]),
             None,
             accepted.call.process,
         )
         for accepted in commits
-        if partition in accepted.offsets
+        if partition in accepted.observed.offsets
     ]
 
 
-def _fetches(fetches: list[tuple[Event, Event]]) -> dict[str, list[Operation]]:
+def _fetches(fetches: list[_Fetch]) -> dict[str, list[Operation]]:
     """Return the fetches of each partition."""
     operations: dict[str, list[Operation]] = {}
     for invocation, completion in fetches:
-        for partition, offset in OffsetFetch(completion).offsets_in(KAFKA).items():
+        for partition, offset in completion.offsets_in(KAFKA).items():
             operations.setdefault(partition, []).append(
                 Operation(invocation.time_us, completion.time_us, "fetch", None, offset, completion.process)
             )

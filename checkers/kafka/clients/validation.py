@@ -6,13 +6,16 @@ min.insync.replicas=0 for orders, and the request succeeds. From then on acks=al
 """
 
 import re
+from collections.abc import Sequence
 from typing import Any
 
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.event import INVOKE, OK
+from fencepost.histories.vocabulary import AlterConfig, CreateTopic, NodeStarted, Reassign
 
 REFUSED = Rule(
     "InvalidRequestRefused",
@@ -33,28 +36,27 @@ class InvalidRequestRefused(BaseChecker):
     rules = (REFUSED,)
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     views = (View.WHOLE,)
-    consumes = frozenset({"create-topic", "alter-config", "reassign", "node-started"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: The header's brokers and all nodes that start later, because brokers may be added.
-        self._brokers: dict[int, None] = dict.fromkeys(header.get("brokers") or ())
+        self._brokers: set[int] = set(header.get("brokers") or ())
         #: process -> its request
-        self._open: dict[int, Event] = {}
+        self._open: dict[int, CreateTopic | AlterConfig | Reassign] = {}
 
-    def feed(self, event: Event) -> None:
-        if event.process is None:
-            if event.node is not None:
-                self._brokers[event.node] = None
-        elif event.type == INVOKE:
+    @handles()
+    def _on_started(self, event: NodeStarted) -> None:
+        self._brokers.add(event.node)
+
+    @handles()
+    def _check(self, event: CreateTopic | AlterConfig | Reassign) -> None:
+        if event.type == INVOKE:
             self._open[event.process] = event
-        else:
-            invocation = self._open.pop(event.process, None)
-            if invocation is not None and event.type == OK:
-                self._check(invocation, event)
-
-    def _check(self, invocation: Event, event: Event) -> None:
-        why = self._request_error(invocation.f, invocation.key or "", invocation.value or {})
+            return
+        invocation = self._open.pop(event.process, None)
+        if invocation is None or event.type != OK:
+            return
+        why = self._request_error(invocation)
         if why is not None:
             self.report(
                 REFUSED,
@@ -62,26 +64,25 @@ class InvalidRequestRefused(BaseChecker):
                 f"been refused: {why}",
                 event,
                 (invocation.index,),
-                key=event.key,
             )
 
-    def _request_error(self, f: str, key: str, value: dict[str, Any]) -> str | None:
+    def _request_error(self, request: CreateTopic | AlterConfig | Reassign) -> str | None:
         """Return why a request is invalid, or None if it is valid."""
-        if f == "reassign":
-            return self._replicas_error(value.get("replicas"))
-        if f == "alter-config":
-            return _setting_error(value.get("name"), value.get("value"))
-        if key in (".", "..") or re.fullmatch(r"[a-zA-Z0-9._-]{1,249}", key) is None:
+        if isinstance(request, Reassign):
+            return self._replicas_error(request.replicas)
+        if isinstance(request, AlterConfig):
+            return _setting_error(request.name, request.value_)
+        if request.key in (".", "..") or re.fullmatch(r"[a-zA-Z0-9._-]{1,249}", request.key) is None:
             return "the topic name is illegal"
-        partitions, factor = value.get("partitions", _DEFAULT), value.get("replication_factor", _DEFAULT)
+        partitions, factor = request.partitions, request.replication_factor
         if partitions != _DEFAULT and partitions < 1:
             return "a topic needs at least one partition"
         if factor != _DEFAULT and (factor < 1 or factor > len(self._brokers) > 0):
             return f"the cluster cannot have a replication factor of {factor}"
-        errors = (_setting_error(name, setting) for name, setting in (value.get("configs") or {}).items())
+        errors = (_setting_error(name, setting) for name, setting in (request.configs or {}).items())
         return next((error for error in errors if error is not None), None)
 
-    def _replicas_error(self, replicas: list[int] | None) -> str | None:
+    def _replicas_error(self, replicas: Sequence[int] | None) -> str | None:
         if replicas is None:
             return None
         if not replicas:

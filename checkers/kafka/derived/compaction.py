@@ -8,13 +8,14 @@ The rule knows the keys of records that the history names `key=value`, as those 
 
 from typing import Any
 
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.derived.log_transactions import LogTransactions
 from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import LogAppend, LogCompacted
 
 COMPACTION = Rule(
     "CompactionKeepsLatest",
@@ -29,27 +30,29 @@ class Compactions(BaseChecker):
 
     name = "compactions"
     rules = (COMPACTION,)
-    consumes = frozenset({"log-append", "log-compacted"})
     needs = frozenset({"log-compacted"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._transactions = LogTransactions()
 
-    def feed(self, event: Event) -> None:
-        if event.f == "log-compacted" or "transactional" in event.value or "marker" in event.value:
-            log = self.state.ledger.of(event).replica(event.node or 0)
-            if event.f == "log-append":
-                self._transactions.note(event, log)
-            elif (mistake := self._first_mistake(event, log)) is not None:
-                self.report(
-                    COMPACTION,
-                    f"At {seconds(event.time_us)} replica {event.node} of {event.key} compacted its log "
-                    f"and removed {log.entries[mistake[0]]}, although {mistake[1]}.",
-                    event,
-                )
+    @handles()
+    def _on_append(self, event: LogAppend) -> None:
+        if event.is_of_transaction:
+            self._transactions.note(event, self.state.ledger.of(event).replica(event.node))
 
-    def _first_mistake(self, event: Event, log: ReplicaLog) -> tuple[int, str] | None:
+    @handles()
+    def _on_compacted(self, event: LogCompacted) -> None:
+        log = self.state.ledger.of(event).replica(event.node)
+        if (mistake := self._first_mistake(event, log)) is not None:
+            self.report(
+                COMPACTION,
+                f"At {seconds(event.time_us)} replica {event.node} of {event.key} compacted its log "
+                f"and removed {log.entries[mistake[0]]}, although {mistake[1]}.",
+                event,
+            )
+
+    def _first_mistake(self, event: LogCompacted, log: ReplicaLog) -> tuple[int, str] | None:
         """Return the first offset that must not have been removed, and why."""
         replay, high_watermark = self._transactions.of(event.key, log), log.high_watermark or 0
         stable = min([high_watermark, *(each.first_kept(log) for each in replay.unstable(high_watermark))])
@@ -64,7 +67,7 @@ class Compactions(BaseChecker):
                 latest[key] = entry.offset
                 if entry.offset not in log.absent:
                     first_kept.setdefault(key, entry.offset)
-        for offset in event.value["removed"]:
+        for offset in event.removed:
             key, is_keyed, value = log.entries[offset].record.partition("=")
             if offset >= stable or offset in undecided:
                 return offset, "it is not below the last stable offset"

@@ -8,11 +8,12 @@ A ZooKeeper server's sessions are compared with the history: a tree has no sessi
 
 from typing import Any
 
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import View
-from fencepost.checkers.kafka.derived.rows import DERIVED_STATE, RowChecker
+from fencepost.checkers.kafka.derived.rows import RowChecker
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import DerivedState, ZkSession
 
 INDEX = Rule(
     "IndexMatchesSource",
@@ -27,23 +28,22 @@ class Indexes(RowChecker):
     name = "derived-indexes"
     rules = (INDEX,)
     views = (View.WHOLE,)
-    consumes = frozenset({DERIVED_STATE, "zk-session"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: session -> the zxid that closed it
         self._closed: dict[int, int] = {}
 
-    def feed(self, event: Event) -> None:
-        value = event.value
-        if event.f == "zk-session":
-            if value["what"] == "closed":
-                self._closed[value["session"]] = value["zxid"]
-        elif "source" in value:
-            self.compare(INDEX, event, value["rows"], value["source"], "a scan of its source")
-            if "sessions" in value:
-                self._check_sessions(event, value["sessions"], value["offset"])
+    @handles()
+    def _on_session(self, event: ZkSession) -> None:
+        if event.what == "closed":
+            self._closed[event.session] = event.zxid
 
-    def _check_sessions(self, event: Event, sessions: list[int], zxid: int) -> None:
-        rows = {f"session/{session}": "open" for session in sessions if self._closed.get(session, zxid + 1) <= zxid}
+    @handles()
+    def _on_report(self, event: DerivedState) -> None:
+        if event.source is None:
+            return
+        self.compare(INDEX, event, event.rows, event.source, "a scan of its source")
+        closed = [one for one in event.sessions or () if self._closed.get(one, event.offset + 1) <= event.offset]
+        rows = {f"session/{session}": "open" for session in closed}
         self.compare(INDEX, event, rows, {}, "the transactions that it has applied")

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 
 from fencepost.checkers.kafka.derived.producer_batches import ProducerBatches
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
-from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import LogAppend
 
 #: Above every offset.
 NO_OFFSET = 1 << 63
@@ -47,7 +47,7 @@ class LogTransactions:
         self._batches = ProducerBatches()
         self._replays: dict[ReplicaLog, Replay] = {}
 
-    def note(self, event: Event, log: ReplicaLog) -> None:
+    def note(self, event: LogAppend, log: ReplicaLog) -> None:
         """Note a leader's `log-append` of a transactional batch or a marker."""
         self.keys.add(event.key)
         self._batches.note(event, log.entries)

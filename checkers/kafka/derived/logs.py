@@ -13,14 +13,22 @@ starts at offset 9. The next follower that asks where epoch 3 ends would keep tw
 from collections.abc import Sequence
 from typing import Any
 
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.derived.producer_batches import ProducerBatches
-from fencepost.checkers.kafka.derived.rows import DERIVED_STATE, RowChecker, Rows
+from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.groups.rules import REPLAY
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import (
+    DerivedState,
+    LogAppend,
+    LogOpened,
+    LogTruncate,
+    ProducersExpired,
+    ReplicaEvent,
+)
 
 LOG_STATE = Rule(
     "LogStateMatchesLog",
@@ -48,7 +56,6 @@ class DerivedFromLogs(RowChecker):
 
     name = "derived-from-logs"
     rules = (LOG_STATE, GROUP_STATE, TRANSACTION_STATE, REPLAY)
-    consumes = frozenset({DERIVED_STATE, "log-append", "log-opened", "log-truncate", "producers-expired"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -60,51 +67,58 @@ class DerivedFromLogs(RowChecker):
         #: The index of the last truncation. The report of its log follows at once.
         self._truncation: int | None = None
 
-    def feed(self, event: Event) -> None:
-        value = event.value
-        if event.f == "log-append":
-            if "producer" in value:
-                self._batches.note(event, self._log(event).entries)
-        elif event.f == "producers-expired":
-            log = self._log(event)
-            self._expired.setdefault(log, {}).setdefault(log.end, []).extend(value["producer_ids"])
-        elif event.f == "log-opened":
-            self._topic_ids[event.node, event.key] = value["topic_id"]
-            self._expired.pop(self._log(event), None)
-        elif event.f == "log-truncate":
-            self._truncation = event.index
-            self._expired.pop(self._log(event), None)
-        elif value["what"] == "log":
+    @handles()
+    def _on_append(self, event: LogAppend) -> None:
+        if event.producer is not None:
+            self._batches.note(event, self._log(event).entries)
+
+    @handles()
+    def _on_expired(self, event: ProducersExpired) -> None:
+        log = self._log(event)
+        self._expired.setdefault(log, {}).setdefault(log.end, []).extend(event.producer_ids)
+
+    @handles()
+    def _on_opened(self, event: LogOpened) -> None:
+        self._topic_ids[event.node, event.key] = event.topic_id
+        self._expired.pop(self._log(event), None)
+
+    @handles()
+    def _on_truncate(self, event: LogTruncate) -> None:
+        self._truncation = event.index
+        self._expired.pop(self._log(event), None)
+
+    @handles()
+    def _on_report(self, event: DerivedState) -> None:
+        if event.what == "log":
             self._check_log(event, self._log(event))
-        elif value["what"] in ("groups", "loaded groups", "consumer groups"):
+        elif event.what in ("groups", "loaded groups", "consumer groups"):
             self._check_groups(event)
-        elif value["what"] == "transactions":
+        elif event.what == "transactions":
             self._check_transactions(event)
 
-    def _log(self, event: Event) -> ReplicaLog:
-        return self.state.ledger.of(event).replicas[event.node or 0]
+    def _log(self, event: ReplicaEvent | DerivedState) -> ReplicaLog:
+        return self.state.ledger.of(event).replicas[event.node]
 
-    def _check_log(self, event: Event, log: ReplicaLog) -> None:
-        value, entries = event.value, log.entries
-        rows = _epoch_rows(value["epochs"])
-        if "checkpoint" in value:
-            self.compare(LOG_STATE, event, _epoch_rows(value["checkpoint"]), rows, "the cache that its file must hold")
-        expected = _replay_epochs(entries, () if self._truncation == event.index - 1 else value["epochs"])
+    def _check_log(self, event: DerivedState, log: ReplicaLog) -> None:
+        rows = _epoch_rows(event.epochs_)
+        if event.checkpoint is not None:
+            self.compare(LOG_STATE, event, _epoch_rows(event.checkpoint), rows, "the cache that its file must hold")
+        expected = _replay_epochs(log.entries, () if self._truncation == event.index - 1 else event.epochs_)
         # After a leader has resumed an old epoch, epochs can go back in a log, and Kafka's cache drops entries.
         if rows != expected and not self._has_resumed_epoch(event):
             self.compare(LOG_STATE, event, rows, expected, "the epochs of its records")
         # A replica may or may not remember the batches that compaction has removed.
-        if "producers" in value and not log.absent:
+        if event.producers is not None and not log.absent:
             expected = self._replay_producers(event, log)
-            self.compare(LOG_STATE, event, value["producers"], expected, "a replay of its log")
+            self.compare(LOG_STATE, event, event.producers, expected, "a replay of its log")
 
-    def _has_resumed_epoch(self, event: Event) -> bool:
+    def _has_resumed_epoch(self, event: DerivedState) -> bool:
         starts = self.state.ledger.of(event).starts
         return any(
             start.missing_in_epoch or (start.entries and start.entries[-1].epoch > start.epoch) for start in starts
         )
 
-    def _replay_producers(self, event: Event, log: ReplicaLog) -> Rows:
+    def _replay_producers(self, event: DerivedState, log: ReplicaLog) -> Rows:
         rows: dict[int, list[Any]] = {}
         expired = self._expired.get(log)
         for entry in log.entries:
@@ -125,23 +139,23 @@ class DerivedFromLogs(RowChecker):
             for producer_id, (epoch, coordinator_epoch, batches) in rows.items()
         }
 
-    def _coordinator_log(self, event: Event) -> ReplicaLog:
+    def _coordinator_log(self, event: DerivedState) -> ReplicaLog:
         topic_id = self._topic_ids[event.node, event.key]
-        return self.state.ledger.partitions[identity(event.key or "", topic_id)].replicas[event.node or 0]
+        return self.state.ledger.partitions[identity(event.key or "", topic_id)].replicas[event.node]
 
-    def _check_transactions(self, event: Event) -> None:
+    def _check_transactions(self, event: DerivedState) -> None:
         """An id whose last append is pending or has failed may differ, because memory changes after the commit."""
         log = self._coordinator_log(event)
         last = dict(entry.record.partition("=")[::2] for entry in log.kept_entries())
         expected = {
             f"transaction/{name}": value
             for name, value in last.items()
-            if value != _TOMBSTONE and name not in event.value["unsettled"]
+            if value != _TOMBSTONE and name not in event.unsettled
         }
         if not log.deleted:
-            self.compare(TRANSACTION_STATE, event, event.value["rows"], expected, "the last records in its log")
+            self.compare(TRANSACTION_STATE, event, event.rows, expected, "the last records in its log")
 
-    def _replay_offsets(self, event: Event, log: ReplicaLog) -> Rows:
+    def _replay_offsets(self, event: DerivedState, log: ReplicaLog) -> Rows:
         """Replay the offsets. Those of a transaction count from its COMMIT marker, unless a later record has won."""
         rows: Rows = {}
         record_offsets: dict[str, int] = {}
@@ -165,21 +179,21 @@ class DerivedFromLogs(RowChecker):
             for name, (record_offset, text) in taken.items():
                 if record_offset >= record_offsets.get(name, -1):
                     record_offsets[name], rows[f"latest offset/{name}"] = record_offset, text
-                    if entry.offset < event.value["offset"]:
+                    if entry.offset < event.offset:
                         rows[f"stable offset/{name}"] = text
         rows.update((f"pending offset/{name}/{owner}", text) for (owner, name), (_, text) in pending.items())
         return {name: text for name, text in rows.items() if text != _TOMBSTONE}
 
-    def _check_groups(self, event: Event) -> None:
+    def _check_groups(self, event: DerivedState) -> None:
         log = self._coordinator_log(event)
         if log.deleted:
             return  # The coordinator may not know yet that its log is gone.
-        if event.value["what"] == "consumer groups":
+        if event.what == "consumer groups":
             expected = _replay_consumer_groups(log.kept_entries())
-            self.compare(REPLAY, event, event.value["rows"], expected, "a replay of its log")
+            self.compare(REPLAY, event, event.rows, expected, "a replay of its log")
             return
-        rows, expected = event.value["rows"], self._replay_offsets(event, log) | _replay_groups(log.kept_entries())
-        if event.value["what"] == "groups":
+        rows, expected = event.rows, self._replay_offsets(event, log) | _replay_groups(log.kept_entries())
+        if event.what == "groups":
             expected = {name: row for name, row in expected.items() if name in rows or " offset/" in name}
         self.compare(GROUP_STATE, event, rows, expected, "a replay of its log")
 

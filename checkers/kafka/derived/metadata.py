@@ -12,18 +12,28 @@ the writer dies between the two, running brokers never learn of the change. So a
 or ACLs of a resource whose change was indeterminate.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from typing import Any
 
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.derived.metadata_replay import MetadataReplay
-from fencepost.checkers.kafka.derived.rows import DERIVED_STATE, RowChecker, Rows
+from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
-from fencepost.checkers.state.loss_causes import AdminRequests
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INFO, Event
-from fencepost.histories.vocabulary import DeleteTopic
+from fencepost.histories.vocabulary import (
+    AclChange,
+    AlterConfig,
+    ControllerClaimed,
+    ControllerReady,
+    DeleteTopic,
+    DerivedState,
+    Heal,
+    MetadataApplied,
+    QuietEnd,
+)
 
 METADATA = Rule(
     "MetadataMatchesRecords",
@@ -39,8 +49,6 @@ _MIRRORED = {
     _CONTEXT: ("broker/", "topic/", "replicas/", "leadership/"),
     _CACHE: ("broker/", "topic/", "topic name/", "partition count/", "replicas/", "config/broker/", "acl/"),
 }
-#: The operations whose changes reach the brokers by a notification.
-_NOTIFIED = ("alter-config", "create-acl", "delete-acl")
 
 
 class Images(RowChecker):
@@ -49,7 +57,6 @@ class Images(RowChecker):
     name = "derived-images"
     rules = (METADATA,)
     views = (View.QUORUM,)
-    consumes = frozenset({DERIVED_STATE, "metadata-applied"})
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -61,17 +68,18 @@ class Images(RowChecker):
         #: The end of the last batch that any node has applied, and of the last one whose records the history has.
         self._applied_end = self._replayed_end = 0
 
-    def feed(self, event: Event) -> None:
-        value, view = event.value, self.state.metadata
-        if event.f == "metadata-applied":
-            if value["end_offset"] > self._applied_end:
-                self._applied_end = value["end_offset"]
-            if view.new_records:
-                self._replayed_end = value["end_offset"]
-                self._replay.take(event, view)
-        elif value["what"] == "image" and self._can_replay(value["offset"]):
-            source = f"a replay of the records below offset {value['offset']}"
-            self.compare(METADATA, event, value["rows"], self._replay.at(value["offset"]), source)
+    @handles()
+    def _on_applied(self, event: MetadataApplied) -> None:
+        self._applied_end = max(self._applied_end, event.end_offset)
+        if self.state.metadata.new_records:
+            self._replayed_end = event.end_offset
+            self._replay.take(event, self.state.metadata)
+
+    @handles()
+    def _on_report(self, event: DerivedState) -> None:
+        if event.what == "image" and self._can_replay(event.offset):
+            source = f"a replay of the records below offset {event.offset}"
+            self.compare(METADATA, event, event.rows, self._replay.at(event.offset), source)
 
     def _can_replay(self, next_offset: int) -> bool:
         """A broker can be ahead of every controller, and only controllers report records."""
@@ -84,18 +92,7 @@ class ZkCaches(RowChecker):
     name = "derived-caches"
     rules = (METADATA,)
     views = (View.ZOOKEEPER,)
-    consumes = frozenset(
-        {
-            DERIVED_STATE,
-            "metadata-applied",
-            "controller-claimed",
-            "controller-ready",
-            "delete-topic",
-            "heal",
-            "quiet-end",
-            *_NOTIFIED,
-        }
-    )
+    consumes = frozenset({DeleteTopic.F})
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -104,45 +101,52 @@ class ZkCaches(RowChecker):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._replay = MetadataReplay(on_zookeeper=True)
-        self._requests = AdminRequests()
         self._claims: dict[int | None, Event] = {}
         #: The reports that the next `controller-ready` or `quiet-end` checks.
-        self._reports: list[Event] = []
+        self._reports: list[DerivedState] = []
         self._has_remaining_faults = False
         #: The topics and the `type:name` of the ACL resources that may have changed without a notification.
         self._unnotified: set[str | None] = set()
 
-    def feed(self, event: Event) -> None:
-        if event.f == "metadata-applied":
-            self._replay.take(event, self.state.metadata)
-        elif event.f == DERIVED_STATE:
-            if event.value["what"] in _MIRRORED:
-                self._reports.append(event)
-        elif event.f == "controller-claimed":
-            self._claims[event.node] = event
-        elif isinstance(event, DeleteTopic):
-            self._requests.take(event)
-        elif event.f in _NOTIFIED:
-            if event.process is not None and (event.type == INFO or event.value.get("repeated")):
-                self._unnotified.add(event.key)
-        elif event.f == "heal":
-            self._has_remaining_faults = bool((event.value or {}).get("outside"))
-        else:
-            reports, self._reports = self._reports, []
-            is_end = event.f == "quiet-end"
-            if self.state.metadata.contradicted is None and not (is_end and self._has_remaining_faults):
-                for report in reports:
-                    self._check(report, event.time_us - GRACE_US if is_end else self._claims[event.node].time_us)
+    @handles()
+    def _on_applied(self, event: MetadataApplied) -> None:
+        self._replay.take(event, self.state.metadata)
 
-    def _check(self, report: Event, since_us: int) -> None:
+    @handles()
+    def _on_report(self, event: DerivedState) -> None:
+        if event.what in _MIRRORED:
+            self._reports.append(event)
+
+    @handles()
+    def _on_claimed(self, event: ControllerClaimed) -> None:
+        self._claims[event.node] = event
+
+    @handles()
+    def _on_notified_change(self, event: AlterConfig | AclChange) -> None:
+        if event.type == INFO or (isinstance(event, AlterConfig) and event.repeated):
+            self._unnotified.add(event.key)
+
+    @handles()
+    def _on_heal(self, event: Heal) -> None:
+        self._has_remaining_faults = bool(event.outside)
+
+    @handles()
+    def _check_reports(self, event: ControllerReady | QuietEnd) -> None:
+        reports, self._reports = self._reports, []
+        is_end = isinstance(event, QuietEnd)
+        if self.state.metadata.contradicted is None and not (is_end and self._has_remaining_faults):
+            for report in reports:
+                self._check(report, event.time_us - GRACE_US if is_end else self._claims[event.node].time_us)
+
+    def _check(self, report: DerivedState, since_us: int) -> None:
         """Compare the rows that have not changed since `since_us`."""
         changed = self._rows_being_deleted()
         for change in reversed(self._replay.changes):
             if change.event.time_us < since_us:
                 break
             changed.add(change.name)
-        prefixes = _MIRRORED[report.value["what"]]
-        if report.value["what"] == _CACHE:
+        prefixes = _MIRRORED[report.what]
+        if report.what == _CACHE:
             prefixes += tuple(
                 f"config/topic/{topic}/"
                 for topic in self._hosted_topics(report.node, changed)
@@ -150,11 +154,11 @@ class ZkCaches(RowChecker):
             )
             changed.update(
                 name
-                for name in (*report.value["rows"], *self._replay.rows)
+                for name in (*report.rows, *self._replay.rows)
                 if name.startswith("acl/") and ":".join(name.split("/")[-2:]) in self._unnotified
             )
-        rows, expected = (_only(each, prefixes, changed) for each in (report.value["rows"], self._replay.rows))
-        if report.value["what"] == _CACHE:
+        rows, expected = (_only(each, prefixes, changed) for each in (report.rows, self._replay.rows))
+        if report.what == _CACHE:
             expected |= {name: _UNKNOWN_EPOCH for name in expected if name.startswith("broker/")}
         self.compare(METADATA, report, rows, expected, "the znodes")
 
@@ -163,7 +167,7 @@ class ZkCaches(RowChecker):
         names: set[str] = set()
         for topic_id, created in self.state.metadata.created.items():
             topic = self._replay.rows.get(f"topic name/{topic_id}")
-            if topic is not None and self._requests.is_deletion_requested(topic, topic_id, created):
+            if topic is not None and self.state.ledger.requests.is_deletion_requested(topic, topic_id, created):
                 names.update(name for name in self._replay.rows if name.endswith((topic_id, f"topic/{topic}")))
         return names
 
@@ -175,5 +179,5 @@ class ZkCaches(RowChecker):
         ]
 
 
-def _only(rows: Rows, prefixes: tuple[str, ...], changed: Collection[str]) -> Rows:
+def _only(rows: Mapping[str, Any], prefixes: tuple[str, ...], changed: Collection[str]) -> Rows:
     return {name: value for name, value in rows.items() if name.startswith(prefixes) and name not in changed}

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from fencepost.checkers.state.replica_logs import LogEntry
-from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import LogAppend
 
 
 @dataclass(slots=True)
@@ -14,7 +14,6 @@ class ProducerBatch:
     epoch: int
     sequence: int
     size: int
-    is_transactional: bool
     marker: tuple[str, int] | None
 
 
@@ -27,19 +26,13 @@ class ProducerBatches:
     def __init__(self) -> None:
         self._batches: dict[tuple[str | None, int, int, str], ProducerBatch] = {}
 
-    def note(self, event: Event, entries: list[LogEntry]) -> None:
+    def note(self, event: LogAppend, entries: list[LogEntry]) -> None:
         """Note a `log-append` that names its producer. entries: the leader's log after it."""
-        value = event.value
-        first, marker = entries[value["base_offset"]], value.get("marker")
-        producer_id, epoch, sequence = value["producer"]
-        self._batches[event.key, first.offset, first.epoch, first.record] = ProducerBatch(
-            producer_id,
-            epoch,
-            sequence,
-            len(entries) - first.offset,
-            "transactional" in value,
-            None if marker is None else (marker[0], marker[1]),
-        )
+        first, producer = entries[event.base_offset], event.producer
+        if producer is None:
+            raise ValueError("the batch has no producer")
+        batch = ProducerBatch(*producer, len(entries) - first.offset, event.marker)
+        self._batches[event.key, first.offset, first.epoch, first.record] = batch
 
     def starting_at(self, key: str | None, entry: LogEntry) -> ProducerBatch | None:
         """Return the batch of this partition that begins with the entry, or None."""

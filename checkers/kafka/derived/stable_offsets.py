@@ -10,14 +10,15 @@ none. So each first offset has a lowest and a highest right value; without compa
 from collections.abc import Sequence
 from typing import Any
 
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.derived.log_transactions import NO_OFFSET, LogTransactions, Replay, Transaction
-from fencepost.checkers.kafka.derived.rows import DERIVED_STATE
 from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import DerivedState, LogAppend, ReplicaEvent, StableRead
 
 LSO = Rule(
     "LsoIsRight",
@@ -32,54 +33,55 @@ class StableOffsets(BaseChecker):
 
     name = "stable-offsets"
     rules = (LSO,)
-    consumes = frozenset({DERIVED_STATE, "log-append", "stable-read"})
-    needs = frozenset({DERIVED_STATE})
+    needs = frozenset({DerivedState.F})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._transactions = LogTransactions()
 
-    def feed(self, event: Event) -> None:
-        value = event.value
-        if event.f == "log-append":
-            if "transactional" in value or "marker" in value:
-                self._transactions.note(event, self._log(event))
-        elif event.f == "stable-read":
-            self._check_read(event, self._log(event))
-        elif value["what"] == "log" and (event.key in self._transactions.keys or "transactions" in value):
-            self._check_report(event, self._log(event))
+    @handles()
+    def _on_append(self, event: LogAppend) -> None:
+        if event.is_of_transaction:
+            self._transactions.note(event, self._log(event))
 
-    def _log(self, event: Event) -> ReplicaLog:
-        return self.state.ledger.of(event).replica(event.node or 0)
+    def _log(self, event: ReplicaEvent | DerivedState) -> ReplicaLog:
+        return self.state.ledger.of(event).replica(event.node)
 
-    def _check_report(self, event: Event, log: ReplicaLog) -> None:
-        replay, reported = self._transactions.of(event.key, log), event.value.get("transactions", {})
+    @handles()
+    def _check_report(self, event: DerivedState) -> None:
+        if event.what != "log" or (event.key not in self._transactions.keys and event.transactions is None):
+            return
+        log, reported = self._log(event), event.transactions or {}
+        replay = self._transactions.of(event.key, log)
         if reported:
-            self._check_stable_offset(event, log, replay, reported)
+            self._check_stable_offset(event, log, replay, reported["high_watermark"], reported["last_stable_offset"])
         self._check_list(event, log, "has the open transactions", reported.get("open", ()), [*replay.open.values()])
         aborted = [each for each in replay.ended if each.is_aborted]
         self._check_list(event, log, "has the aborted transactions", reported.get("aborted", ()), aborted)
 
-    def _check_read(self, event: Event, log: ReplicaLog) -> None:
-        replay, value = self._transactions.of(event.key, log), event.value
-        self._check_stable_offset(event, log, replay, value)
-        if "end_offset" not in value:
+    @handles()
+    def _check_read(self, event: StableRead) -> None:
+        log, end = self._log(event), event.end_offset
+        replay = self._transactions.of(event.key, log)
+        self._check_stable_offset(event, log, replay, event.high_watermark, event.last_stable_offset)
+        if end is None:
             return
-        begin, end = value["from_offset"], value["end_offset"]
-        if end > value["last_stable_offset"]:
+        begin = event.from_offset
+        if end > event.last_stable_offset:
             self._report(
                 event,
                 f"served a read_committed fetch up to offset {end}, beyond its last stable offset "
-                f"{value['last_stable_offset']}",
+                f"{event.last_stable_offset}",
             )
         aborted = [
             each for each in replay.ended if each.is_aborted and each.marker_offset >= begin and each.offsets[0] < end
         ]
         what = f"served offsets {begin} to {end - 1} with the aborted transactions"
-        self._check_list(event, log, what, value["aborted"], aborted, end)
+        self._check_list(event, log, what, event.aborted, aborted, end)
 
-    def _check_stable_offset(self, event: Event, log: ReplicaLog, replay: Replay, value: dict[str, Any]) -> None:
-        high_watermark, reported = value["high_watermark"], value["last_stable_offset"]
+    def _check_stable_offset(
+        self, event: Event, log: ReplicaLog, replay: Replay, high_watermark: int, reported: int
+    ) -> None:
         unstable = replay.unstable(high_watermark)
         lowest = min([high_watermark, *(each.offsets[0] for each in unstable)])
         highest = min([high_watermark, *(each.first_kept(log) for each in unstable)])

@@ -2,11 +2,11 @@
 
 from typing import Any
 
-from fencepost.checkers.core.observations import OptionalEpochs
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.vocabulary import ConsumerEvent, ConsumerRebalanced, ConsumerState, NodeStopped
 
 CONSUMER_STATE, REBALANCED = "consumer-state", "consumer-rebalanced"
 
@@ -20,24 +20,24 @@ class Consumer:
 
     __slots__ = ("group", "member", "name", "node", "owned", "rebalanced", "state")
 
-    def __init__(self, event: Event) -> None:
-        self.name: str = event.value["consumer"]
-        self.group = event.key or ""
+    def __init__(self, event: ConsumerEvent) -> None:
+        self.name: str = event.consumer
+        self.group = event.key
         self.node = event.node
         self.member = ""
-        self.owned: dict[str, Event] = {}
-        self.rebalanced: Event | None = None
-        self.state: Event | None = None
+        self.owned: dict[str, ConsumerRebalanced] = {}
+        self.rebalanced: ConsumerRebalanced | None = None
+        self.state: ConsumerState | None = None
 
     @property
     def generation(self) -> int:
         """The generation or member epoch of its last change of partitions."""
-        return -1 if self.rebalanced is None else OptionalEpochs(self.rebalanced).generation
+        return -1 if self.rebalanced is None else self.rebalanced.generation
 
     @property
     def status(self) -> str:
         """The state of its membership, such as `joined`; "" if it reports none."""
-        return "" if self.state is None else str(self.state.value["state"])
+        return "" if self.state is None else str(self.state.state)
 
     def __str__(self) -> str:
         return f"consumer {self.name} (member {self.member or 'without an id'})"
@@ -60,20 +60,20 @@ class ConsumerChecker(BaseChecker):
 
     def follow(self, event: Event) -> Consumer | None:
         """Update the consumers, and return the one that the event is about."""
-        if event.f == "node-stopped":
+        if isinstance(event, NodeStopped):
             self.consumers = {name: one for name, one in self.consumers.items() if one.node != event.node}
             return None
-        value = event.value
-        consumer = self.consumers.setdefault(value["consumer"], Consumer(event))
-        consumer.member = value.get("member") or consumer.member
-        if event.f == CONSUMER_STATE:
+        assert isinstance(event, ConsumerState | ConsumerRebalanced)
+        consumer = self.consumers.setdefault(event.consumer, Consumer(event))
+        consumer.member = event.member or consumer.member
+        if isinstance(event, ConsumerState):
             consumer.state = event
-            if value["state"] == "closed":
+            if event.state == "closed":
                 del self.consumers[consumer.name]
             return consumer
         consumer.rebalanced = event
-        for partition in value["partitions"]:
-            if value["how"] == "assigned":
+        for partition in event.partitions:
+            if event.how == "assigned":
                 consumer.owned.setdefault(partition, event)
             else:
                 consumer.owned.pop(partition, None)

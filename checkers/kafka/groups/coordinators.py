@@ -10,9 +10,9 @@ partition, so the coordinator could give it to m2 as well (KAFKA-16147).
 UNRELEASED_INSTANCE_ID, which is fatal, although the member itself holds the instance id.
 """
 
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
-from fencepost.checkers.core.observations import OffsetCommitAccepted, OptionalEpochs, Tombstone
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.groups.rules import (
     LEGAL_TARGET,
@@ -23,13 +23,22 @@ from fencepost.checkers.kafka.groups.rules import (
     SPURIOUS,
     STABLE_STATE,
 )
-from fencepost.checkers.kafka.groups.snapshots import GROUP_CHANGED, GroupSnapshot
 from fencepost.checkers.kafka.offsets.committed_offsets import entry_at
 from fencepost.checkers.kafka.offsets.generations import IN_USE, OWNER, STALE
 from fencepost.checkers.kafka.promises.decisions import DECIDED
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import (
+    ConsumerGroupChanged,
+    CoordinatorLoading,
+    CoordinatorUnloaded,
+    GroupMemberRemoved,
+    MemberEpochSent,
+    MemberRefused,
+    OffsetDeleted,
+    OffsetsAccepted,
+    Tombstone,
+)
 
 _JOIN_EPOCH, _STATIC_LEAVE_EPOCH = 0, -2
 #: The reasons for a snapshot that does not follow from the one before it.
@@ -67,48 +76,16 @@ class ConsumerGroupStates(BaseChecker):
         OWNER,
         IN_USE,
     )
-    needs = frozenset({GROUP_CHANGED})
-    consumes = frozenset(
-        {
-            GROUP_CHANGED,
-            "member-epoch-sent",
-            "member-refused",
-            "group-member-removed",
-            "offset-commit-accepted",
-            "txn-offsets-accepted",
-            "offset-expired",
-            "offset-deleted",
-            "coordinator-loading",
-            "coordinator-unloaded",
-        }
-    )
+    needs = frozenset({ConsumerGroupChanged.F})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: (coordinator, group) -> its last snapshot; -> partition -> its last holder
-        self._groups: dict[tuple[int | None, str | None], GroupSnapshot] = {}
+        self._groups: dict[tuple[int | None, str | None], ConsumerGroupChanged] = {}
         self._owners: dict[tuple[int | None, str | None], dict[str, _Owner]] = {}
 
-    def feed(self, event: Event) -> None:
-        group = self._groups.get((event.node, event.key))
-        if event.f == GROUP_CHANGED:
-            self._on_changed(GroupSnapshot(event), group)
-        elif event.f.startswith("coordinator-"):
-            self._on_partition(event)
-        elif event.f == "member-epoch-sent":
-            self._check_committed(event)
-        elif group is None:
-            return
-        elif event.f == "member-refused":
-            self._check_refusal(event, group)
-        elif event.f == "group-member-removed":
-            self._check_removal(event, group)
-        elif event.f in ("offset-expired", "offset-deleted"):
-            self._check_unused(event, group)
-        elif event.value.get("protocol") and OptionalEpochs(event).generation >= 0:
-            self._check_commit(event, group)
-
-    def _on_partition(self, event: Event) -> None:
+    @handles()
+    def _on_partition(self, event: CoordinatorLoading | CoordinatorUnloaded) -> None:
         self._groups = {
             key: group for key, group in self._groups.items() if (key[0], group.partition) != (event.node, event.key)
         }
@@ -122,8 +99,10 @@ class ConsumerGroupStates(BaseChecker):
 
     # --- the state of a group -------------------------------------------------------------------------------------
 
-    def _on_changed(self, group: GroupSnapshot, before: GroupSnapshot | None) -> None:
-        key = group.event.node, group.event.key
+    @handles()
+    def _on_changed(self, group: ConsumerGroupChanged) -> None:
+        key = group.node, group.key
+        before = self._groups.get(key)
         if group.is_dropped:
             self._groups.pop(key, None)
             if group.state == "Stable":  # A downgraded group that does not rebalance keeps the target.
@@ -137,47 +116,47 @@ class ConsumerGroupStates(BaseChecker):
         self._check_epochs(group, before)
         self._check_owners(group, self._owners[key])
         for name, member in group.members.items():
-            is_reconciled = member["state"] == "STABLE" and member["epoch"] == group.epoch
+            is_reconciled = member["state"] == "STABLE" and member["epoch"] == group.group_epoch
             if (is_reconciled or group.state == "Stable") and (
                 not is_reconciled or member["revoking"] or sorted(member["assigned"]) != sorted(member["target"])
             ):
                 self.report(
                     STABLE_STATE,
-                    f"{group.words} counts member {name} as reconciled. But it is {member['state']} in "
+                    f"{_subject(group)} counts member {name} as reconciled. But it is {member['state']} in "
                     f"epoch {member['epoch']} with {member['assigned']}, and its target is {member['target']}",
-                    group.event,
+                    group,
                 )
 
-    def _check_target(self, group: GroupSnapshot) -> None:
+    def _check_target(self, group: ConsumerGroupChanged) -> None:
         """A target that is out of date need not fit the subscriptions."""
-        expected = group.subscribers() if group.assignment_epoch == group.epoch or group.is_dropped else None
-        given = group.members_by_partition("target")
+        expected = _subscribers(group) if group.assignment_epoch == group.group_epoch or group.is_dropped else None
+        given = _members_by_partition(group, "target")
         for partition in sorted({*given, *(expected or ())}):
             owners = given.get(partition, [])
             if len(owners) > 1 or (expected is not None and not (owners and owners[0] in expected.get(partition, ()))):
                 self.report(
                     LEGAL_TARGET,
-                    f"{group.words} has a target that gives {partition} to {owners or 'no member'}. It "
-                    f"should go to one of its subscribers {group.subscribers().get(partition, [])}",
-                    group.event,
+                    f"{_subject(group)} has a target that gives {partition} to {owners or 'no member'}. It "
+                    f"should go to one of its subscribers {_subscribers(group).get(partition, [])}",
+                    group,
                 )
 
-    def _check_held(self, group: GroupSnapshot) -> None:
-        holders = group.members_by_partition("assigned", "revoking")
+    def _check_held(self, group: ConsumerGroupChanged) -> None:
+        holders = _members_by_partition(group, "assigned", "revoking")
         for partition in sorted({*holders, *group.held}):
             if holders.get(partition) != [group.held.get(partition)]:
                 self.report(
                     PARTITION_EPOCH,
-                    f"{group.words} has {partition} held by {holders.get(partition, 'no member')}, "
+                    f"{_subject(group)} has {partition} held by {holders.get(partition, 'no member')}, "
                     f"but its index of held partitions names {group.held.get(partition, 'no member')}",
-                    group.event,
+                    group,
                 )
 
-    def _check_epochs(self, group: GroupSnapshot, before: GroupSnapshot | None) -> None:
+    def _check_epochs(self, group: ConsumerGroupChanged, before: ConsumerGroupChanged | None) -> None:
         before = before or group
         epochs = {
-            "the group epoch": (before.epoch, group.epoch, group.epoch),
-            "the assignment epoch": (before.assignment_epoch, group.assignment_epoch, group.epoch),
+            "the group epoch": (before.group_epoch, group.group_epoch, group.group_epoch),
+            "the assignment epoch": (before.assignment_epoch, group.assignment_epoch, group.group_epoch),
         }
         for name, member in group.members.items():
             if member["epoch"] > _JOIN_EPOCH:
@@ -185,18 +164,18 @@ class ConsumerGroupStates(BaseChecker):
                 epochs[f"the epoch of member {name}"] = former, member["epoch"], group.assignment_epoch
         for what, (former, epoch, highest) in epochs.items():
             if epoch > highest:
-                self.report(MONOTONE, f"{group.words} has {what} {epoch}, which exceeds {highest}", group.event)
+                self.report(MONOTONE, f"{_subject(group)} has {what} {epoch}, which exceeds {highest}", group)
             elif epoch < former:
                 self.report(
                     MONOTONE,
-                    f"{group.words} lowered {what} from {former} to {epoch}",
-                    group.event,
-                    (before.event.index,),
+                    f"{_subject(group)} lowered {what} from {former} to {epoch}",
+                    group,
+                    (before.index,),
                 )
 
-    def _check_owners(self, group: GroupSnapshot, owners: dict[str, _Owner]) -> None:
+    def _check_owners(self, group: ConsumerGroupChanged, owners: dict[str, _Owner]) -> None:
         for member_id, member in group.members.items():
-            name, epoch = group.owner_name(member_id), member["epoch"]
+            name, epoch = _owner_name(group, member_id), member["epoch"]
             for partition in (*member["assigned"], *member["revoking"]):
                 last = owners.get(partition)
                 if last is not None and last.name == name:
@@ -205,36 +184,40 @@ class ConsumerGroupStates(BaseChecker):
                 if last is not None and epoch <= last.last_epoch:
                     self.report(
                         ONE_OWNER,
-                        f"{group.words} gave {partition} to {name} in epoch {epoch}, but {last.name} has "
+                        f"{_subject(group)} gave {partition} to {name} in epoch {epoch}, but {last.name} has "
                         f"held it in epoch {last.last_epoch}",
-                        group.event,
+                        group,
                         (last.event,),
                     )
-                owners[partition] = _Owner(name, _JOIN_EPOCH if last is None else epoch, epoch, group.event.index)
+                owners[partition] = _Owner(name, _JOIN_EPOCH if last is None else epoch, epoch, group.index)
 
     # --- responses ------------------------------------------------------------------------------------------------
 
-    def _check_committed(self, event: Event) -> None:
-        value, log = event.value, self.state.ledger.named.get(event.value["partition"])
-        entry = entry_at(log, event.node, value["end_offset"] - 1)
-        leader = None if log is None else log.leaders.get(event.node or -1)
+    @handles()
+    def _check_committed(self, event: MemberEpochSent) -> None:
+        log = self.state.ledger.named.get(event.partition)
+        entry = entry_at(log, event.node, event.end_offset - 1)
+        leader = None if log is None else log.leaders.get(event.node)
         if (
             log is None
             or (entry is not None and log.is_committed(entry))
-            or (leader is not None and leader.high_watermark >= value["end_offset"])
+            or (leader is not None and leader.high_watermark >= event.end_offset)
         ):
             return
         self.report(
             DECIDED,
-            f"At {seconds(event.time_us)} coordinator {event.node} sent member {value['member']} of group "
-            f"{event.key} epoch {(event.epochs or {})['member_epoch']}, but {value['partition']} was not committed up "
-            f"to offset {value['end_offset']}",
+            f"At {seconds(event.time_us)} coordinator {event.node} sent member {event.member} of group "
+            f"{event.key} epoch {event.member_epoch}, but {event.partition} was not committed up "
+            f"to offset {event.end_offset}",
             event,
         )
 
-    def _check_refusal(self, event: Event, group: GroupSnapshot) -> None:
-        name, instance, owned = event.value["member"], event.value["instance"], event.value["owned"]
-        epoch, member = (event.epochs or {})["member_epoch"], group.members.get(name)
+    @handles()
+    def _check_refusal(self, event: MemberRefused) -> None:
+        if (group := self._groups.get((event.node, event.key))) is None:
+            return
+        name, instance, owned = event.member, event.instance, event.owned
+        epoch, member = event.member_epoch, group.members.get(name)
         if event.error == _LATE or (event.error == "GROUP_MAX_SIZE_REACHED" and member is None):
             return
         if epoch == _JOIN_EPOCH:
@@ -269,42 +252,43 @@ class ConsumerGroupStates(BaseChecker):
                 f"{event.error}. It should have accepted it: the member is {known}"
                 + (f", and no other member holds the instance id {instance}" if instance else ""),
                 event,
-                (group.event.index,),
+                (group.index,),
             )
 
-    def _check_removal(self, event: Event, group: GroupSnapshot) -> None:
-        member = group.members.get(event.value["member"])
-        if (
-            event.value["why"] == "rebalance-timeout"
-            and member is not None
-            and member["protocol"] == "consumer"
-            and not member["revoking"]
-        ):
+    @handles()
+    def _check_removal(self, event: GroupMemberRemoved) -> None:
+        if (group := self._groups.get((event.node, event.key))) is None or event.why != "rebalance-timeout":
+            return
+        member = group.members.get(event.member)
+        if member is not None and member["protocol"] == "consumer" and not member["revoking"]:
             self.report(
                 SPURIOUS,
                 f"At {seconds(event.time_us)} coordinator {event.node} removed member "
-                f"{event.value['member']} from group {event.key} at its rebalance timeout, but the member had nothing "
+                f"{event.member} from group {event.key} at its rebalance timeout, but the member had nothing "
                 "to revoke",
                 event,
-                (group.event.index,),
+                (group.index,),
             )
 
     # --- offsets --------------------------------------------------------------------------------------------------
 
-    def _check_commit(self, event: Event, group: GroupSnapshot) -> None:
-        commit, epoch = OffsetCommitAccepted(event), OptionalEpochs(event).generation
-        member = group.members.get(commit.member or "")
+    @handles()
+    def _check_commit(self, event: OffsetsAccepted) -> None:
+        group, epoch = self._groups.get((event.node, event.key)), event.generation
+        if group is None or not event.protocol or epoch < 0:
+            return
+        member = group.members.get(event.member or "")
         accepted = (
             f"Broker {event.node}, the coordinator of group {event.key}, accepted a commit from member "
-            f"{commit.member} in epoch {epoch} at {seconds(event.time_us)}"
+            f"{event.member} in epoch {epoch} at {seconds(event.time_us)}"
         )
         if member is None or epoch > member["epoch"]:
             problem = "it is not a member" if member is None else f"the member's epoch is {member['epoch']}"
-            self.report(STALE, f"{accepted}, but {problem}", event, (group.event.index,))
+            self.report(STALE, f"{accepted}, but {problem}", event, (group.index,))
             return
-        for partition in commit.offsets:
+        for partition in event.offsets:
             owner = self._owners[event.node, event.key].get(group.by_id(partition))
-            if owner is not None and owner.name != group.owner_name(commit.member or ""):
+            if owner is not None and owner.name != _owner_name(group, event.member or ""):
                 self.report(
                     OWNER,
                     f"{accepted} for {partition}, but {owner.name} has received that partition since",
@@ -320,16 +304,48 @@ class ConsumerGroupStates(BaseChecker):
                     (owner.event,),
                 )
 
-    def _check_unused(self, event: Event, group: GroupSnapshot) -> None:
-        tombstone = Tombstone(event)
-        topic = (tombstone.of or "").rpartition("-")[0]
+    @handles()
+    def _check_unused(self, event: Tombstone) -> None:
+        if (group := self._groups.get((event.node, event.key))) is None:
+            return
+        topic = (event.of or "").rpartition("-")[0]
         users = [name for name, member in group.members.items() if not topic or topic in member["topics"]]
-        if users and event.error is None and tombstone.why != "topic":
-            what = f"The offset of group {event.key} for {tombstone.of}" if topic else f"Group {event.key}"
+        if users and event.error is None and not (isinstance(event, OffsetDeleted) and event.why == "topic"):
+            what = f"The offset of group {event.key} for {event.of}" if topic else f"Group {event.key}"
             self.report(
                 IN_USE,
                 f"{what} {'expired' if event.f == 'offset-expired' else 'was deleted'} at "
                 f"{seconds(event.time_us)}, although member {users[0]} uses it",
                 event,
-                (group.event.index,),
+                (group.index,),
             )
+
+
+def _subject(group: ConsumerGroupChanged) -> str:
+    return f"At {seconds(group.time_us)} group {group.key} (epoch {group.group_epoch}, coordinator {group.node})"
+
+
+def _owner_name(group: ConsumerGroupChanged, member_id: str) -> str:
+    """Return the instance id of a static member, because its replacement is the same owner; else the member id."""
+    return group.members[member_id]["instance"] or member_id
+
+
+def _subscribers(group: ConsumerGroupChanged) -> dict[str, list[str]]:
+    """Return the members that subscribe to each partition that has some."""
+    return {
+        f"{topic_id}-{index}": members
+        for topic, (topic_id, count) in group.topics.items()
+        if (members := [name for name, member in group.members.items() if topic in member["topics"]])
+        for index in range(count)
+    }
+
+
+def _members_by_partition(
+    group: ConsumerGroupChanged, *fields: Literal["target", "assigned", "revoking"]
+) -> dict[str, list[str]]:
+    """Return the members that have each partition in one of these lists."""
+    found: dict[str, list[str]] = {}
+    for name, member in group.members.items():
+        for partition in (partition for field in fields for partition in member[field]):
+            found.setdefault(partition, []).append(name)
+    return found

@@ -13,18 +13,36 @@ Consumers are taken to start at the earliest offset. A partition is not checked 
 or set its offset from outside the group.
 """
 
+from collections import defaultdict
+from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import ACKS_ALL, OFFSET_DELETIONS, OFFSET_FETCHES, ProduceResponse
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import Target
-from fencepost.checkers.kafka.groups.consumers import REBALANCED, ConsumerChecker, topic_of
+from fencepost.checkers.kafka.groups.consumers import ConsumerChecker, topic_of
 from fencepost.checkers.kafka.groups.rules import AFTER_REVOCATION, HAND_OVER, NOT_AHEAD
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INFO, INVOKE, OK, Event
+from fencepost.histories.vocabulary import (
+    ACKS_ALL,
+    CommitOffsets,
+    ConsumerRebalanced,
+    ConsumerState,
+    DeleteGroup,
+    DeleteOffsets,
+    DeleteTopic,
+    NodeStopped,
+    OffsetExpired,
+    OffsetFetch,
+    Poll,
+    Produce,
+    Txn,
+)
 
 
+@dataclass(slots=True)
 class _Partition:
     """One partition in one group.
 
@@ -35,16 +53,13 @@ class _Partition:
     gaps: (the last offset of one owner, the first of the next, the revocation, the poll).
     """
 
-    __slots__ = ("commits", "gaps", "handed", "in_doubt", "is_exempt", "read", "returned")
-
-    def __init__(self) -> None:
-        self.returned: dict[int, Event] = {}
-        self.commits: list[tuple[int, Event]] = []
-        self.read: dict[str, dict[int, str]] = {}
-        self.in_doubt: dict[str, None] = {}
-        self.handed: tuple[Event, dict[int, str]] | None = None
-        self.gaps: list[tuple[int, int, Event, Event]] = []
-        self.is_exempt = False
+    returned: dict[int, Event] = field(default_factory=dict)
+    commits: list[tuple[int, Event]] = field(default_factory=list)
+    read: dict[str, dict[int, str]] = field(default_factory=dict)
+    in_doubt: set[str] = field(default_factory=set)
+    handed: tuple[ConsumerRebalanced, dict[int, str]] | None = None
+    gaps: list[tuple[int, int, ConsumerRebalanced, Poll]] = field(default_factory=list)
+    is_exempt: bool = False
 
 
 class Delivery(ConsumerChecker):
@@ -53,102 +68,92 @@ class Delivery(ConsumerChecker):
     name = "delivery"
     rules = (AFTER_REVOCATION, NOT_AHEAD, HAND_OVER)
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
-    consumes = ConsumerChecker.CONSUMES | {
-        "poll",
-        "produce",
-        "txn",
-        "commit-offsets",
-        "delete-topic",
-        "offset-expired",
-        *OFFSET_FETCHES,
-        *OFFSET_DELETIONS,
-    }
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._partitions: dict[tuple[str, str], _Partition] = {}
+        self._partitions: dict[tuple[str, str], _Partition] = defaultdict(_Partition)
         #: partition -> offset -> the acknowledgement of a record there
         self._written: dict[str, dict[int, Event]] = {}
         self._open: dict[int, Event] = {}
         #: The groups that report their rebalances; those whose offsets a client asked to delete; those that are also
         #: read in transactions; the topics that a client asked to delete.
-        self._reporting: dict[str, None] = {}
-        self._reset: dict[str, None] = {}
-        self._transactional: dict[str, None] = {}
-        self._deleted: dict[str, None] = {}
+        self._reporting: set[str] = set()
+        self._reset: set[str] = set()
+        self._transactional: set[str] = set()
+        self._deleted: set[str] = set()
 
-    def _partition(self, group: str, partition: str) -> _Partition:
-        return self._partitions.get((group, partition)) or self._partitions.setdefault((group, partition), _Partition())
+    @handles()
+    def _on_consumer(self, event: ConsumerState | ConsumerRebalanced | NodeStopped) -> None:
+        self.follow(event)
 
-    def feed(self, event: Event) -> None:
-        if event.process is not None:
-            self._on_operation(event, event.process)
-        elif event.f == "offset-expired":
-            self._partition(event.key or "", event.value["of"]).handed = None
-        elif event.f in self.CONSUMES:
-            self.follow(event)
-            if event.f == REBALANCED:
-                self._on_rebalanced(event)
+    @handles()
+    def _on_expired(self, event: OffsetExpired) -> None:
+        self._partitions[event.key, event.of or ""].handed = None
 
-    def _on_operation(self, event: Event, process: int) -> None:
-        key, value = event.key or "", event.value or {}
-        invocation = event if event.type == INVOKE else self._open.pop(process, event)
+    @handles()
+    def _on_exemption(self, event: DeleteTopic | DeleteOffsets | DeleteGroup | Txn) -> None:
+        if isinstance(event, Txn):
+            self._transactional.add(event.group or "")
+        else:
+            (self._deleted if isinstance(event, DeleteTopic) else self._reset).add(event.key)
+
+    @handles(OK)
+    def _on_fetch(self, event: OffsetFetch) -> None:
+        for partition, offset in event.offsets.items():
+            self._partitions[event.key, partition].commits.append((offset, event))
+
+    @handles(OK)
+    def _on_produce(self, event: Produce) -> None:
+        if event.acks == ACKS_ALL:
+            offsets = map(event.offset_at, range(len(event.records)))
+            self._written.setdefault(event.key, {}).update((offset, event) for offset in offsets if offset is not None)
+
+    @handles()
+    def _on_operation(self, event: CommitOffsets | Poll) -> None:
         if event.type == INVOKE:
-            self._open[process] = event
-        if event.f == "commit-offsets":
-            self._on_commit(event)
-        elif event.f == "delete-topic":
-            self._deleted[key] = None
-        elif event.f in OFFSET_DELETIONS:
-            self._reset[key] = None
-        elif event.f == "txn":
-            self._transactional[value.get("group") or ""] = None
-        elif event.type != OK:
+            self._open[event.process] = event
             return
-        elif event.f == "poll":
+        invocation = self._open.pop(event.process, event)
+        if event.type == OK and isinstance(event, Poll):
             self._on_poll(invocation, event)
-        elif event.f in OFFSET_FETCHES:
-            for partition, offset in value["offsets"].items():
-                self._partition(key, partition).commits.append((offset or 0, event))
-        elif value["acks"] == ACKS_ALL and (value.get("base_offset") is not None or value.get("offsets")):
-            offsets = map(ProduceResponse(event).offset_at, range(len(value["records"])))
-            self._written.setdefault(key, {}).update((offset, event) for offset in offsets if offset is not None)
 
-    def _on_commit(self, event: Event) -> None:
-        member = event.value.get("member") or ""
-        for name, offset in event.value["offsets"].items():
-            partition = self._partition(event.key or "", name)
+    @handles()
+    def _on_commit(self, event: CommitOffsets) -> None:
+        member = event.member or ""
+        for name, offset in (event.offsets or {}).items():
+            partition = self._partitions[event.key, name]
             partition.is_exempt |= not member
             if event.type == OK:
                 partition.commits.append((offset, event))
             elif event.type == INFO:
-                partition.in_doubt[member] = None
+                partition.in_doubt.add(member)
             if (
                 partition.handed is not None
-                and member != partition.handed[0].value["member"]
+                and member != partition.handed[0].member
                 and (offset <= max(partition.handed[1]))
             ):
                 partition.handed = None
 
-    def _on_rebalanced(self, event: Event) -> None:
-        group, value = event.key or "", event.value
-        self._reporting[group] = None
-        for name in value["partitions"] if value["how"] != "assigned" else ():
-            partition = self._partition(group, name)
-            read = partition.read.pop(value["consumer"], None)
-            is_in_doubt = value["member"] in partition.in_doubt or any(
-                one.f == "commit-offsets" and one.value.get("member") == value["member"] for one in self._open.values()
+    @handles()
+    def _on_rebalanced(self, event: ConsumerRebalanced) -> None:
+        group = event.key
+        self._reporting.add(group)
+        for name in event.partitions if event.how != "assigned" else ():
+            partition = self._partitions[group, name]
+            read = partition.read.pop(event.consumer, None)
+            is_in_doubt = event.member in partition.in_doubt or any(
+                isinstance(one, CommitOffsets) and one.member == event.member for one in self._open.values()
             )
-            partition.in_doubt.pop(value["member"], None)
-            if read and value.get("committed") and not is_in_doubt:
+            partition.in_doubt.discard(event.member)
+            if read and event.committed and not is_in_doubt:
                 partition.handed = event, read
 
-    def _on_poll(self, invocation: Event, event: Event) -> None:
+    def _on_poll(self, invocation: Event, event: Poll) -> None:
         """The threads of a real client may record a commit before the poll that it follows."""
-        group, name = event.value["group"], event.value.get("consumer")
+        group, name = event.group or "", event.consumer
         consumer = self.consumers.get(name or "")
-        for key, records in event.value["records"].items():
-            partition = self._partition(group, key)
+        for key, records in event.records.items():
+            partition = self._partitions[group, key]
             for offset, _ in records:
                 partition.returned.setdefault(offset, invocation if self.header.get("target") else event)
             if name is None or not records:
@@ -168,9 +173,9 @@ class Delivery(ConsumerChecker):
             if partition.handed is not None and consumer.owned[key].index > partition.handed[0].index:
                 self._check_first_records(group, key, partition, event)
 
-    def _check_first_records(self, group: str, key: str, partition: _Partition, poll: Event) -> None:
+    def _check_first_records(self, group: str, key: str, partition: _Partition, poll: Poll) -> None:
         assert partition.handed is not None
-        (revocation, read), partition.handed, records = partition.handed, None, poll.value["records"][key]
+        (revocation, read), partition.handed, records = partition.handed, None, poll.records[key]
         if group in self._reset or not self._is_checked(group, key):
             return
         partition.gaps.append((max(read), records[0][0], revocation, poll))
@@ -178,7 +183,7 @@ class Delivery(ConsumerChecker):
         if repeated:
             self.report(
                 HAND_OVER,
-                f"{_handed(revocation, key)} At {seconds(poll.time_us)} consumer {poll.value['consumer']} "
+                f"{_handed(revocation, key)} At {seconds(poll.time_us)} consumer {poll.consumer} "
                 f"returned offset {repeated[0]} again, although it should have begun after offset {max(read)}",
                 poll,
                 (revocation.index,),
@@ -190,7 +195,7 @@ class Delivery(ConsumerChecker):
             group in self._reporting
             and group not in self._transactional
             and topic_of(key) not in self._deleted
-            and not self._partition(group, key).is_exempt
+            and not self._partitions[group, key].is_exempt
             and not self.has_lost_records()
             and not self.has_lost_records(topic_of(key))
         )
@@ -225,15 +230,15 @@ class Delivery(ConsumerChecker):
                 self.report(
                     HAND_OVER,
                     f"{_handed(revocation, key)} At {seconds(poll.time_us)} consumer "
-                    f"{poll.value['consumer']} began at offset {first}, so no poll returned offset {skipped[0]}",
+                    f"{poll.consumer} began at offset {first}, so no poll returned offset {skipped[0]}",
                     poll,
                     (revocation.index,),
                     key=key,
                 )
 
 
-def _handed(revocation: Event, partition: str) -> str:
+def _handed(revocation: ConsumerRebalanced, partition: str) -> str:
     return (
-        f"Consumer {revocation.value['consumer']} of group {revocation.key} committed its position and gave up "
+        f"Consumer {revocation.consumer} of group {revocation.key} committed its position and gave up "
         f"{partition} at {seconds(revocation.time_us)}."
     )

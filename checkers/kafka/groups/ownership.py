@@ -12,13 +12,22 @@ member that misses a rebalance stays in the group.
 
 from typing import Any
 
-from fencepost.checkers.core.observations import OptionalEpochs
-from fencepost.checkers.kafka.groups.consumers import CONSUMER_STATE, REBALANCED, Consumer, ConsumerChecker, topic_of
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.kafka.groups.consumers import Consumer, ConsumerChecker, topic_of
 from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER, LEAVES, SPURIOUS
-from fencepost.checkers.kafka.groups.snapshots import GROUP_CHANGED, GroupSnapshot
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import (
+    ConsumerGroupChanged,
+    ConsumerRebalanced,
+    ConsumerState,
+    GroupGeneration,
+    GroupMemberRemoved,
+    MemberEpochSent,
+    NodeStopped,
+    QuietEnd,
+)
 
 #: (group, member id)
 _Member = tuple[str, str]
@@ -30,13 +39,6 @@ class Ownership(ConsumerChecker):
 
     name = "ownership"
     rules = (DOUBLE_OWNER, LEAVES, SPURIOUS)
-    consumes = ConsumerChecker.CONSUMES | {
-        GROUP_CHANGED,
-        "member-epoch-sent",
-        "group-member-removed",
-        "group-generation",
-        "quiet-end",
-    }
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -44,48 +46,41 @@ class Ownership(ConsumerChecker):
         self._void: dict[_Member, int] = {}
         self._void_in_group: dict[str, int] = {}
         #: member -> epoch -> the last event in which a consumer group sent it
-        self._sent: dict[_Member, dict[int, Event]] = {}
+        self._sent: dict[_Member, dict[int, MemberEpochSent]] = {}
         #: consumer of a classic group -> the gains of its partitions by others in a later generation
-        self._overtaken: dict[str, list[tuple[str, Event]]] = {}
+        self._overtaken: dict[str, list[tuple[str, ConsumerRebalanced]]] = {}
         #: member -> the event in which its consumer began to leave, until it has a response; -> its last removal
-        self._leaving: dict[_Member, Event] = {}
+        self._leaving: dict[_Member, ConsumerState] = {}
         self._removed: dict[_Member, Event] = {}
 
-    def feed(self, event: Event) -> None:
-        group = event.key or ""
-        if event.f == REBALANCED:
-            self._on_rebalanced(event)
-        elif event.f == CONSUMER_STATE:
-            self._check_join(event)
-            self.follow(event)
-            self._on_state(event, (group, event.value["member"]))
-        elif event.f == "node-stopped":
-            self.follow(event)
-            self._leaving = {member: began for member, began in self._leaving.items() if began.node != event.node}
-        elif event.f == GROUP_CHANGED:
-            self._on_changed(group, GroupSnapshot(event))
-        elif event.f == "member-epoch-sent":
-            self._sent.setdefault((group, event.value["member"]), {})[(event.epochs or {})["member_epoch"]] = event
-        elif event.f == "group-generation":
-            for member in event.value["replaced"]:
-                self._void[group, member] = max(self._void.get((group, member), -1), OptionalEpochs(event).generation)
-        elif event.f == "group-member-removed":
-            self._on_removed(event, (group, event.value["member"]))
-        else:
-            self._on_end(event)
+    @handles()
+    def _on_stopped(self, event: NodeStopped) -> None:
+        self.follow(event)
+        self._leaving = {member: began for member, began in self._leaving.items() if began.node != event.node}
+
+    @handles()
+    def _on_epoch_sent(self, event: MemberEpochSent) -> None:
+        self._sent.setdefault((event.key, event.member), {})[event.member_epoch] = event
+
+    @handles()
+    def _on_generation(self, event: GroupGeneration) -> None:
+        for member in event.replaced:
+            self._void[event.key, member] = max(self._void.get((event.key, member), -1), event.generation)
 
     # --- owners ---------------------------------------------------------------------------------------------------
 
-    def _on_changed(self, group: str, snapshot: GroupSnapshot) -> None:
-        if snapshot.why == "upgrade":
-            self._void_in_group[group] = max(self._void_in_group.get(group, -1), snapshot.epoch - 1)
-        elif snapshot.why == "downgrade":
-            self._void_in_group[group] = max(self._void_in_group.get(group, -1), snapshot.epoch)
-        elif snapshot.why in ("creation", "deletion"):
+    @handles()
+    def _on_changed(self, event: ConsumerGroupChanged) -> None:
+        group = event.key
+        if event.why == "upgrade":
+            self._void_in_group[group] = max(self._void_in_group.get(group, -1), event.group_epoch - 1)
+        elif event.why == "downgrade":
+            self._void_in_group[group] = max(self._void_in_group.get(group, -1), event.group_epoch)
+        elif event.why in ("creation", "deletion"):
             self._void_in_group.pop(group, None)
-        elif snapshot.why == "static leave":
-            member = group, snapshot.event.value["member"]
-            self._void[member], self._removed[member] = snapshot.epoch, snapshot.event
+        elif event.why == "static leave":
+            member = group, event.member or ""
+            self._void[member], self._removed[member] = event.group_epoch, event
 
     def _is_void(self, consumer: Consumer) -> bool:
         return consumer.generation <= max(
@@ -95,23 +90,24 @@ class Ownership(ConsumerChecker):
     def _is_in_consumer_group(self, consumer: Consumer) -> bool:
         return consumer.generation in self._sent.get((consumer.group, consumer.member), ())
 
-    def _on_rebalanced(self, event: Event) -> None:
+    @handles()
+    def _on_rebalanced(self, event: ConsumerRebalanced) -> None:
         consumer = self.follow(event)
         assert consumer is not None
-        if self._is_void(consumer) or event.value["how"] == "lost":
+        if self._is_void(consumer) or event.how == "lost":
             self._overtaken.pop(consumer.name, None)
             return
         for partition, gain in self._overtaken.pop(consumer.name, ()):
-            if OptionalEpochs(gain).generation == consumer.generation:
+            if gain.generation == consumer.generation:
                 self._report_double(partition, gain, consumer, event)
-        for partition in event.value["partitions"] if event.value["how"] == "assigned" else ():
+        for partition in event.partitions if event.how == "assigned" else ():
             for other in self.consumers_of(consumer.group):
                 if other is not consumer and partition in other.owned and not self._is_void(other):
                     self._check_gain(partition, event, consumer, other)
 
-    def _check_gain(self, partition: str, gain: Event, consumer: Consumer, other: Consumer) -> None:
+    def _check_gain(self, partition: str, gain: ConsumerRebalanced, consumer: Consumer, other: Consumer) -> None:
         topic = topic_of(partition)
-        ids = [event.value.get("topic_ids", {}).get(topic) for event in (gain, other.owned[partition])]
+        ids = [event.topic_ids.get(topic) for event in (gain, other.owned[partition])]
         if (None in ids or ids[0] != ids[1]) and self.state.ledger.requests.deletions(topic):
             return
         in_consumer_group = [self._is_in_consumer_group(one) for one in (consumer, other)]
@@ -120,12 +116,14 @@ class Ownership(ConsumerChecker):
         elif not any(in_consumer_group):
             self._overtaken.setdefault(other.name, []).append((partition, gain))
 
-    def _report_double(self, partition: str, gain: Event, owner: Consumer, event: Event, *others: int) -> None:
+    def _report_double(
+        self, partition: str, gain: ConsumerRebalanced, owner: Consumer, event: Event, *others: int
+    ) -> None:
         if not self.has_lost_records():
             self.report(
                 DOUBLE_OWNER,
-                f"At {seconds(gain.time_us)} consumer {gain.value['consumer']} of group {gain.key} got "
-                f"{partition} in epoch {OptionalEpochs(gain).generation}. But {owner} had not given it up, and was "
+                f"At {seconds(gain.time_us)} consumer {gain.consumer} of group {gain.key} got "
+                f"{partition} in epoch {gain.generation}. But {owner} had not given it up, and was "
                 "still a member",
                 event,
                 (gain.index, *others),
@@ -133,15 +131,13 @@ class Ownership(ConsumerChecker):
 
     # --- leaving --------------------------------------------------------------------------------------------------
 
-    def _on_removed(self, event: Event, member: _Member) -> None:
-        self._void[member] = max(self._void.get(member, -1), OptionalEpochs(event).generation)
+    @handles()
+    def _on_removed(self, event: GroupMemberRemoved) -> None:
+        member = event.key, event.member
+        self._void[member] = max(self._void.get(member, -1), event.generation)
         self._removed[member] = event
         sent = max(self._sent.get(member, {}).values(), key=lambda one: one.index, default=None)
-        if (
-            event.value["why"] != "left"
-            or sent is None
-            or (OptionalEpochs(sent).coordinator_epoch != OptionalEpochs(event).coordinator_epoch)
-        ):
+        if event.why != "left" or sent is None or (sent.coordinator_epoch != event.coordinator_epoch):
             return
         for consumer in self.consumers_of(member[0]):
             if consumer.member == member[1] and consumer.state is not None and consumer.status == "joined":
@@ -154,12 +150,13 @@ class Ownership(ConsumerChecker):
                     (consumer.state.index, sent.index),
                 )
 
-    def _check_join(self, event: Event) -> None:
+    @handles()
+    def _check_join(self, event: ConsumerState) -> None:
         """In the consumer protocol, a join has no epoch that could be wrong, and makes the member known."""
-        consumer = self.consumers.get(event.value["consumer"])
+        consumer = self.consumers.get(event.consumer)
         if (
             event.error in _FENCED
-            and event.value["state"] == "subscribed"
+            and event.state == "subscribed"
             and consumer is not None
             and (consumer.state is not None and consumer.status == "joining")
         ):
@@ -171,10 +168,13 @@ class Ownership(ConsumerChecker):
                 (consumer.state.index,),
             )
 
-    def _on_state(self, event: Event, member: _Member) -> None:
-        if event.value["state"] == "leaving":
+    @handles()
+    def _on_state(self, event: ConsumerState) -> None:
+        self.follow(event)
+        member = event.key, event.member
+        if event.state == "leaving":
             self._leaving[member] = event
-        elif event.value["state"] == "left" and (began := self._leaving.pop(member, None)) is not None:
+        elif event.state == "left" and (began := self._leaving.pop(member, None)) is not None:
             removal = self._removed.get(member)
             if event.error is None and (removal is None or removal.index < began.index):
                 self.report(
@@ -185,11 +185,12 @@ class Ownership(ConsumerChecker):
                     (began.index,),
                 )
 
-    def _on_end(self, end: Event) -> None:
+    @handles()
+    def _on_end(self, end: QuietEnd) -> None:
         """A leave ends with a response or an error within the timeouts of two requests."""
         due_us = end.time_us - 2 * self.header["recovery_us"]["clients"]
         for (group, member), began in self._leaving.items():
-            if began.node is not None and max(began.time_us, self.state.faults.healthy_since((began.node,))) < due_us:
+            if max(began.time_us, self.state.faults.healthy_since((began.node,))) < due_us:
                 self.report(
                     LEAVES,
                     f"Member {member} of group {group} should have left at {seconds(began.time_us)}, but its "

@@ -4,22 +4,20 @@ from fencepost.checkers.core.rule import INTACT_RECORDS, KRAFT, Assumption, Rule
 
 _SOURCE = "KIP-848"
 
-LEGAL_TARGET = Rule(
-    "LegalTargetAssignment",
-    "A group's target gives each subscribed partition to exactly one subscriber.",
-    _SOURCE,
-    (KRAFT,),
-    (),
+
+def _of_coordinators(name: str, statement: str) -> Rule:
+    """Return a rule that a coordinator of the consumer protocol keeps on its own, whatever else fails."""
+    return Rule(name, statement, _SOURCE, modes=(KRAFT,), assumes=())
+
+
+LEGAL_TARGET = _of_coordinators(
+    "LegalTargetAssignment", "A group's target gives each subscribed partition to exactly one subscriber."
 )
-PARTITION_EPOCH = Rule(
-    "ValidPartitionEpoch",
-    "One member at most holds a partition, and the coordinator's index names it.",
-    _SOURCE,
-    (KRAFT,),
-    (),
+PARTITION_EPOCH = _of_coordinators(
+    "ValidPartitionEpoch", "One member at most holds a partition, and the coordinator's index names it."
 )
-STABLE_STATE = Rule(
-    "ValidStableGroupState", "A reconciled member has the group epoch and exactly its target.", _SOURCE, (KRAFT,), ()
+STABLE_STATE = _of_coordinators(
+    "ValidStableGroupState", "A reconciled member has the group epoch and exactly its target."
 )
 DOUBLE_OWNER = Rule(
     "NoDoubleClientAssignment",
@@ -27,20 +25,12 @@ DOUBLE_OWNER = Rule(
     _SOURCE,
     assumes=INTACT_RECORDS,
 )
-ONE_OWNER = Rule("OneOwnerPerEpoch", "A partition's successive owners hold it in rising epochs.", _SOURCE, (KRAFT,), ())
-MONOTONE = Rule(
-    "EpochsMonotone",
-    "Member, assignment and group epochs never fall, and none exceeds the next.",
-    _SOURCE,
-    (KRAFT,),
-    (),
+ONE_OWNER = _of_coordinators("OneOwnerPerEpoch", "A partition's successive owners hold it in rising epochs.")
+MONOTONE = _of_coordinators(
+    "EpochsMonotone", "Member, assignment and group epochs never fall, and none exceeds the next."
 )
-REPLAY = Rule(
-    "ReplayEqualsMemory",
-    "A coordinator's consumer groups equal a replay of its log, which never fails.",
-    _SOURCE,
-    (KRAFT,),
-    (),
+REPLAY = _of_coordinators(
+    "ReplayEqualsMemory", "A coordinator's consumer groups equal a replay of its log, which never fails."
 )
 SPURIOUS = Rule(
     "NoSpuriousMemberFencing", "A member that follows the protocol is not refused or removed.", _SOURCE, (KRAFT,)

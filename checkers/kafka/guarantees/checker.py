@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Any, ClassVar
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import ACKS_ALL
+from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.guarantees import reads, rules
@@ -18,6 +18,7 @@ from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import ACKS_ALL
 
 
 class Guarantees(BaseChecker):
@@ -30,11 +31,11 @@ class Guarantees(BaseChecker):
     def __init__(self, header: dict[str, Any], state: SharedState, reader: Reader) -> None:
         super().__init__(header, state)
         self.reader = reader
-        self.consumes = reader.CONSUMES
+        self.consumes = reader.consumes
         self._reported: set[str] = set()
 
-    def feed(self, event: Event) -> None:
-        self.reader.take(event)
+    def handler_for(self, event: Event) -> Handler | None:
+        return self.reader.handler_for(event)
 
     def check_writes(self, partitions: Sequence[Partition]) -> dict[Partition, Losses]:
         """Report lost, duplicate and reordered records. Return what was compared, and what could not be."""

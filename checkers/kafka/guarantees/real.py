@@ -8,7 +8,8 @@ Losses after an unclean election that an administrator requested are expected.
 from itertools import pairwise
 from typing import Any
 
-from fencepost.checkers.core.observations import ACKS_ALL, NEVER, Epochs
+from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.black_box.settings import setting_that_permits_loss
 from fencepost.checkers.kafka.guarantees.operations import OperationReader, final_log
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Send
@@ -17,26 +18,26 @@ from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import FAIL, INVOKE, Event
 from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import ACKS_ALL, DeleteTopic, ElectLeader, LeaderSeen, LeaderStart
 
 
 class RealReader(OperationReader):
     """The brokers' reports of their leaders only explain a loss."""
-
-    CONSUMES = OperationReader.CONSUMES | {"delete-topic", "elect-leader", "leader-seen"}
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: process -> its open request; the requests for deletions and unclean elections that have not failed
         self._asking: dict[int | None, Event] = {}
         self._requests: list[Event] = []
-        self._leaders: dict[str, list[Event]] = {}
+        self._leaders: dict[str, list[LeaderStart | LeaderSeen]] = {}
 
-    def take(self, event: Event) -> None:
-        if event.f == "leader-seen":
-            self._leaders.setdefault(event.key or "", []).append(event)
-        elif event.f in OperationReader.CONSUMES:
-            super().take(event)
-        elif event.type == INVOKE and (event.f == "delete-topic" or event.value.get("election_type") == "unclean"):
+    @handles()
+    def _on_leader(self, event: LeaderSeen) -> None:
+        self._leaders.setdefault(event.key, []).append(event)
+
+    @handles()
+    def _on_request(self, event: DeleteTopic | ElectLeader) -> None:
+        if event.type == INVOKE and (isinstance(event, DeleteTopic) or event.election_type == "unclean"):
             self._asking[event.process] = event
             self._requests.append(event)
         elif (request := self._asking.pop(event.process, None)) is not None and event.type == FAIL:
@@ -46,7 +47,7 @@ class RealReader(OperationReader):
         return next((request for request in self._requests if request.f == f and request.key == key), None)
 
     def finish(self) -> list[Partition]:
-        keys = {*self.sends, *self.reads, *(read.key or "" for _, read in self.finals)}
+        keys = {*self.sends, *self.reads, *(read.key for _, read in self.finals)}
         return [self._partition(key) for key in sorted(keys)]
 
     def _partition(self, key: str) -> Partition:
@@ -96,8 +97,8 @@ class RealReader(OperationReader):
     def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, Event | None]:
         assert send.promise is not None
         before = [one for one in partition.leaders if one.index < send.promise.index]
-        epoch = max((Epochs(one).leader_epoch for one in before), default=-1)
-        successor = next((one for one in partition.leaders if Epochs(one).leader_epoch > epoch), None)
+        epoch = max((one.leader_epoch for one in before), default=-1)
+        successor = next((one for one in partition.leaders if one.leader_epoch > epoch), None)
         return self._cause(partition, send.acks), successor
 
     def why_misplaced(self, partition: Partition, send: Send | None) -> Cause:

@@ -12,7 +12,8 @@ of a hand-written produce (`asked_acks` in the header), whose loss is expected.
 from copy import copy
 from itertools import groupby
 
-from fencepost.checkers.core.observations import ACKS_ALL, NEVER, FinalRead
+from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.guarantees.operations import OperationReader, batches_of, final_log
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Read, Send
 from fencepost.checkers.policy.causes import NO_CAUSE, WEAK_ACKS, Cause
@@ -22,20 +23,31 @@ from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import (
+    ACKS_ALL,
+    FinalRead,
+    LeaderStart,
+    MetadataApplied,
+    Poll,
+    Produce,
+    ProduceAnswered,
+    QuietEnd,
+    Txn,
+)
 
 
 class SimulationReader(OperationReader):
     """Needs the shared ledger to be settled, which the checker of committed records does at its end."""
 
-    CONSUMES = OperationReader.CONSUMES | {"quiet-end", "leader-start", "produce-answered", "metadata-applied"}
-
     _last: Event
     #: The entry of each promised record, as far as a log had it.
     _entries: dict[Send, LogEntry]
 
-    def take(self, event: Event) -> None:
+    @handles()
+    def _on_any(
+        self, event: Produce | Poll | FinalRead | Txn | QuietEnd | LeaderStart | ProduceAnswered | MetadataApplied
+    ) -> None:
         self._last = event
-        super().take(event)
 
     def finish(self) -> list[Partition]:
         self._entries = {}
@@ -73,7 +85,7 @@ class SimulationReader(OperationReader):
         partition.finals = [
             final_log(invocation, read, sends)
             for invocation, read in self.finals
-            if read.key == ledger.key and identity(ledger.key, FinalRead(read).topic_id or "") == ledger.name
+            if read.key == ledger.key and identity(ledger.key, read.topic_id or "") == ledger.name
         ]
         partition.finals.append(self._leaders_log(ledger, sends))
         return partition
@@ -147,11 +159,9 @@ class SimulationReader(OperationReader):
         if loss is not None:
             return loss.cause, loss.start.event
         start = next((one for one in ledger.starts if entry and one.follows(entry) and not one.holds(entry)), None)
-        cause = (
-            NO_CAUSE
-            if send.acks == ACKS_ALL
-            else (Cause(setting=f"acks={send.acks}") if send.acks in self.promised_acks else Cause(WEAK_ACKS))
-        )
+        cause = NO_CAUSE
+        if send.acks != ACKS_ALL:
+            cause = Cause(setting=f"acks={send.acks}") if send.acks in self.promised_acks else Cause(WEAK_ACKS)
         return cause, None if start is None else start.event
 
     # --- reads --------------------------------------------------------------------------------------------------------

@@ -11,10 +11,12 @@ from itertools import chain
 from operator import attrgetter
 from typing import Any, NamedTuple
 
-from fencepost.checkers.core.observations import ACKS_ALL, NEVER
+from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.core.routing import Consumer
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import OK, Event
+from fencepost.histories.vocabulary import ACKS_ALL, LeaderSeen, LeaderStart
 
 
 class Sequenced(NamedTuple):
@@ -97,6 +99,7 @@ class Log:
     is_whole: the log ends here. A client's read proves that only with a later record, as the high watermark may lag.
     compacted_below: below this offset, compaction may have removed records.
     is_internal: it has the records that `Send.is_hidden` describes.
+    next_offset: for an application, the offset after all records and markers.
     """
 
     batches: Sequence[Batch]
@@ -108,6 +111,7 @@ class Log:
     compacted_below: int = 0
     is_read_committed: bool = False
     is_internal: bool = False
+    next_offset: int = 0
 
     @property
     def end_offset(self) -> int:
@@ -129,13 +133,19 @@ class Log:
 
 
 class Read(NamedTuple):
-    """What one poll or final read returned from one partition. may_skip: it leaves out aborted records."""
+    """What one poll or final read returned from one partition. may_skip: it leaves out aborted records.
+
+    from_offset, instance, connection: those of an application's fetch.
+    """
 
     asked: Event
     answer: Event
     offsets: Sequence[int]
     records: Sequence[str] = ()
     may_skip: bool = False
+    from_offset: int = 0
+    instance: int | None = None
+    connection: int | None = None
 
 
 class Commit(NamedTuple):
@@ -162,7 +172,7 @@ class Partition:
     commits: dict[str, list[Commit]] = field(default_factory=dict)
     log: Log | None = None
     finals: list[Log] = field(default_factory=list)
-    leaders: list[Event] = field(default_factory=list)
+    leaders: list[LeaderStart | LeaderSeen] = field(default_factory=list)
     is_deleted: bool = False
 
     @property
@@ -170,22 +180,17 @@ class Partition:
         return self.key.rpartition("-")[0]
 
 
-class Reader:
-    """Takes the events of `CONSUMES`, and returns the partitions at the end.
+class Reader(Consumer):
+    """Takes events, and returns the partitions at the end.
 
     gaps: why the record is incomplete. notes: what users should know besides.
     """
-
-    CONSUMES: frozenset[str] = frozenset()
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         self.header = header
         self.state = state
         self.gaps: list[str] = []
         self.notes: list[str] = []
-
-    def take(self, event: Event) -> None:
-        raise NotImplementedError
 
     def finish(self) -> list[Partition]:
         raise NotImplementedError

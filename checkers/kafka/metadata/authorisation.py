@@ -13,12 +13,12 @@ from bisect import bisect_left
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.routing import Handler
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import Authorised, MetadataApplied
 
 ACL_ENFORCED = Rule(
     "AclEnforced",
@@ -41,7 +41,6 @@ class AclEnforced(BaseChecker):
     rules = (ACL_ENFORCED,)
     views = (View.QUORUM, View.ZOOKEEPER)
     needs = frozenset({"authorised", "metadata-applied"})
-    consumes = frozenset({"authorised", "metadata-applied"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -49,15 +48,13 @@ class AclEnforced(BaseChecker):
         #: The offset of each ACL change, and the ACLs after it, each with the index of the event that added it.
         self._offsets: list[int] = []
         self._states: list[dict[Acl, int]] = []
-        self._waiting: list[Event] = []
+        self._waiting: list[Authorised] = []
         #: The decisions that were found correct: (number of ACL changes, resource, principal, operation, allowed).
         self._correct: set[tuple[int, str, str, str, bool]] = set()
 
-    def handler_for(self, event: Event) -> Handler | None:
-        return self._on_decision if event.f == "authorised" else self._on_applied
-
-    def _on_decision(self, event: Event) -> None:
-        if event.value["metadata_offset"] <= self._known_end:
+    @handles()
+    def _on_decision(self, event: Authorised) -> None:
+        if event.metadata_offset <= self._known_end:
             self._check_decision(event)
         else:
             self._waiting.append(event)
@@ -71,11 +68,11 @@ class AclEnforced(BaseChecker):
 
     # --- the committed ACLs -----------------------------------------------------------------------------------------
 
-    def _on_applied(self, event: Event) -> None:
-        value = event.value
-        if value["role"] != "controller":
+    @handles()
+    def _on_applied(self, event: MetadataApplied) -> None:
+        if event.role != "controller":
             return
-        for offset, kind, fields in value.get("records") or ():
+        for offset, kind, fields in event.records:
             if offset >= self._known_end and kind in ("AccessControlEntryRecord", "RemoveAccessControlEntryRecord"):
                 acl: Acl = (
                     fields["principal"],
@@ -91,20 +88,19 @@ class AclEnforced(BaseChecker):
                     state.pop(acl, None)
                 self._offsets.append(offset)
                 self._states.append(state)
-        if value["end_offset"] > self._known_end:
-            self._known_end = value["end_offset"]
+        if event.end_offset > self._known_end:
+            self._known_end = event.end_offset
             waiting, self._waiting = self._waiting, []
             for decision in waiting:
                 self._on_decision(decision)
 
     # --- decisions --------------------------------------------------------------------------------------------------
 
-    def _check_decision(self, event: Event) -> None:
-        value = event.value
-        changes = bisect_left(self._offsets, value["metadata_offset"])
-        if changes == 0 or event.key is None:
+    def _check_decision(self, event: Authorised) -> None:
+        changes = bisect_left(self._offsets, event.metadata_offset)
+        if changes == 0:
             return
-        principal, operation, allowed = value["principal"], value["operation"], value["allowed"]
+        principal, operation, allowed = event.principal, event.operation, event.allowed
         case = changes, event.key, principal, operation, allowed
         if case in self._correct:
             return
@@ -128,7 +124,7 @@ class AclEnforced(BaseChecker):
             ACL_ENFORCED,
             f"At {seconds(event.time_us)} broker {event.node} {'allowed' if allowed else 'refused'} {principal} the "
             f"operation {operation} on {event.key}. It had applied the metadata up to offset "
-            f"{value['metadata_offset']}. There, {reason}: it must be {'allowed' if expected else 'refused'}.",
+            f"{event.metadata_offset}. There, {reason}: it must be {'allowed' if expected else 'refused'}.",
             event,
             () if deciding is None else (acls[deciding],),
         )

@@ -14,11 +14,12 @@ Examples of violations:
 
 from typing import Any
 
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import BrokerChanged, ControllerClaimed, MetadataWrite
 
 CAUGHT_UP = Rule(
     "BrokersCaughtUpFirst",
@@ -54,7 +55,6 @@ class BrokerAdmission(BaseChecker):
     rules = (CAUGHT_UP, ONE_CHANGE, LEADS_NOTHING, NOT_SPURIOUS)
     views = (View.QUORUM,)
     needs = frozenset({"broker-changed"})
-    consumes = needs | {"controller-claimed", "metadata-write"}
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -65,65 +65,70 @@ class BrokerAdmission(BaseChecker):
         #: (controller, broker in controlled shutdown) -> (last offset of its removal from the ISRs, event index)
         self._shutdowns: dict[tuple[int | None, int], tuple[int, int]] = {}
 
-    def feed(self, event: Event) -> None:
-        if event.f == "broker-changed":
-            self._check_caught_up(event)
-            self._check_awaited(event)
-            self._check_leads_nothing(event)
-            self._check_silence(event)
-        elif event.f == "metadata-write":
-            self._note_shutdown(event)
-        else:
-            # A controller forgets the shutdowns in progress when its epoch ends.
-            self._shutdowns = {key: noted for key, noted in self._shutdowns.items() if key[0] != event.node}
+    @handles()
+    def _on_claimed(self, event: ControllerClaimed) -> None:
+        """A controller forgets the shutdowns in progress when its epoch ends."""
+        self._shutdowns = {key: noted for key, noted in self._shutdowns.items() if key[0] != event.node}
 
-    def _note_shutdown(self, event: Event) -> None:
-        value = event.value
-        for kind, fields in value["records"]:
+    @handles()
+    def _note_shutdown(self, event: MetadataWrite) -> None:
+        for kind, fields in event.records:
             if kind == "BrokerRegistrationChangeRecord" and fields["in_controlled_shutdown"]:
-                if value["end_offset"] - value["base_offset"] < self._max_batch_records:
-                    self._shutdowns[event.node, fields["broker_id"]] = (value["end_offset"] - 1, event.index)
+                if event.end_offset - event.base_offset < self._max_batch_records:
+                    self._shutdowns[event.node, fields["broker_id"]] = (event.end_offset - 1, event.index)
             elif kind == "RegisterBrokerRecord":
                 self._shutdowns.pop((event.node, fields["broker_id"]), None)
 
-    def _check_awaited(self, event: Event) -> None:
-        value = event.value
-        noted = self._shutdowns.pop((event.node, value["broker"]), None)
-        if noted is not None and value["state"] != "UNFENCED" and value["awaited_offset"] > noted[0]:
+    @handles()
+    def _check_caught_up(self, event: BrokerChanged) -> None:
+        behind = [broker for broker, offset in event.reported if offset < event.awaited_offset]
+        if behind:
+            action = "unfenced" if event.state == "UNFENCED" else "ended the controlled shutdown of"
+            self.report(
+                CAUGHT_UP,
+                f"At {seconds(event.time_us)} controller {event.node} {action} broker {event.broker}, "
+                f"although broker {behind[0]} had not reported that it has applied offset {event.awaited_offset}",
+                event,
+                node=behind[0],
+            )
+
+    @handles()
+    def _check_awaited(self, event: BrokerChanged) -> None:
+        noted = self._shutdowns.pop((event.node, event.broker), None)
+        if noted is not None and event.state != "UNFENCED" and event.awaited_offset > noted[0]:
             self.report(
                 ONE_CHANGE,
                 f"At {seconds(event.time_us)} controller {event.node} ended the controlled shutdown of "
-                f"broker {value['broker']} only after all others had applied offset {value['awaited_offset']}. Offset "
+                f"broker {event.broker} only after all others had applied offset {event.awaited_offset}. Offset "
                 f"{noted[0]} had already moved its leaderships (event {noted[1]}).",
                 event,
                 (noted[1],),
             )
-        elif noted is not None and value["state"] == "SHUTDOWN_NOW" and value["awaited_offset"] < noted[0]:
+        elif noted is not None and event.state == "SHUTDOWN_NOW" and event.awaited_offset < noted[0]:
             self.report(
                 ONE_CHANGE,
                 f"At {seconds(event.time_us)} controller {event.node} ended the controlled shutdown of "
-                f"broker {value['broker']} without waiting for the others to apply offset {noted[0]}, which moved its "
+                f"broker {event.broker} without waiting for the others to apply offset {noted[0]}, which moved its "
                 f"leaderships (event {noted[1]}).",
                 event,
                 (noted[1],),
             )
 
-    def _check_leads_nothing(self, event: Event) -> None:
-        leads = event.value.get("leads")
-        if leads:
-            broker = event.value["broker"]
+    @handles()
+    def _check_leads_nothing(self, event: BrokerChanged) -> None:
+        if event.leads:
             self.report(
                 LEADS_NOTHING,
-                f"At {seconds(event.time_us)} controller {event.node} let broker {broker} shut down, "
-                f"although it still led {', '.join(leads)}.",
+                f"At {seconds(event.time_us)} controller {event.node} let broker {event.broker} shut down, "
+                f"although it still led {', '.join(event.leads)}.",
                 event,
-                (),
-                broker,
-                leads[0],
+                node=event.broker,
+                key=event.leads[0],
             )
 
-    def _check_silence(self, event: Event) -> None:
-        broker, silent_us = event.value["broker"], event.value.get("silent_us")
+    @handles()
+    def _check_silence(self, event: BrokerChanged) -> None:
+        broker, silent_us = event.broker, event.silent_us
         if silent_us is not None and silent_us < self._session_us:
             self.report(
                 NOT_SPURIOUS,
@@ -131,20 +136,5 @@ class BrokerAdmission(BaseChecker):
                 f"heartbeats, although one had arrived {seconds(silent_us)} earlier. The session timeout is "
                 f"{seconds(self._session_us)}.",
                 event,
-                (),
-                broker,
-            )
-
-    def _check_caught_up(self, event: Event) -> None:
-        value = event.value
-        behind = [broker for broker, offset in value["reported"] if offset < value["awaited_offset"]]
-        if behind:
-            action = "unfenced" if value["state"] == "UNFENCED" else "ended the controlled shutdown of"
-            self.report(
-                CAUGHT_UP,
-                f"At {seconds(event.time_us)} controller {event.node} {action} broker {value['broker']}, "
-                f"although broker {behind[0]} had not reported that it has applied offset {value['awaited_offset']}",
-                event,
-                (),
-                behind[0],
+                node=broker,
             )

@@ -10,12 +10,14 @@ controller notices. In a migration, a broker that the quorum refuses exits like 
 
 from typing import Any
 
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import KRAFT, MIGRATION, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.metadata.epoch_fencing import EPOCH_FENCING
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import BrokerState, NodeStarted, RequestAccepted
 
 CONTROLLED = Rule(
     "ShutdownIsControlled",
@@ -31,7 +33,6 @@ class BrokerProcess(BaseChecker):
     name = "broker-process"
     rules = (EPOCH_FENCING, CONTROLLED)
     views = (View.WHOLE,)
-    consumes = frozenset({"request-accepted", "broker-state", "node-started"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -39,18 +40,18 @@ class BrokerProcess(BaseChecker):
         self._must_ask = str(setting).lower() == "true" and header.get("mode") != MIGRATION
         #: node -> its accepted request with the highest controller epoch; -> its last state
         self._obeyed: dict[int | None, tuple[int, Event]] = {}
-        self._states: dict[int | None, Event] = {}
+        self._states: dict[int | None, BrokerState] = {}
 
-    def feed(self, event: Event) -> None:
-        if event.f == "node-started":
-            self._obeyed.pop(event.node, None)
-            self._states.pop(event.node, None)
-        elif event.f == "broker-state":
-            self._on_state(event)
-        elif event.value and "local_controller_epoch" in event.value:
-            self._on_obeyed(event, event.value["local_controller_epoch"])
+    @handles()
+    def _on_started(self, event: NodeStarted) -> None:
+        self._obeyed.pop(event.node, None)
+        self._states.pop(event.node, None)
 
-    def _on_obeyed(self, event: Event, own: int) -> None:
+    @handles()
+    def _on_obeyed(self, event: RequestAccepted) -> None:
+        own = event.local_controller_epoch
+        if own is None:
+            return
         highest, obeyed = self._obeyed.get(event.node, (-1, event))
         if own < highest:
             self.report(
@@ -61,14 +62,14 @@ class BrokerProcess(BaseChecker):
                 event,
                 (obeyed.index,),
             )
-        epoch = (event.epochs or {}).get("controller_epoch", -1)
-        if epoch > highest:
-            self._obeyed[event.node] = epoch, event
+        if event.controller_epoch is not None and event.controller_epoch > highest:
+            self._obeyed[event.node] = event.controller_epoch, event
 
-    def _on_state(self, event: Event) -> None:
+    @handles()
+    def _on_state(self, event: BrokerState) -> None:
         before = self._states.get(event.node, event)
         self._states[event.node] = event
-        if self._must_ask and (before.value["state"], event.value["state"]) == ("RUNNING", "SHUTTING_DOWN"):
+        if self._must_ask and (before.state, event.state) == ("RUNNING", "SHUTTING_DOWN"):
             self.report(
                 CONTROLLED,
                 f"At {seconds(event.time_us)} broker {event.node} shut down without asking the controller "

@@ -19,13 +19,21 @@ report of each offset counts.
 
 from typing import Any
 
-from fencepost.checkers.core.observations import AlterPartition, MetadataApplied
-from fencepost.checkers.core.routing import Handler
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import (
+    AlterPartition,
+    BrokerRegistration,
+    MetadataApplied,
+    MetadataWrite,
+    NodeStarted,
+    RaftHighWatermark,
+    RecordFields,
+)
 
 DETERMINISM = Rule(
     "StateMachineDeterminism",
@@ -70,16 +78,6 @@ class MetadataConsistency(BaseChecker):
     rules = (DETERMINISM, LOG_MATCHING, EPOCH_UNIQUE, EPOCH_ON_RESTART, PARTITION_EPOCH, TOPIC_ID, BOOTSTRAP)
     views = (View.QUORUM, View.ZOOKEEPER)
     needs = frozenset({"metadata-applied"})
-    consumes = frozenset(
-        {
-            "metadata-applied",
-            "raft-high-watermark",
-            "node-started",
-            "alter-partition",
-            "broker-registration",
-            "metadata-write",
-        }
-    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -90,7 +88,7 @@ class MetadataConsistency(BaseChecker):
             self.notes.append(f"{EPOCH_ON_RESTART.name} was not checked, because it holds only in KRaft mode")
         self._committed_end = -1
         #: end offset -> (image digest, leader epoch, event) of the first node that applied it
-        self._images: dict[int, tuple[str, int, Event]] = {}
+        self._images: dict[int, tuple[str, int, MetadataApplied]] = {}
         #: (node, role) -> (end offset, event) in this incarnation
         self._positions: dict[tuple[int, str], tuple[int, int]] = {}
         self._has_committed_records = False
@@ -113,35 +111,27 @@ class MetadataConsistency(BaseChecker):
             "PartitionChangeRecord": self._on_partition_change,
         }
 
-    def handler_for(self, event: Event) -> Handler | None:
-        handlers: dict[str, Handler] = {
-            "metadata-applied": self._on_applied,
-            "raft-high-watermark": self._on_high_watermark,
-            "node-started": self._on_started,
-            "metadata-write": self._on_written,
-            "alter-partition": self._on_alter_partition,
-            "broker-registration": self._on_registration,
-        }
-        return handlers[event.f]
+    @handles()
+    def _on_high_watermark(self, event: RaftHighWatermark) -> None:
+        if event.state == "leader":
+            self._committed_end = max(self._committed_end, event.high_watermark)
 
-    def _on_high_watermark(self, event: Event) -> None:
-        if event.value["state"] == "leader":
-            self._committed_end = max(self._committed_end, event.value["high_watermark"])
-
-    def _on_started(self, event: Event) -> None:
+    @handles()
+    def _on_started(self, event: NodeStarted) -> None:
         for role in ("controller", "broker"):
-            self._positions.pop((event.node or 0, role), None)
+            self._positions.pop((event.node, role), None)
 
-    def _on_written(self, event: Event) -> None:
+    @handles()
+    def _on_written(self, event: MetadataWrite) -> None:
         is_first = self._bootstrap is None and not self._has_committed_records
-        if is_first and any(map(_is_version, event.value["records"])):
+        if is_first and any(map(_is_version, event.records)):
             self._bootstrap = event.index
 
     # --- images and order -------------------------------------------------------------------------------------------
 
-    def _on_applied(self, event: Event) -> None:
-        value = event.value
-        end, digest, epoch = value["end_offset"], value["digest"], (event.epochs or {}).get("leader_epoch", -1)
+    @handles()
+    def _on_applied(self, event: MetadataApplied) -> None:
+        end, digest, epoch = event.end_offset, event.digest, event.leader_epoch
         first_digest, first_epoch, first = self._images.setdefault(end, (digest, epoch, event))
         if first_digest != digest:
             self.report(
@@ -161,7 +151,7 @@ class MetadataConsistency(BaseChecker):
                 event,
                 (first.index,),
             )
-        self._check_order(event, value["role"], end)
+        self._check_order(event, event.role, end)
         if self._sees_commits and end > self._committed_end:
             self.report(
                 LOG_MATCHING,
@@ -173,8 +163,8 @@ class MetadataConsistency(BaseChecker):
         if self.state.metadata.new_records:
             self._check_new_records(event)
 
-    def _check_order(self, event: Event, role: str, end: int) -> None:
-        position = (event.node or 0, role)
+    def _check_order(self, event: MetadataApplied, role: str, end: int) -> None:
+        position = (event.node, role)
         before = self._positions.get(position)
         if before is not None and end <= before[0]:
             self.report(
@@ -189,13 +179,13 @@ class MetadataConsistency(BaseChecker):
     def _check_new_records(self, event: Event) -> None:
         for offset, kind, fields in self.state.metadata.new_records:
             if not self._has_committed_records and self._bootstrap is not None:
-                self._check_bootstrap(event, self._bootstrap, offset, [kind, fields])
+                self._check_bootstrap(event, self._bootstrap, offset, (kind, fields))
             self._has_committed_records = True
             handler = self._handlers.get(kind)
             if handler is not None:
                 handler(event, offset, fields)
 
-    def _check_bootstrap(self, event: Event, written: int, offset: int, record: list[Any]) -> None:
+    def _check_bootstrap(self, event: Event, written: int, offset: int, record: tuple[str, RecordFields]) -> None:
         if not _is_version(record):
             self.report(
                 BOOTSTRAP,
@@ -208,7 +198,7 @@ class MetadataConsistency(BaseChecker):
 
     # --- brokers ----------------------------------------------------------------------------------------------------
 
-    def _on_register_broker(self, event: Event, offset: int, fields: dict[str, Any]) -> None:
+    def _on_register_broker(self, event: Event, offset: int, fields: RecordFields) -> None:
         broker, incarnation, epoch = fields["broker_id"], fields["incarnation_id"], fields["broker_epoch"]
         before = self._brokers.get(broker)
         self._brokers[broker] = (epoch, incarnation, event.index)
@@ -237,25 +227,19 @@ class MetadataConsistency(BaseChecker):
                 node=broker,
             )
 
-    def _on_unregister_broker(self, event: Event, offset: int, fields: dict[str, Any]) -> None:
+    def _on_unregister_broker(self, event: Event, offset: int, fields: RecordFields) -> None:
         """Clear the incarnation, so that the same process may register again with a higher broker epoch."""
         self._brokers[fields["broker_id"]] = (fields["broker_epoch"], "", event.index)
 
-    def _on_registration(self, event: Event) -> None:
-        epochs, value = event.epochs or {}, event.value
-        epoch, before = epochs.get("broker_epoch", -1), epochs.get("previous_broker_epoch", -1)
-        same = value["incarnation_id"] == value.get("previous_incarnation_id")
+    @handles()
+    def _on_registration(self, event: BrokerRegistration) -> None:
+        epoch, before = event.broker_epoch, event.previous_broker_epoch
+        same = event.incarnation_id == event.previous_incarnation_id
         if event.error is None and same and before >= 0 and epoch != before:
-            self._report_needless_epoch(event, value["broker"], value["incarnation_id"], before, epoch, event.index)
+            self._report_needless_epoch(event, event.broker, event.incarnation_id, before, epoch, event.index)
 
     def _report_needless_epoch(
-        self,
-        event: Event,
-        broker: int,
-        incarnation: str,
-        before: int,
-        epoch: int,
-        index: int,
+        self, event: Event, broker: int, incarnation: str, before: int, epoch: int, index: int
     ) -> None:
         if not self._keeps_broker_epochs or self._reregistered.setdefault((broker, epoch), False):
             return
@@ -272,22 +256,21 @@ class MetadataConsistency(BaseChecker):
 
     # --- partitions -------------------------------------------------------------------------------------------------
 
-    def _on_alter_partition(self, event: Event) -> None:
-        epochs = event.epochs or {}
-        sent, current = epochs.get("partition_epoch"), epochs.get("current_partition_epoch")
-        request = AlterPartition(event)
-        if request.unchanged:
+    @handles()
+    def _on_alter_partition(self, event: AlterPartition) -> None:
+        sent, current = event.partition_epoch, event.current_partition_epoch
+        if event.unchanged:
             return
-        if event.error in (None, "NEW_LEADER_ELECTED") and sent is not None and current is not None and sent != current:
+        if event.error in (None, "NEW_LEADER_ELECTED") and sent != current:
             self.report(
                 PARTITION_EPOCH,
-                f"At {seconds(event.time_us)} controller {event.node} accepted broker {request.broker}'s ISR "
-                f"{request.isr} for {event.key} with partition epoch {sent}, but the partition is at {current}. The "
+                f"At {seconds(event.time_us)} controller {event.node} accepted broker {event.broker}'s ISR "
+                f"{event.isr} for {event.key} with partition epoch {sent}, but the partition is at {current}. The "
                 "controller must refuse a change that is based on another state.",
                 event,
             )
 
-    def _on_partition(self, event: Event, offset: int, fields: dict[str, Any]) -> None:
+    def _on_partition(self, event: Event, offset: int, fields: RecordFields) -> None:
         key = (fields["topic_id"], fields["partition"])
         self._require_topic(event, offset, fields["topic_id"], "PartitionRecord")
         epochs = [fields["leader_epoch"], fields["partition_epoch"]]
@@ -302,7 +285,7 @@ class MetadataConsistency(BaseChecker):
             )
         self._partitions[key] = epochs
 
-    def _on_partition_change(self, event: Event, offset: int, fields: dict[str, Any]) -> None:
+    def _on_partition_change(self, event: Event, offset: int, fields: RecordFields) -> None:
         key = (fields["topic_id"], fields["partition"])
         epochs = self._partitions.get(key)
         if epochs is None:
@@ -322,7 +305,7 @@ class MetadataConsistency(BaseChecker):
 
     # --- topics -----------------------------------------------------------------------------------------------------
 
-    def _on_topic(self, event: Event, offset: int, fields: dict[str, Any]) -> None:
+    def _on_topic(self, event: Event, offset: int, fields: RecordFields) -> None:
         name, topic_id = fields["name"], fields["topic_id"]
         holder = self._topics.get(name)
         if holder is not None:
@@ -348,7 +331,7 @@ class MetadataConsistency(BaseChecker):
         self._topics[name] = topic_id
         self._topic_ids[topic_id] = (name, event.index)
 
-    def _on_remove_topic(self, event: Event, offset: int, fields: dict[str, Any]) -> None:
+    def _on_remove_topic(self, event: Event, offset: int, fields: RecordFields) -> None:
         topic_id = fields["topic_id"]
         if not self._require_topic(event, offset, topic_id, "RemoveTopicRecord"):
             return
@@ -370,9 +353,9 @@ class MetadataConsistency(BaseChecker):
         return False
 
 
-def _applier(event: Event) -> str:
-    return f"the {MetadataApplied(event).role} of node {event.node}"
+def _applier(event: MetadataApplied) -> str:
+    return f"the {event.role} of node {event.node}"
 
 
-def _is_version(record: list[Any]) -> bool:
+def _is_version(record: tuple[str, RecordFields]) -> bool:
     return record[0] == "FeatureLevelRecord" and bool(record[1]["name"] == "metadata.version")

@@ -17,8 +17,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import METADATA_READS
-from fencepost.checkers.core.routing import ClientEvent, Handler
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.metadata.reads import ACKNOWLEDGED, COMMITTED, differences
@@ -26,6 +25,20 @@ from fencepost.checkers.kafka.metadata.versions import AppliedEverywhere, Versio
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
+from fencepost.histories.vocabulary import (
+    AclChange,
+    Administration,
+    ControllerClaimed,
+    CreateAcl,
+    CreateTopic,
+    DeleteTopic,
+    EntriesRead,
+    MetadataApplied,
+    NodeStarted,
+    NodeStopped,
+    SettingChange,
+    ZkApply,
+)
 
 REQUESTED = Rule(
     "DeletionRequested", "Settings, quotas, credentials, ACLs and offsets are deleted only on request.", "manual"
@@ -54,7 +67,7 @@ class _Request:
     ended: the index of the event after which it can have no more effect; None if there is none yet.
     """
 
-    invocation: Event
+    invocation: Administration
     oldest_offset: int
     ended: int | None = None
 
@@ -65,7 +78,6 @@ class MetadataEntries(BaseChecker):
     name = "metadata-entries"
     rules = (COMMITTED, ACKNOWLEDGED, REQUESTED)
     needs = frozenset({"metadata-applied"})
-    consumes = frozenset(_TABLES) | AppliedEverywhere.CONSUMES
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -78,24 +90,22 @@ class MetadataEntries(BaseChecker):
         self._set_by: dict[tuple[_Resource, str], int] = {}
         self._open: dict[int, _Request] = {}
         self._writes: dict[_Resource, list[_Request]] = {}
-        self._reads: list[Event] = []
+        self._reads: list[EntriesRead] = []
 
-    def handler_for(self, event: Event) -> Handler | None:
-        return self._on_observation if event.process is None else self._on_operation
-
-    def _on_observation(self, event: Event) -> None:
-        if event.f == "metadata-applied":
+    @handles()
+    def _on_observation(self, event: MetadataApplied | ZkApply | ControllerClaimed | NodeStarted | NodeStopped) -> None:
+        if isinstance(event, MetadataApplied):
             for offset, kind, fields in self.state.metadata.new_records:
                 self._apply(offset, kind, fields, event)
             self._was_migrated = self._was_migrated or self.state.metadata.is_migrated
         if not self._was_migrated:
-            self._applied.take(event)
+            self._applied.feed(event)
 
     def finish(self) -> Result:
         for event in self._reads:
-            different = differences(event.value["entries"], self._table(_resource(event)).at(event.value["offset"]))
+            different = differences(event.entries, self._table(_resource(event)).at(event.offset))
             if different:
-                self._report_read(event, f"at metadata offset {event.value['offset']}: {different}")
+                self._report_read(event, f"at metadata offset {event.offset}: {different}")
         return super().finish()
 
     def _table(self, resource: _Resource) -> Versions:
@@ -134,8 +144,9 @@ class MetadataEntries(BaseChecker):
 
     # --- clients ----------------------------------------------------------------------------------------------------
 
-    def _on_operation(self, event: ClientEvent) -> None:
-        process, is_read = event.process, event.f in METADATA_READS
+    @handles()
+    def _on_operation(self, event: EntriesRead | SettingChange | AclChange | CreateTopic | DeleteTopic) -> None:
+        process, is_read = event.process, isinstance(event, EntriesRead)
         if event.type == INVOKE:
             self._open[process] = _Request(event, self._applied.offset())
             if not is_read:
@@ -146,33 +157,33 @@ class MetadataEntries(BaseChecker):
             return
         if event.type == FAIL:
             request.ended = -1
-        elif event.type == OK and is_read:
+        elif event.type == OK and isinstance(event, EntriesRead):
             self._check_read(request, event)
         elif event.type == OK and event.f != "delete-topic":  # on ZooKeeper its settings go after the response
-            request.ended = None if "repeated" in (event.value or {}) else event.index
+            request.ended = None if isinstance(event, SettingChange) and event.repeated else event.index
             self._check_write(request, event)
 
-    def _check_read(self, request: _Request, event: Event) -> None:
-        if event.value["offset"] >= 0:
+    def _check_read(self, request: _Request, event: EntriesRead) -> None:
+        if event.offset >= 0:
             self._reads.append(event)
             return
-        table, shown = self._table(_resource(event)), event.value["entries"]
+        table, shown = self._table(_resource(event)), event.entries
         oldest_offset = -1 if event.f == "describe-acls" else request.oldest_offset
         for name in {**shown, **table.latest}:
             if shown.get(name) not in table.values_since(oldest_offset, name):
                 different = f"{name}: {shown.get(name)} instead of {table.latest.get(name)}"
                 self._report_read(event, f"on any ZooKeeper server: {different}")
 
-    def _report_read(self, event: Event, where: str) -> None:
+    def _report_read(self, event: EntriesRead, where: str) -> None:
         self.report(
             COMMITTED,
-            f"At {seconds(event.time_us)} broker {event.value['node']} answered {event.f} of {event.key} "
+            f"At {seconds(event.time_us)} broker {event.node_} answered {event.f} of {event.key} "
             f"with a state that was not committed {where}",
             event,
-            node=event.value["node"],
+            node=event.node_,
         )
 
-    def _check_write(self, request: _Request, event: Event) -> None:
+    def _check_write(self, request: _Request, event: Administration) -> None:
         table, expected = self._table(_resource(event)), _written(request.invocation)
         if event.f == "create-topic":
             expected = {**dict.fromkeys(table.latest), **expected}
@@ -190,12 +201,8 @@ class MetadataEntries(BaseChecker):
                 )
 
 
-def _resource(operation: Event) -> _Resource:
-    return _TABLES[operation.f], operation.key or ""
-
-
-def _acl(fields: dict[str, Any]) -> str:
-    return f"{fields['principal']} {fields['operation']} {fields['permission']}"
+def _resource(operation: Administration) -> _Resource:
+    return _TABLES[operation.f], operation.key
 
 
 def _text(value: Any) -> str | None:
@@ -204,12 +211,15 @@ def _text(value: Any) -> str | None:
 
 def _written(invocation: Event) -> dict[str, str | None]:
     """Return the entries that a write sets, with None for one that it removes."""
-    value = invocation.value
-    if invocation.f == "create-topic":
-        return {name: _text(setting) for name, setting in (value.get("configs") or {}).items()}
-    if invocation.f in ("create-acl", "delete-acl"):
-        return {_acl(value): value["permission"] if invocation.f == "create-acl" else None}
-    return {value["name"]: _text(value["value"])}
+    match invocation:
+        case CreateTopic():
+            return {name: _text(setting) for name, setting in (invocation.configs or {}).items()}
+        case AclChange():
+            acl = f"{invocation.principal} {invocation.operation} {invocation.permission}"
+            return {acl: invocation.permission if isinstance(invocation, CreateAcl) else None}
+        case SettingChange():
+            return {invocation.name: _text(invocation.value_)}
+    return {}
 
 
 def _removes(invocation: Event, name: str) -> bool:
@@ -228,5 +238,6 @@ def _change(kind: str, fields: dict[str, Any]) -> tuple[_Resource, str, str | No
         return (_TABLES["alter-client"], f"user:{fields['name']}"), fields["mechanism"], fields.get("salt")
     if kind in ("AccessControlEntryRecord", "RemoveAccessControlEntryRecord"):
         value = fields["permission"] if kind == "AccessControlEntryRecord" else None
-        return ("ACLs", f"{fields['resource_type']}:{fields['resource_name']}"), _acl(fields), value
+        acl = f"{fields['principal']} {fields['operation']} {fields['permission']}"
+        return ("ACLs", f"{fields['resource_type']}:{fields['resource_name']}"), acl, value
     return None

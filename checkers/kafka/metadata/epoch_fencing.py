@@ -19,13 +19,29 @@ sends no broker epoch: the checker then uses the receiver's last registration th
 
 from typing import Any
 
-from fencepost.checkers.core.observations import AlterPartition, Epochs, OptionalEpochs
-from fencepost.checkers.core.routing import Handler, NodeEvent
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import (
+    AlterPartition,
+    BrokerHeartbeat,
+    BrokerList,
+    BrokerRegistration,
+    BrokerState,
+    CheckedRequest,
+    ControllerClaimed,
+    FollowerStart,
+    IsrChanged,
+    LeaderStart,
+    LogOpened,
+    MetadataApplied,
+    MetadataWrite,
+    NodeStarted,
+    Observation,
+    RequestAccepted,
+)
 
 EPOCH_FENCING = Rule(
     "EpochFencing",
@@ -40,8 +56,6 @@ LEADER_EPOCH_MONOTONE = Rule(
 )
 
 
-#: These epochs must equal the receiver's. The other epochs must not be older than the receiver's.
-EXACT = frozenset({"leader_epoch", "generation"})
 #: The errors with which the controller responds to an ISR change that it has made.
 ACCEPTED = (None, "NEW_LEADER_ELECTED")
 STALE_BROKER_EPOCH = "STALE_BROKER_EPOCH"
@@ -56,154 +70,121 @@ class EpochFencing(BaseChecker):
     name = "epoch-fencing"
     rules = (EPOCH_FENCING, LEADER_EPOCH_MONOTONE)
     views = (View.WHOLE,)
-    consumes = frozenset(
-        {
-            "request-accepted",
-            "alter-partition",
-            "broker-heartbeat",
-            "leader-start",
-            "follower-start",
-            "isr-changed",
-            "broker-state",
-            "metadata-write",
-            "metadata-applied",
-            "node-started",
-            "log-opened",
-            "broker-list",
-            "controller-claimed",
-            "broker-registration",
-            "request-fenced",
-        }
-    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        #: node -> (partition or role, topic id, name of the epoch) -> (epoch, event index), since the node started
-        self._applied: dict[int, dict[tuple[str, str, str], tuple[int, int]]] = {}
+        #: node -> (partition, topic id, name of the epoch) -> (epoch, event index), since the node started
+        self._applied: dict[int, dict[tuple[str | None, str, str], tuple[int, int]]] = {}
         #: controller node -> broker -> (broker epoch of its last registration that this controller applied, event)
         self._registered: dict[int, dict[int, tuple[int, int]]] = {}
         #: node -> (partition, topic id) -> (leader epoch of its last role, event index), since the log was opened
         self._roles: dict[int, dict[tuple[str, str], tuple[int, int]]] = {}
         #: controller epoch -> broker -> (broker epoch, event index), as that controller last read it from ZooKeeper
-        self._broker_lists: dict[int, dict[int, tuple[int, int]]] = {}
+        self._broker_lists: dict[int | None, dict[int, tuple[int, int]]] = {}
         #: controller epoch -> the event of its claim
-        self._claims: dict[int, int] = {}
-        self._handlers: dict[str, Handler] = {
-            "request-accepted": self._on_request_accepted,
-            "alter-partition": self._on_alter_partition,
-            "broker-heartbeat": self._on_heartbeat,
-            "leader-start": self._on_role,
-            "follower-start": self._on_role,
-            "isr-changed": self._on_partition,
-            "log-opened": self._on_opened,
-            "broker-list": self._on_broker_list,
-            "broker-registration": self._on_registration,
-            "request-fenced": self._check_instance,
-            "controller-claimed": self._on_claimed,
-            "broker-state": self._on_broker_state,
-            "metadata-write": self._on_written,
-            "metadata-applied": self._on_applied,
-            "node-started": self._on_started,
-        }
+        self._claims: dict[int | None, int] = {}
 
-    def handler_for(self, event: Event) -> Handler | None:
-        return None if event.node is None else self._handlers[event.f]
-
-    def _on_started(self, event: NodeEvent) -> None:
-        node = event.node
-        self._applied.pop(node, None)
-        self._roles.pop(node, None)
-        self._registered.pop(node, None)
+    @handles()
+    def _on_started(self, event: NodeStarted) -> None:
+        self._applied.pop(event.node, None)
+        self._roles.pop(event.node, None)
+        self._registered.pop(event.node, None)
 
     # --- accepted requests ------------------------------------------------------------------------------------------
 
-    def _on_request_accepted(self, event: NodeEvent) -> None:
-        node = event.node
-        self._check_instance(event)
-        value, epochs = event.value or {}, event.epochs or {}
-        claim = self._claims.get(epochs.get("controller_epoch", -1))
-        others = () if claim is None else (claim,)
-        for name, sent in epochs.items():
-            own = value.get(f"local_{name}")
-            if own is None or sent is None or own < 0:
-                continue
-            if sent < 0:
-                self._check_unset(event, node, name, own, others)
-            elif sent < own or (sent > own and name in EXACT):
-                age = "older" if sent < own else "newer"
-                about = f" about {event.key}" if event.key else ""
-                self.report(
-                    EPOCH_FENCING,
-                    f"At {seconds(event.time_us)} node {node} accepted {_a_or_an(value.get('request', 'request'))}"
-                    f"{about} from node {value.get('from')} with {_words(name)} {sent}, which is {age} than its own "
-                    f"({own}). It must refuse this request.{_changes(value)}",
-                    event,
-                    others,
-                )
-
-    def _check_instance(self, event: NodeEvent) -> None:
-        node = event.node
-        value = event.value or {}
-        member, holder = value.get("member"), value.get("current_member_of_instance")
+    @handles()
+    def _check_instance(self, event: CheckedRequest) -> None:
+        member, holder = event.member, event.current_member_of_instance
         if holder not in (None, member):
             answer = "accepted it" if event.error is None else f"answered {event.error}"
             self.report(
                 EPOCH_FENCING,
-                f"At {seconds(event.time_us)} member {member} of group {event.key} sent {_a_or_an(value['request'])}, "
-                f"and node {node} {answer}. But member {holder} has taken over instance {value['instance']}. The old "
-                f"member must get {FENCED_INSTANCE_ID}, or it rejoins and evicts the new one.",
+                f"At {seconds(event.time_us)} member {member} of group {event.key} sent {_a_or_an(event.request)}, "
+                f"and node {event.node} {answer}. But member {holder} has taken over instance {event.instance}. The "
+                f"old member must get {FENCED_INSTANCE_ID}, or it rejoins and evicts the new one.",
                 event,
             )
 
-    def _check_unset(self, event: Event, node: int, name: str, own: int, others: tuple[int, ...]) -> None:
+    @handles()
+    def _on_request_accepted(self, event: RequestAccepted) -> None:
+        claim = self._claims.get(event.controller_epoch)
+        others = () if claim is None else (claim,)
+        for name, sent, own, must_be_equal in (
+            ("controller epoch", event.controller_epoch, event.local_controller_epoch, False),
+            ("broker epoch", event.broker_epoch, event.local_broker_epoch, False),
+            ("producer epoch", event.producer_epoch, event.local_producer_epoch, False),
+            ("leader epoch", event.leader_epoch, event.local_leader_epoch, True),
+            ("generation", event.generation, event.local_generation, True),
+        ):
+            if own is None or sent is None or own < 0:
+                continue
+            if sent < 0 and name == "broker epoch":
+                self._check_unset(event, own, others)
+            elif 0 <= sent < own or (sent > own and must_be_equal):
+                age = "older" if sent < own else "newer"
+                about = f" about {event.key}" if event.key else ""
+                self.report(
+                    EPOCH_FENCING,
+                    f"At {seconds(event.time_us)} node {event.node} accepted {_a_or_an(event.request)}{about} from "
+                    f"node {event.from_} with {name} {sent}, which is {age} than its own ({own}). It must refuse this "
+                    f"request.{_changes(event)}",
+                    event,
+                    others,
+                )
+
+    def _check_unset(self, event: RequestAccepted, own: int, others: tuple[int, ...]) -> None:
         """Check a request without a broker epoch against the last registration that its sender has read."""
-        listed = self._broker_lists.get(OptionalEpochs(event).controller_epoch, {}).get(node)
-        if name == "broker_epoch" and listed is not None and listed[0] < own:
+        listed = self._broker_lists.get(event.controller_epoch, {}).get(event.node)
+        if listed is not None and listed[0] < own:
             self.report(
                 EPOCH_FENCING,
-                f"At {seconds(event.time_us)} node {node} accepted {_a_or_an(event.value.get('request', 'request'))} "
-                f"from node {event.value.get('from')} without a broker epoch. Its epoch is {own}, but the sender "
+                f"At {seconds(event.time_us)} node {event.node} accepted {_a_or_an(event.request)} "
+                f"from node {event.from_} without a broker epoch. Its epoch is {own}, but the sender "
                 f"last read {listed[0]} (event {listed[1]}), so the request was for an earlier incarnation. A "
                 "controller must send the broker epoch, so that the broker can refuse such a request.",
                 event,
                 (*others, listed[1]),
             )
 
-    def _on_broker_list(self, event: NodeEvent) -> None:
-        epoch = Epochs(event).controller_epoch
-        self._broker_lists[epoch] = {broker: (czxid, event.index) for broker, czxid in event.value["brokers"]}
+    @handles()
+    def _on_broker_list(self, event: BrokerList) -> None:
+        epoch = event.controller_epoch
+        self._broker_lists[epoch] = {broker: (czxid, event.index) for broker, czxid in event.brokers}
 
-    def _on_claimed(self, event: NodeEvent) -> None:
-        self._claims[Epochs(event).controller_epoch] = event.index
+    @handles()
+    def _on_claimed(self, event: ControllerClaimed) -> None:
+        self._claims[event.controller_epoch] = event.index
 
     # --- the controller ---------------------------------------------------------------------------------------------
 
-    def _on_alter_partition(self, event: NodeEvent) -> None:
+    @handles()
+    def _on_alter_partition(self, event: AlterPartition) -> None:
         node = event.node
-        epochs, request = event.epochs or {}, AlterPartition(event)
         if event.error not in ACCEPTED:
-            sent, current = epochs.get("broker_epoch", -1), epochs.get("current_broker_epoch", -1)
+            sent, current = event.broker_epoch, event.current_broker_epoch
             if 0 <= sent < current and event.error != STALE_BROKER_EPOCH:
                 self.report(
                     EPOCH_FENCING,
-                    f"At {seconds(event.time_us)} controller {node} answered {event.error} to broker {request.broker}, "
+                    f"At {seconds(event.time_us)} controller {node} answered {event.error} to broker {event.broker}, "
                     f"which proposed an ISR for {event.key} with broker epoch {sent}. The registered epoch is "
                     f"{current}, so the answer must be {STALE_BROKER_EPOCH}.",
                     event,
                 )
             return
-        for name in ("leader_epoch", "broker_epoch"):
-            sent, current = epochs.get(name, -1), epochs.get(f"current_{name}", -1)
+        for name, sent, current in (
+            ("leader epoch", event.leader_epoch, event.current_leader_epoch),
+            ("broker epoch", event.broker_epoch, event.current_broker_epoch),
+        ):
             if sent != current and sent >= 0 and current >= 0:
                 self.report(
                     EPOCH_FENCING,
-                    f"At {seconds(event.time_us)} controller {node} accepted the ISR {request.isr} for {event.key} "
-                    f"from broker {request.broker} with {_words(name)} {sent}, but the current one is {current}. "
+                    f"At {seconds(event.time_us)} controller {node} accepted the ISR {event.isr} for {event.key} "
+                    f"from broker {event.broker} with {name} {sent}, but the current one is {current}. "
                     "It must refuse this request.",
                     event,
                 )
         registered = self._registered.get(node, {})
-        for broker, member_epoch in zip(request.isr, request.broker_epochs or (), strict=False):
+        for broker, member_epoch in zip(event.isr, event.broker_epochs or (), strict=False):
             current, index = registered.get(broker, (-1, 0))
             if member_epoch is not None and 0 <= member_epoch < current:
                 self.report(
@@ -215,83 +196,81 @@ class EpochFencing(BaseChecker):
                     (index,),
                 )
 
-    def _on_heartbeat(self, event: NodeEvent) -> None:
-        node = event.node
-        epochs = event.epochs or {}
-        sent, current = epochs.get("broker_epoch", -1), epochs.get("current_broker_epoch", -1)
+    @handles()
+    def _on_heartbeat(self, event: BrokerHeartbeat) -> None:
+        sent, current = event.broker_epoch, event.current_broker_epoch
         if event.error is None and sent != current:
             self.report(
                 EPOCH_FENCING,
-                f"At {seconds(event.time_us)} controller {node} accepted a heartbeat of broker {event.value['broker']} "
+                f"At {seconds(event.time_us)} controller {event.node} accepted a heartbeat of broker {event.broker} "
                 f"with broker epoch {sent}, but the registered one is {current}. It must refuse this request.",
                 event,
             )
 
-    def _on_registration(self, event: NodeEvent) -> None:
-        node = event.node
-        value = event.value
-        silent_us = value.get("previous_silent_us")
+    @handles()
+    def _on_registration(self, event: BrokerRegistration) -> None:
+        silent_us = event.previous_silent_us
         if event.error is None and silent_us is not None:
             self.report(
                 EPOCH_FENCING,
-                f"At {seconds(event.time_us)} controller {node} registered broker {value['broker']} as incarnation "
-                f"{value['incarnation_id']}. It had heard from {value['previous_incarnation_id']} {seconds(silent_us)} "
-                "earlier, so that session was still alive. It must refuse this registration.",
+                f"At {seconds(event.time_us)} controller {event.node} registered broker {event.broker} as "
+                f"incarnation {event.incarnation_id}. It had heard from {event.previous_incarnation_id} "
+                f"{seconds(silent_us)} earlier, so that session was still alive. It must refuse this registration.",
                 event,
             )
 
     # --- order ------------------------------------------------------------------------------------------------------
 
-    def _on_partition(self, event: NodeEvent) -> None:
-        topic_id = str(event.value.get("topic_id"))
-        for name in ("leader_epoch", "partition_epoch"):
-            self._check_order(event, event.node, (str(event.key), topic_id, name))
+    @handles()
+    def _on_partition(self, event: LeaderStart | FollowerStart | IsrChanged) -> None:
+        self._check_order(event, "leader epoch", event.leader_epoch, event.topic_id)
+        self._check_order(event, "partition epoch", event.partition_epoch, event.topic_id)
 
-    def _on_opened(self, event: NodeEvent) -> None:
-        self._roles.get(event.node, {}).pop((str(event.key), str(event.value.get("topic_id"))), None)
+    @handles()
+    def _on_opened(self, event: LogOpened) -> None:
+        self._roles.get(event.node, {}).pop((event.key, event.topic_id), None)
 
-    def _on_role(self, event: NodeEvent) -> None:
-        node = event.node
-        self._on_partition(event)
-        epoch = OptionalEpochs(event).leader_epoch
-        roles = self._roles.setdefault(node, {})
-        what = (str(event.key), str(event.value.get("topic_id")))
+    @handles()
+    def _on_role(self, event: LeaderStart | FollowerStart) -> None:
+        epoch, what = event.leader_epoch, (event.key, event.topic_id)
+        roles = self._roles.setdefault(event.node, {})
         known = roles.get(what)
         if known is not None and known[0] == epoch:
             self.report(
                 LEADER_EPOCH_MONOTONE,
-                f"At {seconds(event.time_us)} node {node} started its role in {event.key} ({event.f}) in leader epoch "
-                f"{epoch} a second time (event {known[1]}). A new role needs a newer leader epoch.",
+                f"At {seconds(event.time_us)} node {event.node} started its role in {event.key} ({event.f}) in leader "
+                f"epoch {epoch} a second time (event {known[1]}). A new role needs a newer leader epoch.",
                 event,
                 (known[1],),
             )
         roles[what] = (epoch, event.index)
 
-    def _on_broker_state(self, event: NodeEvent) -> None:
-        self._check_order(event, event.node, ("broker", "", "broker_epoch"))
+    @handles()
+    def _on_broker_state(self, event: BrokerState) -> None:
+        self._check_order(event, "broker epoch", event.broker_epoch)
 
-    def _on_written(self, event: NodeEvent) -> None:
-        self._check_order(event, event.node, ("controller", "", "controller_epoch"))
+    @handles()
+    def _on_written(self, event: MetadataWrite) -> None:
+        self._check_order(event, "controller epoch", event.controller_epoch)
 
-    def _check_order(self, event: Event, node: int, what: tuple[str, str, str]) -> None:
-        epoch = (event.epochs or {}).get(what[2])
-        if epoch is None:
-            return
+    def _check_order(self, event: Observation, name: str, epoch: int, topic_id: str = "") -> None:
+        node, what = event.node, (event.key, topic_id, name)
         applied = self._applied.setdefault(node, {})
         known = applied.get(what)
         if known is not None and epoch < known[0]:
             about = f" of {event.key}" if event.key else ""
             self.report(
-                LEADER_EPOCH_MONOTONE if what[2] == "leader_epoch" else EPOCH_FENCING,
-                f"At {seconds(event.time_us)} node {node} went back to {_words(what[2])} {epoch}{about} ({event.f}), "
+                LEADER_EPOCH_MONOTONE if name == "leader epoch" else EPOCH_FENCING,
+                f"At {seconds(event.time_us)} node {node} went back to {name} {epoch}{about} ({event.f}), "
                 f"after it had applied {known[0]} (event {known[1]}). Epochs must never decrease within a process.",
                 event,
                 (known[1],),
             )
         applied[what] = (epoch, event.index)
 
-    def _on_applied(self, event: NodeEvent) -> None:
-        for _, kind, fields in (event.value or {}).get("records") or ():
+    @handles()
+    def _on_applied(self, event: MetadataApplied) -> None:
+        for _, kind, fields in event.records:
             if kind == "RegisterBrokerRecord":
                 brokers = self._registered.setdefault(event.node, {})
                 brokers[fields["broker_id"]] = (fields["broker_epoch"], event.index)
@@ -301,13 +280,9 @@ def _a_or_an(request: str) -> str:
     return f"{'an' if request[0] in 'AEIOU' else 'a'} {request}"
 
 
-def _words(name: str) -> str:
-    return name.replace("_", " ")
-
-
-def _changes(value: dict[str, Any]) -> str:
+def _changes(request: RequestAccepted) -> str:
     """Describe what a wrongly accepted request changed, if the receiver reported that."""
-    changes = value.get("changed")
+    changes = request.changed
     if changes is None:
         return ""
     shown = [_change(what, before, after) for what, before, after in changes[:MAX_CHANGES_SHOWN]]

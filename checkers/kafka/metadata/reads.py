@@ -15,13 +15,14 @@ from collections.abc import Mapping
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import METADATA_READS
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.metadata.versions import Versions
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import OK, Event
+from fencepost.histories.event import OK
+from fencepost.histories.vocabulary import CreateTopic, DeleteTopic, DescribeTopics, MetadataApplied, MetadataRead
 
 COMMITTED = Rule(
     "CommittedMetadataRead",
@@ -41,16 +42,12 @@ ACKNOWLEDGED = Rule(
 )
 
 
-WRITES = ("create-topic", "delete-topic")
-
-
 class MetadataReads(BaseChecker):
     """Checks writes and the order of reads at once, and the contents of reads at the end."""
 
     name = "metadata-reads"
     rules = (COMMITTED, MONOTONIC, ACKNOWLEDGED)
     needs = frozenset({"metadata-applied"})
-    consumes = frozenset({*METADATA_READS, *WRITES, "metadata-applied"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -58,25 +55,28 @@ class MetadataReads(BaseChecker):
         self._clients = max(1, len(header.get("clients") or ()))
         self._names: dict[str, str] = {}
         self._topics = Versions()
-        self._reads: list[Event] = []
+        self._reads: list[DescribeTopics] = []
         self._reads_without_offset = 0
         #: (client, broker) -> offset and event of its last read
         self._last: dict[tuple[int, int], tuple[int, int]] = {}
 
-    def feed(self, event: Event) -> None:
-        if event.process is None:
-            for offset, kind, fields in self.state.metadata.new_records:
-                self._apply(offset, kind, fields)
-        elif event.type != OK:
-            return
-        elif event.f in WRITES:
-            self._check_write(event)
-        elif event.value["offset"] < 0:
+    @handles()
+    def _on_applied(self, event: MetadataApplied) -> None:
+        for offset, kind, fields in self.state.metadata.new_records:
+            if kind == "TopicRecord":
+                self._names[fields["topic_id"]] = fields["name"]
+                self._topics.set(offset, fields["name"], fields["topic_id"])
+            elif kind == "RemoveTopicRecord":
+                self._topics.set(offset, self._names.get(fields["topic_id"], ""), None)
+
+    @handles(OK)
+    def _on_read(self, event: MetadataRead) -> None:
+        if event.offset < 0:
             self._reads_without_offset += 1
-        else:
-            self._check_order(event, event.process % self._clients)
-            if event.f == "describe-topics":
-                self._reads.append(event)
+            return
+        self._check_order(event, event.process % self._clients)
+        if isinstance(event, DescribeTopics):
+            self._reads.append(event)
 
     def finish(self) -> Result:
         for event in self._reads:
@@ -88,15 +88,8 @@ class MetadataReads(BaseChecker):
             )
         return super().finish()
 
-    def _apply(self, offset: int, kind: str, fields: dict[str, Any]) -> None:
-        if kind == "TopicRecord":
-            self._names[fields["topic_id"]] = fields["name"]
-            self._topics.set(offset, fields["name"], fields["topic_id"])
-        elif kind == "RemoveTopicRecord":
-            self._topics.set(offset, self._names.get(fields["topic_id"], ""), None)
-
-    def _check_order(self, event: Event, client: int) -> None:
-        broker, offset = event.value["node"], event.value["offset"]
+    def _check_order(self, event: MetadataRead, client: int) -> None:
+        broker, offset = event.node_, event.offset
         before = self._last.get((client, broker))
         self._last[(client, broker)] = (offset, event.index)
         if before is not None and offset < before[0]:
@@ -110,20 +103,21 @@ class MetadataReads(BaseChecker):
                 node=broker,
             )
 
-    def _check_topics(self, event: Event) -> None:
-        offset = event.value["offset"]
-        different = differences(event.value["topics"], self._topics.at(offset))
+    def _check_topics(self, event: DescribeTopics) -> None:
+        offset = event.offset
+        different = differences(event.topics, self._topics.at(offset))
         if different:
             self.report(
                 COMMITTED,
-                f"At {seconds(event.time_us)} broker {event.value['node']} answered {event.f} from metadata offset "
+                f"At {seconds(event.time_us)} broker {event.node_} answered {event.f} from metadata offset "
                 f"{offset}. The answer differs from the committed metadata at that offset: {different}.",
                 event,
-                node=event.value["node"],
+                node=event.node_,
             )
 
-    def _check_write(self, event: Event) -> None:
-        topic_id = (event.value or {}).get("topic_id", "")
+    @handles(OK)
+    def _check_write(self, event: CreateTopic | DeleteTopic) -> None:
+        topic_id = event.topic_id or ""
         is_done = event.f == "create-topic" or topic_id in self.state.metadata.removed
         if not is_done or self._names.get(topic_id) != event.key:
             self.report(

@@ -13,12 +13,12 @@ Examples of violations:
 
 from typing import Any
 
-from fencepost.checkers.core.observations import RaftState
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import ControllerClaimed, ControlRequest, MetadataWrite, NodeStarted, RaftState
 
 SINGLE_CONTROLLER = Rule(
     "SingleControllerPerEpoch",
@@ -46,7 +46,6 @@ class SingleController(BaseChecker):
     rules = (SINGLE_CONTROLLER, PREFIX)
     views = (View.QUORUM, View.ZOOKEEPER)
     needs = frozenset({"controller-claimed"})
-    consumes = frozenset({"controller-claimed", "metadata-write", "control-request", "raft-state", "node-started"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -57,23 +56,18 @@ class SingleController(BaseChecker):
         #: node -> epoch -> event index, for all elections won since the node started, because a claim may be late
         self._won: dict[int, dict[int, int]] = {}
 
-    def feed(self, event: Event) -> None:
-        node = event.node
-        if node is None:
-            return
-        epochs = event.epochs or {}
-        if event.f == "node-started":
-            self._won.pop(node, None)
-        elif event.f == "raft-state":
-            if RaftState(event).state == "leader":
-                self._won.setdefault(node, {})[epochs["leader_epoch"]] = event.index
-        else:
-            epoch = epochs["controller_epoch"]
-            self._check_action(event, node, epoch)
-            if event.f == "controller-claimed":
-                self._check_claim(event, node, epoch)
+    @handles()
+    def _on_started(self, event: NodeStarted) -> None:
+        self._won.pop(event.node, None)
 
-    def _check_action(self, event: Event, node: int, epoch: int) -> None:
+    @handles()
+    def _on_state(self, event: RaftState) -> None:
+        if event.state == "leader":
+            self._won.setdefault(event.node, {})[event.leader_epoch] = event.index
+
+    @handles()
+    def _check_action(self, event: ControllerClaimed | MetadataWrite | ControlRequest) -> None:
+        node, epoch = event.node, event.controller_epoch
         first, index = self._actors.setdefault(epoch, (node, event.index))
         if first != node:
             action = _ACTIONS[event.f]
@@ -85,7 +79,9 @@ class SingleController(BaseChecker):
                 (index,),
             )
 
-    def _check_claim(self, event: Event, node: int, epoch: int) -> None:
+    @handles()
+    def _check_claim(self, event: ControllerClaimed) -> None:
+        node, epoch = event.node, event.controller_epoch
         won = self._won.get(node, {})
         index = won.get(epoch, event.index)
         if self._sees_elections and epoch not in won:
@@ -97,7 +93,7 @@ class SingleController(BaseChecker):
                 event,
                 (index,),
             )
-        next_offset, epoch_start = event.value["next_offset"], event.value["epoch_start_offset"]
+        next_offset, epoch_start = event.next_offset, event.epoch_start_offset
         if next_offset <= epoch_start:
             self.report(
                 PREFIX,

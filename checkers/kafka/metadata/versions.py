@@ -3,7 +3,8 @@
 from bisect import bisect_right
 from typing import Any
 
-from fencepost.histories.event import Event
+from fencepost.checkers.core.routing import Consumer, handles
+from fencepost.histories.vocabulary import ControllerClaimed, MetadataApplied, NodeStarted, NodeStopped, ZkApply
 from fencepost.histories.zxids import RECORDS_PER_TRANSACTION
 
 
@@ -41,7 +42,7 @@ class Versions:
         return [table.get(key) for table in self._tables[bisect_right(self._offsets, offset) :]]
 
 
-class AppliedEverywhere:
+class AppliedEverywhere(Consumer):
     """Tracks the last offset that every running controller or ZooKeeper server has applied.
 
     A deposed controller or an isolated server answers from an old state, but from none before this offset. One that
@@ -49,17 +50,15 @@ class AppliedEverywhere:
     lags behind from then on.
     """
 
-    CONSUMES = frozenset({"metadata-applied", "zk-apply", "controller-claimed", "node-started", "node-stopped"})
-
     def __init__(self, header: dict[str, Any]) -> None:
         self._offset = -1
         self._ensemble = tuple(header.get("zookeepers") or ())
         self._applied: dict[int | None, int] = dict.fromkeys(self._ensemble, -1)
 
-    def take(self, event: Event) -> None:
-        """Process an observation of `CONSUMES`."""
-        if event.f == "zk-apply":
-            self._applied[event.node] = (event.value["zxid"] + 1) * RECORDS_PER_TRANSACTION - 1
+    @handles()
+    def _take(self, event: MetadataApplied | ZkApply | ControllerClaimed | NodeStarted | NodeStopped) -> None:
+        if isinstance(event, ZkApply):
+            self._applied[event.node] = (event.zxid + 1) * RECORDS_PER_TRANSACTION - 1
         elif event.f == "node-stopped":
             self._applied.pop(event.node, None)
         elif self._ensemble:
@@ -67,8 +66,8 @@ class AppliedEverywhere:
                 self._applied[event.node] = self.offset()
         elif event.f == "controller-claimed":
             self._applied.setdefault(event.node, self.offset())
-        elif event.f == "metadata-applied" and event.value["role"] == "controller":
-            self._applied[event.node] = event.value["end_offset"] - 1
+        elif isinstance(event, MetadataApplied) and event.role == "controller":
+            self._applied[event.node] = event.end_offset - 1
 
     def offset(self) -> int:
         """Return the offset. It never decreases, and is -1 until every server has applied something."""

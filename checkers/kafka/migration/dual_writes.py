@@ -15,7 +15,7 @@ without an acknowledgement.
 
 from typing import Any
 
-from fencepost.checkers.core.observations import MetadataApplied
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MIGRATION, Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, describe_entry, takes_over
@@ -23,6 +23,7 @@ from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import MetadataApplied, MigrationStep, MigrationWritten
 
 BEHIND = Rule(
     "WrittenBehind",
@@ -52,7 +53,6 @@ class DualWrites(MigrationChecker):
     rules = (BEHIND, UP_TO, WHOLE)
     views = (View.WHOLE,)
     needs = frozenset({"metadata-applied", "migration-written"})
-    consumes = needs | {"migration-step"}
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -66,22 +66,18 @@ class DualWrites(MigrationChecker):
         self._known_end = 0
         self._has_taken_over = False
 
-    def feed(self, event: Event) -> None:
-        if event.f == "migration-step":
-            if event.value["step"] == "delete-znodes":
-                self._check_rollback(event)
-        elif event.f == "migration-written":
-            self._check_offset(event)
-        elif event.node in self._ensemble:
-            for _, kind, fields in event.value["records"]:
+    @handles()
+    def _on_applied(self, event: MetadataApplied) -> None:
+        if event.node in self._ensemble:
+            for _, kind, fields in event.records:
                 for entry in self._zookeeper.apply(kind, fields):
                     if self._has_taken_over:
                         self._check_write(entry, event)
-        elif MetadataApplied(event).role == "controller":
+        elif event.role == "controller":
             self._on_quorum(event)
 
-    def _on_quorum(self, event: Event) -> None:
-        for offset, kind, fields in event.value["records"]:
+    def _on_quorum(self, event: MetadataApplied) -> None:
+        for offset, kind, fields in event.records:
             if offset < self._known_end:
                 continue
             for entry in self._quorum.apply(kind, fields):
@@ -90,10 +86,13 @@ class DualWrites(MigrationChecker):
                     self._unwritten[entry] = None
             if takes_over(kind, fields):
                 self._has_taken_over = True
-        self._known_end = max(self._known_end, event.value["end_offset"])
+        self._known_end = max(self._known_end, event.end_offset)
 
-    def _check_rollback(self, event: Event) -> None:
+    @handles()
+    def _check_rollback(self, event: MigrationStep) -> None:
         """Compare both sides at a rollback, when ZooKeeper's metadata becomes authoritative again."""
+        if event.step != "delete-znodes":
+            return
         for entry in self._unwritten if self._has_taken_over else ():
             is_now, was = self._zookeeper.entries.get(entry), self._quorum.entries.get(entry)
             if is_now != was:
@@ -118,14 +117,10 @@ class DualWrites(MigrationChecker):
                 self._unwritten.pop(entry, None)
         elif value is not None and self._is_known(entry):
             was = next((offset for offset, known in versions if known == value), None)
-            why = (
-                "The quorum has never committed that value"
-                if was is None
-                else (
-                    f"That value is from offset {was}, but ZooKeeper already had the value of offset "
-                    f"{versions[reached][0]}"
-                )
-            )
+            why = "The quorum has never committed that value"
+            if was is not None:
+                had = versions[reached][0]
+                why = f"That value is from offset {was}, but ZooKeeper already had the value of offset {had}"
             self.report(
                 BEHIND, f"At {seconds(event.time_us)} ZooKeeper got {value} for {describe_entry(entry)}. {why}.", event
             )
@@ -138,8 +133,9 @@ class DualWrites(MigrationChecker):
             return self._zookeeper.entries.get(entry) in self._quorum.topics
         return entry[:2] != ("config", "topic") or ("topic", entry[2]) in self._quorum.entries
 
-    def _check_offset(self, event: Event) -> None:
-        written = event.value["offset"]
+    @handles()
+    def _check_offset(self, event: MigrationWritten) -> None:
+        written = event.offset
         for entry in list(self._unwritten):
             versions, place = self._versions[entry], self._places.get(entry, -1)
             due = [offset for offset, _ in versions[place + 1 :] if offset <= written]

@@ -12,14 +12,15 @@ SCRAM credentials and the next producer id. Topics that a client has asked to de
 
 from typing import Any
 
-from fencepost.checkers.core.observations import MetadataApplied
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MIGRATION, Rule
 from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, describe_entry, entries_of, takes_over
 from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import INVOKE, OBSERVE, Event
+from fencepost.histories.event import INVOKE, Event
+from fencepost.histories.vocabulary import DeleteTopic, MetadataApplied, MigrationClaimed
 
 WHOLE = Rule(
     "MetadataArrivesWhole",
@@ -42,7 +43,6 @@ class Handover(MigrationChecker):
     rules = (WHOLE, ONE_SIDE)
     views = (View.WHOLE,)
     needs = frozenset({"metadata-applied", "migration-claimed"})
-    consumes = needs | {"delete-topic"}
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -55,29 +55,31 @@ class Handover(MigrationChecker):
         self._claim: Event | None = None
         self._known_end = 0
         self._has_taken_over = False
-        self._deletions: dict[str, None] = {}
+        self._deletions: set[str] = set()
 
-    def feed(self, event: Event) -> None:
-        if event.f == "delete-topic" and event.type == INVOKE:
-            self._deletions[event.key or ""] = None
-        if event.type != OBSERVE or self._has_taken_over:
+    @handles(INVOKE)
+    def _on_deletion(self, event: DeleteTopic) -> None:
+        self._deletions.add(event.key)
+
+    @handles()
+    def _on_claimed(self, event: MigrationClaimed) -> None:
+        entries = self._zookeeper.entries.items()
+        self._claim = event
+        self._claimed = {entry: value for entry, value in entries if self._offsets.get(entry, 0) < event.next_offset}
+
+    @handles()
+    def _on_applied(self, event: MetadataApplied) -> None:
+        if self._has_taken_over:
             return
-        if event.f == "migration-claimed":
-            self._claim = event
-            self._claimed = {
-                entry: value
-                for entry, value in self._zookeeper.entries.items()
-                if self._offsets.get(entry, 0) < event.value["next_offset"]
-            }
-        elif event.node in self._ensemble:
-            for offset, kind, fields in event.value["records"]:
+        if event.node in self._ensemble:
+            for offset, kind, fields in event.records:
                 self._offsets.update(dict.fromkeys(self._zookeeper.apply(kind, fields), offset))
-        elif MetadataApplied(event).role == "controller":
+        elif event.role == "controller":
             self._on_quorum(event)
 
-    def _on_quorum(self, event: Event) -> None:
-        records = [record for record in event.value["records"] if record[0] >= self._known_end]
-        self._known_end = max(self._known_end, event.value["end_offset"])
+    def _on_quorum(self, event: MetadataApplied) -> None:
+        records = [record for record in event.records if record[0] >= self._known_end]
+        self._known_end = max(self._known_end, event.end_offset)
         taken = {entry: value for _, kind, fields in records for entry, value in entries_of(kind, fields)}
         if any(takes_over(kind, fields) for _, kind, fields in records):
             self._has_taken_over = True

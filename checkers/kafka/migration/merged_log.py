@@ -5,20 +5,21 @@ only the differences, so a migrated topic is not created a second time. After a 
 again, from the step at which the operator deletes /controller.
 """
 
+from collections.abc import Sequence
 from typing import Any
 
-from fencepost.checkers.core.observations import METADATA_READS
 from fencepost.checkers.kafka.migration.tables import MetadataTables, entries_of, takes_over
 from fencepost.checkers.kafka.migration.views import IN_ZOOKEEPER
 from fencepost.checkers.state.metadata_view import PRE_MIGRATION
 from fencepost.histories.event import OK, Event
+from fencepost.histories.vocabulary import MetadataApplied, MetadataRead, MigrationStep, RecordFields
 
 #: Added to the offsets of the quorum, and to those of ZooKeeper after a rollback, so that merged offsets only rise.
 QUORUM_BASE = 10**18
 ROLLBACK_BASE = 2 * QUORUM_BASE
 
-#: [offset, kind, fields]
-Record = list[Any]
+#: offset, kind, fields
+Record = tuple[int, str, RecordFields]
 
 
 class _Side(MetadataTables):
@@ -34,18 +35,18 @@ class _Side(MetadataTables):
         self.last_records: dict[Any, Record] = {}
         self.brokers: dict[int, Record] = {}
 
-    def take(self, records: list[Record]) -> list[Record]:
+    def take(self, records: Sequence[Record]) -> list[Record]:
         """Apply the records that are new, and return them."""
         new = [record for record in records if record[0] >= self.end]
         for offset, kind, fields in new:
             self.end = offset + 1
             self.apply(kind, fields)
             if kind == "RegisterBrokerRecord":
-                self.brokers[fields["broker_id"]] = [offset, kind, fields]
+                self.brokers[fields["broker_id"]] = offset, kind, fields
             elif kind == "UnregisterBrokerRecord":
                 self.brokers.pop(fields["broker_id"], None)
             else:
-                self.last_records[tuple(entry for entry, _ in entries_of(kind, fields))] = [offset, kind, fields]
+                self.last_records[tuple(entry for entry, _ in entries_of(kind, fields))] = offset, kind, fields
         return new
 
     def topics_unlike(self, other: "_Side") -> list[str]:
@@ -79,32 +80,36 @@ class MergedMetadataLog:
     def _translate(self, event: Event) -> Event | None:
         if event.f in IN_ZOOKEEPER:
             return None
-        if event.f == "metadata-applied":
+        if isinstance(event, MetadataApplied):
             if event.node in self._ensemble:
                 return self._on_zookeeper(event)
-            return self._on_quorum(event) if event.value["role"] == "controller" else _shifted(event, "end_offset")
-        if event.type == OK and event.f in METADATA_READS and event.value["offset"] >= 0:
-            return _shifted(event, "offset")
-        if event.f == "migration-step" and event.value["step"] == "delete-znodes" and self._has_taken_over:
+            return (
+                self._on_quorum(event)
+                if event.role == "controller"
+                else _with(event, end_offset=QUORUM_BASE + event.end_offset)
+            )
+        if event.type == OK and isinstance(event, MetadataRead) and event.offset >= 0:
+            return _with(event, offset=QUORUM_BASE + event.offset)
+        if isinstance(event, MigrationStep) and event.step == "delete-znodes" and self._has_taken_over:
             return self._roll_back(event)
         return event
 
-    def _on_zookeeper(self, event: Event) -> Event | None:
-        self._zookeeper.take(event.value["records"])
+    def _on_zookeeper(self, event: MetadataApplied) -> Event | None:
+        self._zookeeper.take(event.records)
         if not self._has_taken_over:
             return event
         if self._rollback_end is None:
             return None
-        records = [record for record in event.value["records"] if record[0] >= self._rollback_end]
-        return _shifted(event, "end_offset", _shift_records(ROLLBACK_BASE, records), ROLLBACK_BASE)
+        records = [record for record in event.records if record[0] >= self._rollback_end]
+        return _with(event, end_offset=ROLLBACK_BASE + event.end_offset, records=_shifted(ROLLBACK_BASE, records))
 
-    def _on_quorum(self, event: Event) -> Event | None:
-        new = self._quorum.take(event.value["records"])
+    def _on_quorum(self, event: MetadataApplied) -> Event | None:
+        new, end_offset = self._quorum.take(event.records), QUORUM_BASE + event.end_offset
         if self._has_taken_over:
-            return _shifted(event, "end_offset", _shift_records(QUORUM_BASE, event.value["records"]))
-        self._early += _shift_records(QUORUM_BASE, new)
+            return _with(event, end_offset=end_offset, records=_shifted(QUORUM_BASE, event.records))
+        self._early += _shifted(QUORUM_BASE, new)
         self._has_taken_over = any(takes_over(kind, fields) for _, kind, fields in new)
-        return _shifted(event, "end_offset", self._differences()) if self._has_taken_over else None
+        return _with(event, end_offset=end_offset, records=self._differences()) if self._has_taken_over else None
 
     def _differences(self) -> list[Record]:
         """Return the records that turn ZooKeeper's metadata into the quorum's, and remove topics that were not
@@ -112,7 +117,7 @@ class MergedMetadataLog:
         """
         gone = self._zookeeper.topics_unlike(self._quorum)
         removals = [
-            [QUORUM_BASE - len(gone) + place, "RemoveTopicRecord", {"topic_id": topic_id}]
+            (QUORUM_BASE - len(gone) + place, "RemoveTopicRecord", {"topic_id": topic_id})
             for place, topic_id in enumerate(gone)
         ]
         return [*removals, *(record for record in self._early if not self._zookeeper.holds(*record[1:]))]
@@ -120,41 +125,26 @@ class MergedMetadataLog:
     def _roll_back(self, event: Event) -> Event:
         """Return an event whose records turn the quorum's metadata back into ZooKeeper's."""
         zookeeper, quorum = self._zookeeper, self._quorum
-        changes: list[Record] = [
-            ["ZkMigrationStateRecord", {"zk_migration_state": PRE_MIGRATION}],
-            *(["RemoveTopicRecord", {"topic_id": topic_id}] for topic_id in quorum.topics_unlike(zookeeper)),
-            *(
-                ["UnregisterBrokerRecord", {"broker_id": broker}]
-                for broker in quorum.brokers
-                if broker not in zookeeper.brokers
-            ),
-            *(record[1:] for record in zookeeper.brokers.values()),
-            *(
-                record[1:]
-                for entries, record in zookeeper.last_records.items()
-                if entries and all(entry in zookeeper.entries for entry in entries) and not quorum.holds(*record[1:])
-            ),
+        changes: list[tuple[str, RecordFields]] = [("ZkMigrationStateRecord", {"zk_migration_state": PRE_MIGRATION})]
+        changes += [("RemoveTopicRecord", {"topic_id": topic_id}) for topic_id in quorum.topics_unlike(zookeeper)]
+        gone = [broker for broker in quorum.brokers if broker not in zookeeper.brokers]
+        changes += [("UnregisterBrokerRecord", {"broker_id": broker}) for broker in gone]
+        changes += [record[1:] for record in zookeeper.brokers.values()]
+        changes += [
+            record[1:]
+            for entries, record in zookeeper.last_records.items()
+            if entries and all(entry in zookeeper.entries for entry in entries) and not quorum.holds(*record[1:])
         ]
         self._rollback_end = zookeeper.end
         first = ROLLBACK_BASE + zookeeper.end - len(changes)
-        return event._replace(
-            f="metadata-applied",
-            node=min(self._ensemble),
-            value={
-                "role": "controller",
-                "end_offset": ROLLBACK_BASE + zookeeper.end,
-                "records": [[first + place, *change] for place, change in enumerate(changes)],
-            },
-        )
+        records = [(first + place, *change) for place, change in enumerate(changes)]
+        value = {"role": "controller", "end_offset": ROLLBACK_BASE + zookeeper.end, "digest": "", "records": records}
+        return event._replace(f=MetadataApplied.F, node=min(self._ensemble), value=value)
 
 
-def _shift_records(base: int, records: list[Record]) -> list[Record]:
-    return [[base + offset, kind, fields] for offset, kind, fields in records]
+def _shifted(base: int, records: Sequence[Record]) -> list[Record]:
+    return [(base + offset, kind, fields) for offset, kind, fields in records]
 
 
-def _shifted(event: Event, name: str, records: list[Record] | None = None, base: int = QUORUM_BASE) -> Event:
-    """Return the event with `base` added to the offset in field `name`, and with `records` if they are given."""
-    value = {**event.value, name: base + event.value[name]}
-    if records is not None:
-        value["records"] = records
-    return event._replace(value=value)
+def _with(event: Event, **fields: Any) -> Event:
+    return event._replace(value={**event.value, **fields})

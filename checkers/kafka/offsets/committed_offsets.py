@@ -24,27 +24,30 @@ replaces the coordinator epoch. A server may lag, but it must return what it has
 """
 
 from bisect import insort
+from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
-from fencepost.checkers.core.observations import (
-    KAFKA,
-    OFFSET_FETCHES,
-    ZOOKEEPER,
-    OffsetCommit,
-    OffsetCommitAccepted,
-    OffsetFetch,
-    OptionalEpochs,
-    Tombstone,
-    ZooKeeperOffsetCommit,
-)
-from fencepost.checkers.core.routing import ClientEvent, Handler
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.offsets.generations import IN_USE, OWNER, STALE, Generations
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import INVOKE, OBSERVE, OK, Event
+from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.vocabulary import (
+    KAFKA,
+    ZOOKEEPER,
+    CommitOffsets,
+    CoordinatorLoaded,
+    HighWatermark,
+    OffsetCommitAccepted,
+    OffsetDeleted,
+    OffsetFetch,
+    OffsetsAccepted,
+    Tombstone,
+)
 
 READABLE = Rule(
     "CommittedOffsetReadable",
@@ -59,6 +62,7 @@ READABLE = Rule(
 NONE_COMMITTED = -1
 
 
+@dataclass(slots=True, eq=False)
 class _Commit:
     """An accepted commit of one partition's offset.
 
@@ -66,23 +70,13 @@ class _Commit:
     ok: the index of the event that acknowledged it, or None.
     """
 
-    __slots__ = ("accepted", "entry", "log", "offset", "ok", "position", "was_replicated")
-
-    def __init__(
-        self,
-        position: tuple[int, int],
-        offset: int,
-        accepted: Event,
-        log: PartitionLedger | None,
-        entry: LogEntry | None,
-    ) -> None:
-        self.position = position
-        self.offset = offset
-        self.accepted = accepted
-        self.log = log
-        self.entry = entry
-        self.ok: int | None = None
-        self.was_replicated = log is None or entry is None or log.is_committed(entry)
+    position: tuple[int, int]
+    offset: int
+    accepted: OffsetsAccepted | Tombstone
+    log: PartitionLedger | None = None
+    entry: LogEntry | None = None
+    was_replicated: bool = True
+    ok: int | None = None
 
     def is_held_by(self, node: int | None) -> bool:
         """Whether that node's replica has the commit's record."""
@@ -97,24 +91,6 @@ class CommittedOffsets(Generations):
 
     rules = (READABLE, STALE, OWNER, IN_USE)
     needs = frozenset({"offset-commit-accepted", "coordinator-loaded"})
-    consumes = frozenset(
-        {
-            "offset-commit-accepted",
-            "coordinator-loaded",
-            "high-watermark",
-            "group-generation",
-            "group-assignment",
-            "group-member-removed",
-            "node-started",
-            "commit-offsets",
-            "fetch-offsets",
-            "final-offsets",
-            "offset-expired",
-            "offset-deleted",
-            "txn-offsets-accepted",
-            "consumer-group-changed",
-        }
-    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -122,11 +98,11 @@ class CommittedOffsets(Generations):
         self._commits: dict[tuple[str, str, str], list[_Commit]] = {}
         #: (group, topic-partition, zxid) -> the commit in ZooKeeper
         self._transactions: dict[tuple[str, str, int], _Commit] = {}
-        #: (group, record offset) -> the commit requests with a record at that offset, each with all of its partitions
-        self._records: dict[tuple[str, int], list[list[_Commit]]] = {}
+        #: (group, record offset) -> the offsets and the commits of each request with a record at that offset
+        self._records: dict[tuple[str, int], list[tuple[Mapping[str, int], list[_Commit]]]] = {}
         #: __consumer_offsets-k -> the commits whose records have not been below a leader's high watermark
         self._unreplicated: dict[str, list[_Commit]] = {}
-        self._invoked: dict[int, Event] = {}
+        self._invoked: dict[int, CommitOffsets | OffsetFetch] = {}
         self._partition_of: dict[str, str] = {}
         #: (__consumer_offsets-k, coordinator epoch) -> the end offset of what the coordinator loaded
         self._loaded: dict[tuple[str, int], int] = {}
@@ -134,96 +110,79 @@ class CommittedOffsets(Generations):
         self._compacted: dict[tuple[str, int | None], set[LogEntry]] = {}
         #: (__consumer_offsets-k, coordinator epoch) -> the event at which the high watermark reached that offset
         self._stable: dict[tuple[str, int], int] = {}
-        self._handlers = {
-            "offset-commit-accepted": self._accepted,
-            "coordinator-loaded": self._coordinator_loaded,
-            "high-watermark": self._high_watermark,
-            "group-generation": self._generation,
-            "group-assignment": self._assignment,
-            "group-member-removed": self._member_removed,
-            "node-started": self._started,
-            "offset-expired": self._tombstone,
-            "offset-deleted": self._tombstone,
-            "txn-offsets-accepted": self._accepted,
-            "consumer-group-changed": self._converted,
-        }
-
-    def handler_for(self, event: Event) -> Handler | None:
-        if event.type == OBSERVE:
-            return self._handlers.get(event.f)
-        return None if event.process is None else self._operation
 
     # --- commits --------------------------------------------------------------------------------------------------
 
-    def _accepted(self, event: Event) -> None:
-        accepted, group = OffsetCommitAccepted(event), event.key or ""
-        if accepted.store == ZOOKEEPER:
-            zxid = ZooKeeperOffsetCommit(event).zxid
-            for partition, offset in accepted.offsets.items():
-                commit = _Commit((zxid, 0), offset, event, None, None)
+    @handles()
+    def _accepted(self, event: OffsetsAccepted) -> None:
+        group = event.key
+        if isinstance(event, OffsetCommitAccepted) and event.store == ZOOKEEPER:
+            zxid = event.zxid
+            for partition, offset in event.offsets.items():
+                commit = _Commit((zxid, 0), offset, event)
                 insort(self._commits.setdefault((ZOOKEEPER, group, partition), []), commit, key=_position)
                 self._transactions[group, partition, zxid] = commit
             return
-        epoch, key = OptionalEpochs(event).coordinator_epoch, accepted.partition
+        epoch, key = event.coordinator_epoch, event.partition
         self._partition_of[group] = key
         log = self.state.ledger.named.get(key)
         together: list[_Commit] = []
-        for partition, record_offset in (accepted.record_offsets or {}).items():
+        for partition, record_offset in (event.record_offsets or {}).items():
             entry = entry_at(log, event.node, record_offset)
-            commit = _Commit((epoch, record_offset), accepted.offsets[partition], event, log, entry)
+            is_replicated = log is None or entry is None or log.is_committed(entry)
+            commit = _Commit((epoch, record_offset), event.offsets[partition], event, log, entry, is_replicated)
             insort(self._commits.setdefault((KAFKA, group, partition), []), commit, key=_position)
             together.append(commit)
-            self._records.setdefault((group, record_offset), []).append(together)
+            self._records.setdefault((group, record_offset), []).append((event.offsets, together))
         self._unreplicated.setdefault(key, []).extend(commit for commit in together if not commit.was_replicated)
-        self._check_membership(event, accepted)
+        self._check_membership(event)
 
-    def _tombstone(self, event: Event) -> None:
+    @handles()
+    def _tombstone(self, event: Tombstone) -> None:
         if event.error is not None:
             return
-        tombstone = Tombstone(event)
-        if tombstone.why != "topic":
+        if not (isinstance(event, OffsetDeleted) and event.why == "topic"):
             self._check_unused(event)
-        if tombstone.of is None:
+        if event.of is None:
             return
-        position = OptionalEpochs(event).coordinator_epoch, tombstone.record_offset
-        commits = self._commits.setdefault((KAFKA, event.key or "", tombstone.of), [])
-        insort(commits, _Commit(position, NONE_COMMITTED, event, None, None), key=_position)
+        position = event.coordinator_epoch, event.record_offset
+        commits = self._commits.setdefault((KAFKA, event.key, event.of), [])
+        insort(commits, _Commit(position, NONE_COMMITTED, event), key=_position)
 
-    def _operation(self, event: ClientEvent) -> None:
+    @handles()
+    def _operation(self, event: CommitOffsets | OffsetFetch) -> None:
         if event.type == INVOKE:
             self._invoked[event.process] = event
             return
         invocation = self._invoked.pop(event.process, None)
         if invocation is None or event.type != OK:
             return
-        if event.f == "commit-offsets":
+        if isinstance(invocation, CommitOffsets) and isinstance(event, CommitOffsets):
             self._committed(invocation, event)
-        elif event.f in OFFSET_FETCHES:
+        elif isinstance(invocation, OffsetFetch) and isinstance(event, OffsetFetch):
             self._fetched(invocation, event)
 
-    def _committed(self, invocation: Event, event: Event) -> None:
+    def _committed(self, invocation: CommitOffsets, event: CommitOffsets) -> None:
         """Match an acknowledgement with the last accepted commit that has the same offsets and record offset."""
-        group, response = event.key or "", OffsetCommit(event)
-        for partition, zxid in (response.zxids or {}).items():
+        group = event.key
+        for partition, zxid in (event.zxids or {}).items():
             written = self._transactions.get((group, partition, zxid))
             if written is not None:
                 written.ok = event.index
-        offsets = OffsetCommit(invocation).offsets if response.offsets is None else response.offsets
+        offsets = invocation.offsets if event.offsets is None else event.offsets
         matches = [
-            together
-            for together in self._records.get((group, response.record_offset), ())
-            if OffsetCommitAccepted(together[0].accepted).offsets == offsets
+            together for sent, together in self._records.get((group, event.record_offset), ()) if sent == offsets
         ]
         for commit in matches[-1] if matches else ():
             commit.ok = event.index if commit.ok is None else commit.ok
         if matches and not any(first.was_replicated or first.is_held_by(first.accepted.node) for first, *_ in matches):
             accepted = matches[-1][0].accepted
-            key = OffsetCommitAccepted(accepted).partition
+            key = accepted.partition
             self.report(
                 READABLE,
                 f"An offset commit of group {group} for {', '.join(offsets or ())} was acknowledged at "
                 f"{seconds(event.time_us)}, but it is lost. Coordinator {accepted.node} had truncated its record at "
-                f"offset {response.record_offset} of {key}, and the record was never committed",
+                f"offset {event.record_offset} of {key}, and the record was never committed",
                 event,
                 (accepted.index,),
                 accepted.node,
@@ -232,20 +191,18 @@ class CommittedOffsets(Generations):
 
     # --- fetches --------------------------------------------------------------------------------------------------
 
-    def _fetched(self, invocation: Event, event: Event) -> None:
-        group, response = event.key or "", OffsetFetch(event)
-        zxids = response.zxids
+    def _fetched(self, invocation: OffsetFetch, event: OffsetFetch) -> None:
+        group = event.key
+        zxids = event.zxids
         if zxids is not None:
-            for partition, offset in response.offsets_in(ZOOKEEPER).items():
+            for partition, offset in event.offsets_in(ZOOKEEPER).items():
                 self._check_fetch((ZOOKEEPER, group, partition), offset, zxids[partition], invocation, event)
-        epoch = (event.epochs or {}).get("coordinator_epoch")
-        stable = OffsetFetch(invocation).require_stable
-        if not response.is_from_coordinator or (not stable and not self._has_settled(group, epoch, invocation)):
+        epoch = None if event.coordinator_epoch < 0 else event.coordinator_epoch
+        stable = invocation.require_stable
+        if not event.is_from_coordinator or (not stable and not self._has_settled(group, epoch, invocation)):
             return
-        for partition, offset in response.offsets_in(KAFKA).items():
-            self._check_fetch(
-                (KAFKA, group, partition), NONE_COMMITTED if offset is None else offset, epoch, invocation, event
-            )
+        for partition, offset in event.offsets_in(KAFKA).items():
+            self._check_fetch((KAFKA, group, partition), offset, epoch, invocation, event)
 
     def _has_settled(self, group: str, epoch: int | None, invocation: Event) -> bool:
         """Whether the high watermark covered what the coordinator loaded before the fetch started."""
@@ -340,31 +297,32 @@ class CommittedOffsets(Generations):
 
     # --- coordinators ---------------------------------------------------------------------------------------------
 
-    def _coordinator_loaded(self, event: Event) -> None:
-        epoch = OptionalEpochs(event).coordinator_epoch
-        loaded_to = event.value.get("loaded_to", 0)
-        self._loaded[(event.key or "", epoch)] = loaded_to
-        log = self.state.ledger.named.get(event.key or "")
-        leader = None if log is None else log.leaders.get(event.node or -1)
-        replica = None if log is None else log.replicas.get(event.node or -1)
+    @handles()
+    def _coordinator_loaded(self, event: CoordinatorLoaded) -> None:
+        epoch, loaded_to = event.coordinator_epoch, event.loaded_to
+        self._loaded[(event.key, epoch)] = loaded_to
+        log = self.state.ledger.named.get(event.key)
+        leader = None if log is None else log.leaders.get(event.node)
+        replica = None if log is None else log.replicas.get(event.node)
         if replica is not None and replica.absent:
-            compacted = self._compacted.setdefault((event.key or "", epoch), set())
+            compacted = self._compacted.setdefault((event.key, epoch), set())
             compacted.update(replica.entries[offset] for offset in replica.absent)
         # In ZooKeeper mode, a coordinator that restarts unnoticed loads the offsets again in its old epoch.
-        self._stable.pop((event.key or "", epoch), None)
+        self._stable.pop((event.key, epoch), None)
         if leader is not None and leader.epoch == epoch and leader.high_watermark >= loaded_to:
-            self._stable[(event.key or "", epoch)] = event.index
+            self._stable[(event.key, epoch)] = event.index
 
-    def _high_watermark(self, event: Event) -> None:
-        if event.value.get("role") != "leader":
+    @handles()
+    def _high_watermark(self, event: HighWatermark) -> None:
+        if event.role != "leader":
             return
-        key = (event.key or "", (event.epochs or {}).get("leader_epoch", -1))
+        key = (event.key, event.leader_epoch)
         if waiting := self._unreplicated.get(key[0]):
             for one in waiting:
-                one.was_replicated = one.position[1] < event.value["high_watermark"] and one.is_held_by(event.node)
+                one.was_replicated = one.position[1] < event.high_watermark and one.is_held_by(event.node)
             waiting[:] = [one for one in waiting if not one.was_replicated]
         loaded_to = self._loaded.get(key)
-        if loaded_to is not None and key not in self._stable and event.value["high_watermark"] >= loaded_to:
+        if loaded_to is not None and key not in self._stable and event.high_watermark >= loaded_to:
             self._stable[key] = event.index
 
 

@@ -17,15 +17,7 @@ topic. `CommittedOffsetReadable` finds offsets that vanish without a tombstone.
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from fencepost.checkers.core.observations import (
-    KAFKA,
-    OFFSET_DELETIONS,
-    OFFSET_FETCHES,
-    OffsetCommitAccepted,
-    OffsetFetch,
-    OptionalEpochs,
-    Tombstone,
-)
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, MIGRATION, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.metadata.entries import REQUESTED
@@ -35,6 +27,16 @@ from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
+from fencepost.histories.vocabulary import (
+    KAFKA,
+    CoordinatorLoaded,
+    DeleteGroup,
+    DeleteOffsets,
+    OffsetFetch,
+    OffsetsAccepted,
+    ReplicaStopped,
+    Tombstone,
+)
 
 STAYS_DELETED = Rule(
     "DeletedOffsetStaysDeleted",
@@ -45,6 +47,7 @@ STAYS_DELETED = Rule(
 
 #: (group, partition)
 _Place = tuple[str, str]
+OffsetOperation = OffsetFetch | DeleteOffsets | DeleteGroup
 
 
 @dataclass(slots=True)
@@ -72,7 +75,7 @@ class _Deletion:
 class _Open(NamedTuple):
     """An open operation, and for a fetch the deletions of its group that were committed when it began."""
 
-    invocation: Event
+    invocation: OffsetOperation
     committed: list[_Deletion]
 
 
@@ -82,44 +85,37 @@ class OffsetDeletions(BaseChecker):
     name = "offset-deletions"
     rules = (STAYS_DELETED, REQUESTED)
     needs = frozenset({"offset-commit-accepted", "offset-deleted", "coordinator-loaded"})
-    consumes = frozenset(
-        {*needs, "txn-offsets-accepted", "offset-expired", "replica-stopped", *OFFSET_FETCHES, *OFFSET_DELETIONS}
-    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._commits: dict[_Place, list[Event]] = {}
+        self._commits: dict[_Place, list[OffsetsAccepted]] = {}
         #: group -> partition -> its deletions
         self._deletions: dict[str, dict[str, list[_Deletion]]] = {}
         #: group -> the invocations of its deletions that have not completed as ok or fail
-        self._requests: dict[str, list[Event]] = {}
+        self._requests: dict[str, list[OffsetOperation]] = {}
         #: (partition of __consumer_offsets, coordinator epoch) -> the index of its last load
         self._loads: dict[tuple[str, int], int] = {}
         #: place -> the index of the last tombstone that the log refused
         self._refusals: dict[_Place, int] = {}
         self._open: dict[int, _Open] = {}
 
-    def feed(self, event: Event) -> None:
-        if event.process is not None:
-            self._on_operation(event, event.process)
-        elif event.f in ("offset-commit-accepted", "txn-offsets-accepted"):
-            for partition in OffsetCommitAccepted(event).record_offsets or ():
-                self._commits.setdefault((event.key or "", partition), []).append(event)
-        elif event.f == "coordinator-loaded":
-            self._loads[event.key or "", _epoch(event)] = event.index
-        elif event.f == "replica-stopped":
-            self._on_replica_stopped(event)
-        else:
-            self._on_tombstone(event)
+    @handles()
+    def _on_accepted(self, event: OffsetsAccepted) -> None:
+        for partition in event.record_offsets or ():
+            self._commits.setdefault((event.key, partition), []).append(event)
+
+    @handles()
+    def _on_loaded(self, event: CoordinatorLoaded) -> None:
+        self._loads[event.key, event.coordinator_epoch] = event.index
 
     # --- deletions ------------------------------------------------------------------------------------------------
 
     def _add(self, place: _Place, deletion: _Deletion) -> None:
         self._deletions.setdefault(place[0], {}).setdefault(place[1], []).append(deletion)
 
-    def _on_tombstone(self, event: Event) -> None:
-        written = Tombstone(event)
-        group, partition = event.key or "", written.of
+    @handles()
+    def _on_tombstone(self, event: Tombstone) -> None:
+        group, partition = event.key, event.of
         if event.error is not None:
             self._refusals[group, partition or ""] = event.index
             return
@@ -131,65 +127,72 @@ class OffsetDeletions(BaseChecker):
                 "client had asked for that",
                 event,
             )
-        log = self.state.ledger.named.get(written.partition)
-        entry = entry_at(log, event.node, written.record_offset)
+        log = self.state.ledger.named.get(event.partition)
+        entry = entry_at(log, event.node, event.record_offset)
         if partition is not None:
             tombstone = None if log is None or entry is None else (log, entry)
-            self._add((group, partition), _Deletion(event.index, event, _epoch(event), tombstone))
+            self._add((group, partition), _Deletion(event.index, event, event.coordinator_epoch, tombstone))
 
     def _is_requested(self, group: str, partition: str | None) -> bool:
         if partition is not None and self.state.ledger.requests.deletions(_topic(partition)):
             return True
         return any(_deletes(invocation, partition) for invocation in self._requests.get(group, ()))
 
-    def _on_replica_stopped(self, event: Event) -> None:
-        topic, topic_id = _topic(event.key or ""), event.value["topic_id"]
+    @handles()
+    def _on_replica_stopped(self, event: ReplicaStopped) -> None:
+        topic, topic_id = _topic(event.key), event.topic_id
         created = self.state.metadata.created.get(topic_id, event.index)
         requests = self.state.ledger.requests.deletions(topic)
         asked = [request.invoked for request in requests if request.invoked > created]
-        if not asked or not event.value["deleted"] or self.header.get("mode") == MIGRATION:
+        if not asked or not event.deleted or self.header.get("mode") == MIGRATION:
             return
         for place, commits in self._commits.items():
             last = commits[-1]
             if _topic(place[1]) == topic and last.node == event.node and created < last.index < asked[0]:
-                self._add(place, _Deletion(last.index + 1, event, _epoch(last), topic_id=topic_id))
+                self._add(place, _Deletion(last.index + 1, event, last.coordinator_epoch, topic_id=topic_id))
 
     # --- clients --------------------------------------------------------------------------------------------------
 
-    def _on_operation(self, event: Event, process: int) -> None:
-        group = event.key or ""
+    @handles()
+    def _on_operation(self, event: OffsetOperation) -> None:
+        group, process, is_deletion = event.key, event.process, not isinstance(event, OffsetFetch)
         if event.type == INVOKE:
             deletions = self._deletions.get(group, {}).values()
             self._open[process] = _Open(event, [one for some in deletions for one in some if one.is_committed])
-            if event.f in OFFSET_DELETIONS:
+            if is_deletion:
                 self._requests.setdefault(group, []).append(event)
             return
         begun = self._open.pop(process, None)
         if begun is None:
             return
-        if event.f in OFFSET_DELETIONS and event.type in (OK, FAIL):
+        if is_deletion and event.type in (OK, FAIL):
             self._requests[group].remove(begun.invocation)
-        if event.type == OK and event.f in OFFSET_DELETIONS:
+        if event.type == OK and is_deletion:
             for place in self._commits:
                 if place[0] == group and _deletes(begun.invocation, place[1]):
-                    self._add(place, _Deletion(begun.invocation.index, event, _epoch(event)))
-        elif event.type == OK and group in self._deletions and _epoch(event) >= 0:
-            for partition, offset in OffsetFetch(event).offsets_in(KAFKA).items():
+                    self._add(place, _Deletion(begun.invocation.index, event, event.coordinator_epoch))
+        elif (
+            isinstance(event, OffsetFetch)
+            and event.type == OK
+            and group in self._deletions
+            and event.coordinator_epoch >= 0
+        ):
+            for partition, offset in event.offsets_in(KAFKA).items():
                 self._check_fetch((group, partition), offset, begun, event)
 
-    def _check_fetch(self, place: _Place, offset: int, begun: _Open, event: Event) -> None:
+    def _check_fetch(self, place: _Place, offset: int, begun: _Open, event: OffsetFetch) -> None:
         commits = [
             commit
             for commit in self._commits.get(place, ())
-            if commit.value["offsets"][place[1]] == offset and _epoch(commit) <= _epoch(event)
+            if commit.offsets[place[1]] == offset and commit.coordinator_epoch <= event.coordinator_epoch
         ]
         for deletion in self._deletions[place[0]].get(place[1], ()) if commits else ():
-            if all(commit.index < deletion.since and _epoch(commit) <= deletion.epoch for commit in commits) and (
-                self._is_visible(deletion, place, commits[-1].value["partition"], begun, event)
-            ):
+            if all(
+                commit.index < deletion.since and commit.coordinator_epoch <= deletion.epoch for commit in commits
+            ) and (self._is_visible(deletion, place, commits[-1].partition, begun, event)):
                 self.report(
                     STAYS_DELETED,
-                    f"At {seconds(event.time_us)} the coordinator of epoch {_epoch(event)} returned "
+                    f"At {seconds(event.time_us)} the coordinator of epoch {event.coordinator_epoch} returned "
                     f"offset {offset} of {place[1]} for group {place[0]}. It was committed at "
                     f"{seconds(commits[-1].time_us)} and deleted by {seconds(deletion.event.time_us)} "
                     f"({deletion.event.f})",
@@ -198,9 +201,9 @@ class OffsetDeletions(BaseChecker):
                 )
                 return
 
-    def _is_visible(self, deletion: _Deletion, place: _Place, home: str, begun: _Open, fetch: Event) -> bool:
+    def _is_visible(self, deletion: _Deletion, place: _Place, home: str, begun: _Open, fetch: OffsetFetch) -> bool:
         """Return whether the fetch must reflect the deletion. home: the group's partition of __consumer_offsets."""
-        if deletion.event.index > begun.invocation.index or _epoch(fetch) < deletion.epoch:
+        if deletion.event.index > begun.invocation.index or fetch.coordinator_epoch < deletion.epoch:
             return False
         if deletion.topic_id is not None:
             removal = self.state.metadata.removed.get(deletion.topic_id)
@@ -210,21 +213,17 @@ class OffsetDeletions(BaseChecker):
                 or (self._refusals.get(place, -1) >= deletion.since)
             ):
                 return False
-        is_stable = OffsetFetch(begun.invocation).require_stable
+        is_stable = isinstance(begun.invocation, OffsetFetch) and begun.invocation.require_stable
         is_committed = deletion in begun.committed and deletion.is_committed
-        if _epoch(fetch) > deletion.epoch:
+        if fetch.coordinator_epoch > deletion.epoch:
             return is_stable and is_committed
         is_known = is_stable or (is_committed and deletion.is_committed_by_its_coordinator)
         return self._loads.get((home, deletion.epoch), -1) < deletion.since and is_known
 
 
-def _deletes(invocation: Event, partition: str | None) -> bool:
+def _deletes(invocation: OffsetOperation, partition: str | None) -> bool:
     """Return whether a request deletes the offset of the partition; for None, the group itself."""
-    return invocation.f == "delete-group" or partition in invocation.value["partitions"]
-
-
-def _epoch(event: Event) -> int:
-    return OptionalEpochs(event).coordinator_epoch
+    return isinstance(invocation, DeleteGroup) or partition in invocation.partitions
 
 
 def _topic(partition: str) -> str:

@@ -11,14 +11,26 @@ is persisted only with its assignment.
 retention and is deleted (KAFKA-4682).
 """
 
+from collections import defaultdict
+from dataclasses import dataclass, field
 from typing import Any
 
-from fencepost.checkers.core.observations import OffsetCommitAccepted, OptionalEpochs, Tombstone
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import (
+    ConsumerGroupChanged,
+    GroupAssignment,
+    GroupEvent,
+    GroupGeneration,
+    GroupMemberRemoved,
+    NodeStarted,
+    OffsetsAccepted,
+    Tombstone,
+)
 
 STALE = Rule(
     "CommittedOffsetNeverOverwrittenByStaleGeneration",
@@ -40,17 +52,13 @@ IN_USE = Rule(
 )
 
 
+@dataclass(slots=True)
 class _GroupState:
-    """What one coordinator, in one coordinator epoch, has decided about a group."""
+    """What one coordinator, in one coordinator epoch, has decided. assigned: partition -> (member, generation)."""
 
-    __slots__ = ("assigned", "generation", "members", "removed")
-
-    def __init__(self) -> None:
-        self.generation: int | None = None
-        self.members: dict[str, str | None] = {}
-        self.removed: dict[str, Event] = {}
-        #: topic-partition -> (member, generation)
-        self.assigned: dict[str, tuple[str, int]] = {}
+    members: dict[str, str | None] = field(default_factory=dict)
+    removed: dict[str, Event] = field(default_factory=dict)
+    assigned: dict[str, tuple[str, int]] = field(default_factory=dict)
 
 
 class Generations(BaseChecker):
@@ -60,32 +68,30 @@ class Generations(BaseChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._groups: dict[tuple[str, int | None, int], _GroupState] = {}
+        self._groups: dict[tuple[str, int | None, int], _GroupState] = defaultdict(_GroupState)
 
-    def _group(self, event: Event) -> _GroupState:
+    def _group(self, event: GroupEvent | OffsetsAccepted) -> _GroupState:
         """Return the group as this coordinator knows it. A new coordinator knows only what was persisted."""
-        key = (event.key or "", event.node, OptionalEpochs(event).coordinator_epoch)
-        group = self._groups.get(key)
-        if group is None:
-            group = self._groups[key] = _GroupState()
-        return group
+        return self._groups[event.key, event.node, event.coordinator_epoch]
 
-    def _started(self, event: Event) -> None:
+    @handles()
+    def _started(self, event: NodeStarted) -> None:
         """Forget the groups of a restarted broker.
 
         In ZooKeeper mode it may coordinate in its old epoch again, if no controller noticed the restart.
         """
-        self._groups = {key: group for key, group in self._groups.items() if key[1] != event.node}
+        for key in [key for key in self._groups if key[1] == event.node]:
+            del self._groups[key]
 
-    def _converted(self, event: Event) -> None:
+    @handles()
+    def _converted(self, event: ConsumerGroupChanged) -> None:
         """Forget a group that is, or has just been, a consumer group. `groups.coordinators` checks those."""
-        self._groups.pop((event.key or "", event.node, OptionalEpochs(event).coordinator_epoch), None)
+        self._groups.pop((event.key, event.node, event.coordinator_epoch), None)
 
-    def _generation(self, event: Event) -> None:
-        group, value = self._group(event), event.value
-        group.generation = (event.epochs or {}).get("generation")
-        members = dict(value.get("members") or {})
-        for member in [*group.members, *(value.get("replaced") or ())]:
+    @handles()
+    def _generation(self, event: GroupGeneration) -> None:
+        group, members = self._group(event), dict(event.members)
+        for member in [*group.members, *event.replaced]:
             if member not in members:
                 group.removed.setdefault(member, event)
         for member in members:
@@ -93,18 +99,20 @@ class Generations(BaseChecker):
         group.members = members
         group.assigned = {}
 
-    def _member_removed(self, event: Event) -> None:
-        group, member = self._group(event), event.value["member"]
+    @handles()
+    def _member_removed(self, event: GroupMemberRemoved) -> None:
+        group, member = self._group(event), event.member
         group.removed.setdefault(member, event)
         group.members.pop(member, None)
-        if event.value.get("why") == "replaced":
+        if event.why == "replaced":
             # Static membership: the instance's new member takes over what the old one owned.
             group.assigned = {key: owner for key, owner in group.assigned.items() if owner[0] != member}
 
-    def _assignment(self, event: Event) -> None:
-        group, generation = self._group(event), OptionalEpochs(event).generation
+    @handles()
+    def _assignment(self, event: GroupAssignment) -> None:
+        group, generation = self._group(event), event.generation
         owners: dict[str, str] = {}
-        for member, partitions in sorted((event.value.get("assignment") or {}).items()):
+        for member, partitions in sorted(event.assignment.items()):
             for partition in partitions:
                 other = owners.setdefault(partition, member)
                 if other != member:
@@ -116,16 +124,16 @@ class Generations(BaseChecker):
                     )
         group.assigned = {partition: (member, generation) for partition, member in owners.items()}
 
-    def _check_membership(self, event: Event, commit: OffsetCommitAccepted) -> None:
-        group, member, epochs = self._group(event), commit.member, OptionalEpochs(event)
-        generation, current = epochs.generation, epochs.current_generation
-        if generation < 0 or commit.protocol is not None:
+    def _check_membership(self, event: OffsetsAccepted) -> None:
+        group, member = self._group(event), event.member
+        generation, current = event.generation, event.current_generation
+        if generation < 0 or event.protocol is not None:
             return
         accepted = (
-            f"Broker {event.node}, the coordinator of group {event.key} in epoch {epochs.coordinator_epoch}, "
+            f"Broker {event.node}, the coordinator of group {event.key} in epoch {event.coordinator_epoch}, "
             f"accepted a commit from member {member} of generation {generation} at {seconds(event.time_us)}"
         )
-        of_instance = commit.current_member_of_instance
+        of_instance = event.current_member_of_instance
         removed = group.removed.get(member or "")
         if removed is not None:
             self.report(
@@ -135,10 +143,10 @@ class Generations(BaseChecker):
                 (removed.index,),
             )
         elif of_instance is not None and of_instance != member:
-            self.report(STALE, f"{accepted}, but instance {commit.instance} is now member {of_instance}", event)
+            self.report(STALE, f"{accepted}, but instance {event.instance} is now member {of_instance}", event)
         elif current is not None and generation != current:
             self.report(STALE, f"{accepted}, but the group's generation was {current}", event)
-        for partition in commit.offsets:
+        for partition in event.offsets:
             owner = group.assigned.get(partition)
             if owner is not None and owner[1] == generation and owner[0] != member:
                 self.report(
@@ -147,8 +155,8 @@ class Generations(BaseChecker):
                     event,
                 )
 
-    def _check_unused(self, event: Event) -> None:
-        group, partition = self._group(event), Tombstone(event).of
+    def _check_unused(self, event: Tombstone) -> None:
+        group, partition = self._group(event), event.of
         owner = group.assigned.get(partition or "")
         ended = f"{'expired' if event.f == 'offset-expired' else 'was deleted'} at {seconds(event.time_us)}"
         if owner is not None and owner[0] not in group.removed:

@@ -15,23 +15,24 @@ the risk of these settings.
 """
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
-from fencepost.checkers.core.observations import (
-    KAFKA,
-    OFFSET_FETCHES,
-    ZOOKEEPER,
-    OffsetCommit,
-    OffsetCommitAccepted,
-    OffsetFetch,
-    ZooKeeperOffsetCommit,
-)
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.generations import STALE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import INVOKE, OBSERVE, OK, Event
+from fencepost.histories.event import INVOKE, OK
+from fencepost.histories.vocabulary import (
+    KAFKA,
+    ZOOKEEPER,
+    CommitOffsets,
+    OffsetCommitAccepted,
+    OffsetFetch,
+    PartitionOwned,
+)
 
 MONOTONE = Rule(
     "CommittedOffsetMonotonePerOwner",
@@ -49,14 +50,12 @@ AGREE = Rule(
 )
 
 
+@dataclass(slots=True)
 class _PartitionOffset:
     """One group's offset of one partition in ZooKeeper. owner: the event of the claim. committed: the last commit."""
 
-    __slots__ = ("committed", "owner")
-
-    def __init__(self) -> None:
-        self.owner: Event | None = None
-        self.committed: Event | None = None
+    owner: PartitionOwned | None = None
+    committed: OffsetCommitAccepted | None = None
 
 
 class OffsetOwners(BaseChecker):
@@ -65,7 +64,6 @@ class OffsetOwners(BaseChecker):
     name = "offset-owners"
     rules = (STALE, MONOTONE, AGREE)
     needs = frozenset({"partition-owned", "offset-commit-accepted"})
-    consumes = frozenset({"partition-owned", "offset-commit-accepted", "commit-offsets", *OFFSET_FETCHES})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -74,43 +72,43 @@ class OffsetOwners(BaseChecker):
         self._setting = "dual.commit.enabled=true" if dual else "offsets.storage=zookeeper"
         self._places: dict[tuple[str, str], _PartitionOffset] = {}
         #: process -> its open commit or read
-        self._open: dict[int, Event] = {}
+        self._open: dict[int, CommitOffsets | OffsetFetch] = {}
         #: the processes whose open fetch overlaps with a commit of the same group
-        self._overlapping: dict[int, None] = {}
+        self._overlapping: set[int] = set()
 
-    def feed(self, event: Event) -> None:
-        if event.type != OBSERVE:
-            self._operation(event)
-        elif event.f == "partition-owned":
-            place = self._place(event.key, event.value["partition"])
-            place.owner = None if event.value["owner"] is None else event
-        elif (accepted := OffsetCommitAccepted(event)).store == ZOOKEEPER:
-            for partition, offset in accepted.offsets.items():
+    @handles()
+    def _on_owned(self, event: PartitionOwned) -> None:
+        self._place(event.key, event.partition).owner = None if event.owner is None else event
+
+    @handles()
+    def _on_accepted(self, event: OffsetCommitAccepted) -> None:
+        if event.store == ZOOKEEPER:
+            for partition, offset in event.offsets.items():
                 self._committed(self._place(event.key, partition), partition, offset, event)
 
-    def _place(self, group: str | None, partition: str) -> _PartitionOffset:
-        return self._places.setdefault((group or "", partition), _PartitionOffset())
+    def _place(self, group: str, partition: str) -> _PartitionOffset:
+        return self._places.setdefault((group, partition), _PartitionOffset())
 
     # --- owners -------------------------------------------------------------------------------------------------------
 
-    def _committed(self, place: _PartitionOffset, partition: str, offset: int, event: Event) -> None:
+    def _committed(self, place: _PartitionOffset, partition: str, offset: int, event: OffsetCommitAccepted) -> None:
         before, place.committed = place.committed, event
         owner = place.owner
-        if owner is None or owner.value["session"] == ZooKeeperOffsetCommit(event).session:
+        if owner is None or owner.session == event.session:
             return
         invocation = self._author(event.key, partition, offset)
-        if invocation is None or (member := OffsetCommit(invocation).member) == owner.value["owner"]:
+        if invocation is None or (member := invocation.member) == owner.owner:
             # No single open commit matches, or the owner wrote from a new session while its old one still exists.
             return
         description = (
             f"Consumer {member} of group {event.key} committed offset {offset} of {partition} at "
-            f"{seconds(event.time_us)}, but {owner.value['owner']} has owned it since {seconds(owner.time_us)}"
+            f"{seconds(event.time_us)}, but {owner.owner} has owned it since {seconds(owner.time_us)}"
         )
         why = f". With {self._setting}, a commit does not check the owner"
         others = [owner.index, invocation.index]
-        node = None if invocation.process is None else self._node_of(invocation.process)
+        node = self._clients[invocation.process % len(self._clients)] if self._clients else None
         self.report(STALE, f"{description}{why}", event, others, node, partition)
-        last = None if before is None else OffsetCommitAccepted(before).offsets[partition]
+        last = None if before is None else before.offsets[partition]
         if before is not None and last is not None and last > offset and before.index > owner.index:
             self.report(
                 MONOTONE,
@@ -122,35 +120,28 @@ class OffsetOwners(BaseChecker):
                 partition,
             )
 
-    def _author(self, group: str | None, partition: str, offset: int) -> Event | None:
+    def _author(self, group: str | None, partition: str, offset: int) -> CommitOffsets | None:
         """Return the open commit that matches a write in ZooKeeper, or None unless exactly one matches."""
-        found = [
-            invocation
-            for invocation in self._open.values()
-            if invocation.key == group and (OffsetCommit(invocation).offsets or {}).get(partition) == offset
-        ]
+        commits = [one for one in self._open.values() if isinstance(one, CommitOffsets) and one.key == group]
+        found = [one for one in commits if (one.offsets or {}).get(partition) == offset]
         return found[0] if len(found) == 1 else None
-
-    def _node_of(self, process: int) -> int | None:
-        return self._clients[process % len(self._clients)] if self._clients else None
 
     # --- operations ---------------------------------------------------------------------------------------------------
 
-    def _operation(self, event: Event) -> None:
-        assert event.process is not None
+    @handles()
+    def _operation(self, event: CommitOffsets | OffsetFetch) -> None:
         if event.type == INVOKE:
             self._open[event.process] = event
             self._note_overlaps(event)
             return
         invocation = self._open.pop(event.process, None)
         overlaps = event.process in self._overlapping
-        self._overlapping.pop(event.process, None)
-        stores = OffsetFetch(event).stores
-        stable = invocation is not None and OffsetFetch(invocation).require_stable
-        if stores and event.type == OK and stable and not overlaps:
-            self._compare(stores, event)
+        self._overlapping.discard(event.process)
+        is_stable = isinstance(invocation, OffsetFetch) and invocation.require_stable
+        if isinstance(event, OffsetFetch) and event.stores and event.type == OK and is_stable and not overlaps:
+            self._compare(event.stores, event)
 
-    def _note_overlaps(self, event: Event) -> None:
+    def _note_overlaps(self, event: CommitOffsets | OffsetFetch) -> None:
         """Mark the fetches that overlap with a commit of their group. They prove nothing."""
         commits = event.f == "commit-offsets"
         beside = [
@@ -159,14 +150,14 @@ class OffsetOwners(BaseChecker):
             if other.key == event.key and (other.f == "commit-offsets") != commits
         ]
         reads = beside if commits else [event] if beside else []
-        self._overlapping.update((read.process, None) for read in reads if read.process is not None)
+        self._overlapping.update(read.process for read in reads)
 
-    def _compare(self, stores: Mapping[str, Mapping[str, int]], event: Event) -> None:
-        zxids = OffsetFetch(event).zxids or {}
+    def _compare(self, stores: Mapping[str, Mapping[str, int]], event: OffsetFetch) -> None:
+        zxids = event.zxids or {}
         for partition, offset in stores[KAFKA].items():
             last = self._place(event.key, partition).committed
             found = stores[ZOOKEEPER][partition]
-            if found == offset or (last is not None and ZooKeeperOffsetCommit(last).zxid > zxids[partition]):
+            if found == offset or (last is not None and last.zxid > zxids[partition]):
                 continue
             self.report(
                 AGREE,

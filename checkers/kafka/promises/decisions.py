@@ -11,14 +11,26 @@ The checks are at the moment of acting, so a leader that miscounts is found even
 from collections import defaultdict
 from typing import Any
 
-from fencepost.checkers.core.routing import Handler
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.promises.durability import PROMISE
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import (
+    FollowerStart,
+    IsrChanged,
+    LeaderStart,
+    MetadataApplied,
+    Promise,
+    RaftState,
+    RaftVoteGranted,
+    ReplicaEvent,
+    ZkAppend,
+    ZkApply,
+    ZkState,
+)
 
 DECIDED = Rule(
     "DecidedBeforeUsed",
@@ -32,26 +44,12 @@ class Decisions(BaseChecker):
 
     name = "decisions"
     rules = (DECIDED,)
-    needs = frozenset({PROMISE})
-    consumes = frozenset(
-        {
-            PROMISE,
-            "raft-state",
-            "raft-vote-granted",
-            "zk-state",
-            "zk-append",
-            "zk-apply",
-            "metadata-applied",
-            "isr-changed",
-            "leader-start",
-            "follower-start",
-        }
-    )
+    needs = frozenset({Promise.F})
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
         """Older histories have no promises of ZooKeeper servers, whose majorities would seem to be missing."""
-        return PROMISE in (header.get("observations") or (PROMISE,))
+        return Promise.F in (header.get("observations") or (Promise.F,))
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -63,60 +61,58 @@ class Decisions(BaseChecker):
         self._applied_zxid = 0
         self._next_producer_id = 0
 
-    def handler_for(self, event: Event) -> Handler | None:
-        handlers: dict[str, Handler] = {
-            "zk-apply": self._on_apply,
-            "zk-append": self._on_append,
-            "metadata-applied": self._on_metadata,
-        }
-        return handlers.get(event.f) or self._on_other
-
-    def _on_append(self, event: Event) -> None:
-        for entry in event.value["entries"]:
+    @handles()
+    def _on_append(self, event: ZkAppend) -> None:
+        for entry in event.entries:
             if entry[0] > self._applied_zxid:
                 self._logged[entry[0]].add(event.node)
 
-    def _on_metadata(self, event: Event) -> None:
+    @handles()
+    def _on_metadata(self, event: MetadataApplied) -> None:
         for _, kind, fields in self.state.metadata.new_records:
             if kind == "ProducerIdsRecord":
                 self._next_producer_id = max(self._next_producer_id, fields["next_producer_id"])
 
-    def _on_other(self, event: Event) -> None:
-        value, epochs = event.value, event.epochs or {}
-        if event.f in ("raft-state", "zk-state"):
-            self._on_state(event, value["state"], epochs)
-        elif event.f == PROMISE:
-            self._on_promise(event, value["what"], value["promised"])
-        elif event.f == "raft-vote-granted":
-            self._votes.setdefault((epochs["leader_epoch"], value["candidate"]), set()).add(event.node)
-        elif event.f == "isr-changed":
-            if value["why"] == "answer":
-                self._check_committed(event, "partition_epoch")
-        elif self._servers and not self.state.metadata.is_migrated:
-            self._check_committed(event, "leader_epoch")
+    @handles()
+    def _on_vote(self, event: RaftVoteGranted) -> None:
+        self._votes.setdefault((event.leader_epoch, event.candidate), set()).add(event.node)
 
-    def _on_state(self, event: Event, state: str, epochs: dict[str, int]) -> None:
-        if state == "leader":
-            epoch, voters = epochs["leader_epoch"], self.state.voters.of(event.node or 0)
+    @handles()
+    def _on_isr(self, event: IsrChanged) -> None:
+        if event.why == "answer":
+            self._check_committed(event, "partition_epoch", event.partition_epoch)
+
+    @handles()
+    def _on_role(self, event: LeaderStart | FollowerStart) -> None:
+        if self._servers and not self.state.metadata.is_migrated:
+            self._check_committed(event, "leader_epoch", event.leader_epoch)
+
+    @handles()
+    def _on_state(self, event: RaftState | ZkState) -> None:
+        if isinstance(event, RaftState) and event.state == "leader":
+            epoch, voters = event.leader_epoch, self.state.voters.of(event.node)
             # A candidate that restarts during its election has voted for itself, but may not have recorded that.
             agreed = {event.node, *self._votes.get((epoch, event.node), ())}.intersection(voters)
             self._check_majority(event, f"became the leader of epoch {epoch}", agreed, len(voters))
-        elif state == "leading":
-            epoch = epochs["current_epoch"]
+        elif isinstance(event, ZkState) and event.state == "leading":
+            epoch = event.current_epoch
             self._check_majority(event, f"began to lead epoch {epoch}", self._epochs.get(epoch, set()), self._servers)
 
-    def _on_apply(self, event: Event) -> None:
+    @handles()
+    def _on_apply(self, event: ZkApply) -> None:
         """The transactions of earlier epochs are committed with the new leader, possibly in a snapshot."""
-        zxid = event.value["zxid"]
+        zxid = event.zxid
         if zxid <= self._applied_zxid:
             return
         self._applied_zxid = zxid
-        if zxid >> 32 == (event.epochs or {})["current_epoch"]:
+        if zxid >> 32 == event.current_epoch:
             agreed = self._logged.pop(zxid, ())
             if 2 * len(agreed) <= self._servers:
                 self._check_majority(event, f"applied zxid {zxid:#x}", set(agreed), self._servers)
 
-    def _on_promise(self, event: Event, what: str, promised: Any) -> None:
+    @handles()
+    def _on_promise(self, event: Promise) -> None:
+        what, promised = event.what, event.promised
         if what == "current epoch":
             self._epochs.setdefault(promised, set()).add(event.node)
         elif what.startswith("producer id") and promised[1] > self._next_producer_id:
@@ -126,9 +122,8 @@ class Decisions(BaseChecker):
                 "allocated in the committed metadata",
             )
 
-    def _check_committed(self, event: Event, field: str) -> None:
-        state = self.state.metadata.partitions.get(identity(event.key or "", event.value["topic_id"]))
-        epoch = (event.epochs or {})[field]
+    def _check_committed(self, event: ReplicaEvent, field: str, epoch: int) -> None:
+        state = self.state.metadata.partitions.get(identity(event.key, event.topic_id))
         if state is not None and epoch > getattr(state, field) and self.state.metadata.contradicted is None:
             self._report(
                 event,

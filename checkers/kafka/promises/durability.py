@@ -11,13 +11,13 @@ A node whose disk was wiped has promised nothing.
 
 from typing import Any
 
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-
-PROMISE = "promise"
+from fencepost.histories.vocabulary import DiskLost, NodeStarted, Promise, RaftAppend, RaftState, RaftTruncate, ZkState
 
 DURABLE = Rule(
     "DurableBeforePromised",
@@ -40,43 +40,42 @@ class Promises(BaseChecker):
     name = "promises"
     rules = (DURABLE, KEPT)
     views = (View.WHOLE,)
-    needs = frozenset({PROMISE})
-    consumes = frozenset(
-        {PROMISE, "raft-state", "raft-append", "raft-truncate", "zk-state", "disk-lost", "node-started"}
-    )
+    needs = frozenset({Promise.F})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: voter -> the epoch and the candidate of its last vote, and the event
         self._votes: dict[int | None, tuple[int, int, int]] = {}
         #: voter -> the last append of its current process; ZooKeeper server -> its last promise of an accepted epoch
-        self._appends: dict[int | None, Event] = {}
-        self._accepted: dict[int | None, Event] = {}
-        self._producer_ids: dict[str, list[Event]] = {what: [] for what in _PRODUCER_IDS}
+        self._appends: dict[int | None, RaftAppend] = {}
+        self._accepted: dict[int | None, Promise] = {}
+        self._producer_ids: dict[str, list[Promise]] = {what: [] for what in _PRODUCER_IDS}
 
-    def feed(self, event: Event) -> None:
-        if event.f == "raft-append":
-            self._appends[event.node] = event
-        elif event.f == PROMISE:
-            self._on_promise(event, event.value["what"], event.value["promised"])
-        elif event.f == "raft-state":
-            if "durable" in event.value:
-                self._on_raft_state(event, (event.epochs or {})["leader_epoch"], *event.value["durable"])
-        elif event.f == "raft-truncate":
-            self._on_truncation(event)
-        elif event.f == "zk-state":
-            self._check_accepted(event, (event.epochs or {})["accepted_epoch"], "has accepted only epoch")
-        elif event.f == "node-started":
-            self._appends.pop(event.node, None)
-        elif event.value.get("wiped") and event.key in ("quorum-state", "zookeeper-accepted-epoch"):
+    @handles()
+    def _on_append(self, event: RaftAppend) -> None:
+        self._appends[event.node] = event
+
+    @handles()
+    def _on_started(self, event: NodeStarted) -> None:
+        self._appends.pop(event.node, None)
+
+    @handles()
+    def _on_zookeeper_state(self, event: ZkState) -> None:
+        self._check_accepted(event, event.accepted_epoch, "has accepted only epoch")
+
+    @handles()
+    def _on_disk_lost(self, event: DiskLost) -> None:
+        if event.wiped and event.key in ("quorum-state", "zookeeper-accepted-epoch"):
             self._votes.pop(event.node, None)
             self._accepted.pop(event.node, None)
 
-    def _on_promise(self, event: Event, what: str, promised: Any) -> None:
+    @handles()
+    def _on_promise(self, event: Promise) -> None:
+        what, promised = event.what, event.promised
         if what in _PRODUCER_IDS:
             self._on_producer_ids(event, what, *promised)
             return
-        durable = event.value["durable"]
+        durable = event.durable
         if durable != promised if what == "vote" else durable < promised:
             self._report_not_durable(event, f"promised the {what} {promised}", durable)
         if what == "current epoch":
@@ -85,16 +84,19 @@ class Promises(BaseChecker):
             self._check_accepted(event, promised - 1, "accepted a leader again, as if it had accepted only epoch")
             self._accepted[event.node] = event
 
-    def _on_raft_state(self, event: Event, epoch: int, durable_epoch: int, durable_vote: int | None) -> None:
-        state = event.value["state"]
-        vote = event.node if state in ("leader", "candidate") else event.value["voted"]
+    @handles()
+    def _on_raft_state(self, event: RaftState) -> None:
+        if event.durable is None:
+            return
+        state, epoch, (durable_epoch, durable_vote) = event.state, event.leader_epoch, event.durable
+        vote = event.node if state in ("leader", "candidate") else event.voted
         if durable_epoch < epoch or (durable_epoch == epoch and vote not in (None, durable_vote)):
             self._report_not_durable(
                 event, f"became {state} with the epoch and vote {[epoch, vote]}", [durable_epoch, durable_vote]
             )
         given = self._votes.get(event.node)
         # A former leader needs no vote in memory: it remains the leader of its epoch.
-        kept = event.node if event.value["leader"] == event.node or durable_vote == event.node else vote
+        kept = event.node if event.leader == event.node or durable_vote == event.node else vote
         if given is not None and given[0] == epoch and given[1] != kept:
             self._report_withdrawn(
                 event, f"became {state} in epoch {epoch} without its vote for {given[1]} in that epoch", given[2]
@@ -102,26 +104,27 @@ class Promises(BaseChecker):
         if vote is not None:
             self._votes[event.node] = (epoch, vote, event.index)
 
-    def _on_truncation(self, event: Event) -> None:
-        append, end_offset = self._appends.pop(event.node, None), event.value["end_offset"]
-        if append is not None and append.epochs == event.epochs and end_offset < append.value["end_offset"]:
+    @handles()
+    def _on_truncation(self, event: RaftTruncate) -> None:
+        append, end_offset = self._appends.pop(event.node, None), event.end_offset
+        if append is not None and append.leader_epoch == event.leader_epoch and end_offset < append.end_offset:
             self._report_withdrawn(
                 event,
                 f"truncated its metadata log to offset {end_offset}, although it had acknowledged offset "
-                f"{append.value['end_offset']} to the leader of its epoch",
+                f"{append.end_offset} to the leader of its epoch",
                 append.index,
             )
 
     def _check_accepted(self, event: Event, epoch: int, did: str) -> None:
         promise = self._accepted.get(event.node)
-        if promise is not None and epoch < promise.value["promised"]:
+        if promise is not None and epoch < promise.promised:
             self._report_withdrawn(
-                event, f"{did} {epoch}, although it had accepted epoch {promise.value['promised']}", promise.index
+                event, f"{did} {epoch}, although it had accepted epoch {promise.promised}", promise.index
             )
 
-    def _on_producer_ids(self, event: Event, what: str, first: int, end: int) -> None:
+    def _on_producer_ids(self, event: Promise, what: str, first: int, end: int) -> None:
         for other in self._producer_ids[what]:
-            if first < other.value["promised"][1] and other.value["promised"][0] < end:
+            if first < other.promised[1] and other.promised[0] < end:
                 self._report_withdrawn(
                     event, f"used the {what} [{first}, {end}), which overlaps one of node {other.node}", other.index
                 )

@@ -15,7 +15,7 @@ change, a wiped disk explains no second vote or leader, because a node with an e
 
 from typing import Any
 
-from fencepost.checkers.core.observations import DiskLost, Epochs, RaftState
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.policy import causes
@@ -24,6 +24,7 @@ from fencepost.checkers.state.quorum_log import QUORUM_STATE
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import DiskLost, RaftState, RaftVoteGranted
 
 ELECTION_SAFETY = Rule(
     "ElectionSafety", "At most one voter becomes the leader of an epoch.", "Raft", modes=WITH_QUORUM, assumes=()
@@ -59,7 +60,6 @@ class RaftElections(BaseChecker):
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
     views = (View.QUORUM,)
     needs = frozenset({"raft-state"})
-    consumes = frozenset({"raft-state", "raft-vote-granted", "disk-lost"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -75,34 +75,25 @@ class RaftElections(BaseChecker):
         #: node -> (the highest epoch whose vote a wiped disk erased, event index)
         self._wiped: dict[int, tuple[int, int]] = {}
 
-    def feed(self, event: Event) -> None:
-        if event.node is None:
-            return
-        if event.f == "raft-state":
-            self._on_state(event, event.node)
-        elif event.f == "raft-vote-granted":
-            self._on_vote(event, event.node)
-        elif event.key == QUORUM_STATE and DiskLost(event).wiped:
-            self._on_wiped(event, event.node)
-
     # --- epochs and leaders -----------------------------------------------------------------------------------------
 
-    def _on_state(self, event: Event, node: int) -> None:
-        replica, epoch = RaftState(event), Epochs(event).leader_epoch
+    @handles()
+    def _on_state(self, event: RaftState) -> None:
+        node, epoch = event.node, event.leader_epoch
         known = self._epochs.get(node)
         if known is not None and epoch < known[0]:
             self.report(
                 MONOTONIC_EPOCH,
-                f"At {seconds(event.time_us)} node {node} entered state {replica.state} in epoch {epoch}, after it had "
+                f"At {seconds(event.time_us)} node {node} entered state {event.state} in epoch {epoch}, after it had "
                 f"been in epoch {known[0]} (event {known[1]}). An epoch must be synced before it is used.",
                 event,
                 (known[1],),
             )
         self._epochs[node] = (epoch, event.index)
-        if replica.state == "leader":
+        if event.state == "leader":
             self._on_leader(event, node, epoch)
-        if replica.leader is not None:
-            self._on_named(event, node, replica.leader, epoch)
+        if event.leader is not None:
+            self._on_named(event, node, event.leader, epoch)
 
     def _on_leader(self, event: Event, node: int, epoch: int) -> None:
         first = self._leaders.setdefault(epoch, (node, event.index))
@@ -130,27 +121,20 @@ class RaftElections(BaseChecker):
         votes = [voter for voter in voters if self._votes.get((voter, epoch), (None, 0))[0] == leader]
         forgot = [voter for voter in votes if self._has_forgotten(voter, epoch, self._votes[voter, epoch][1])]
         if forgot and majority_can_forget(len(votes) - len(forgot), len(voters)):
-            self.report(
-                rule,
-                message,
-                event,
-                (index,),
-                cause=Cause(
-                    causes.WIPED_DISK,
-                    f"The disks of {forgot}, which had voted for {leader}, were wiped, and too few "
-                    "voters still remembered their vote",
-                    tuple(self._wiped[voter][1] for voter in forgot),
-                ),
+            why = (
+                f"The disks of {forgot}, which had voted for {leader}, were wiped, and too few voters still remembered"
             )
+            wipes = tuple(self._wiped[voter][1] for voter in forgot)
+            self.report(rule, message, event, (index,), cause=Cause(causes.WIPED_DISK, f"{why} their vote", wipes))
         else:
             granted = [self._votes[(voter, epoch)][1] for voter in voters if (voter, epoch) in self._votes]
             self.report(rule, message, event, (index, *granted))
 
     # --- votes ------------------------------------------------------------------------------------------------------
 
-    def _on_vote(self, event: Event, node: int) -> None:
-        epoch = Epochs(event).leader_epoch
-        candidate = event.value["candidate"]
+    @handles()
+    def _on_vote(self, event: RaftVoteGranted) -> None:
+        node, epoch, candidate = event.node, event.leader_epoch, event.candidate
         self._votes.setdefault((node, epoch), (candidate, event.index))
         last = self._last_votes.setdefault((node, epoch), (candidate, event.index))
         if last[0] == candidate:
@@ -173,6 +157,8 @@ class RaftElections(BaseChecker):
         highest, wiped = self._wiped[voter]
         return epoch <= highest and wiped > vote
 
-    def _on_wiped(self, event: Event, node: int) -> None:
-        epoch, _ = self._epochs.pop(node, (-1, 0))
-        self._wiped[node] = (max(epoch, self._wiped.get(node, (-1, 0))[0]), event.index)
+    @handles()
+    def _on_disk_lost(self, event: DiskLost) -> None:
+        if event.key == QUORUM_STATE and event.wiped:
+            epoch, _ = self._epochs.pop(event.node, (-1, 0))
+            self._wiped[event.node] = (max(epoch, self._wiped.get(event.node, (-1, 0))[0]), event.index)

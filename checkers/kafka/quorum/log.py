@@ -22,12 +22,8 @@ no majority; `metadata.consistency` checks what observers apply.
 
 from typing import Any
 
-from fencepost.checkers.core.observations import (
-    METADATA_LOG,
-    DiskLost,
-    Epochs,
-)
-from fencepost.checkers.core.routing import Handler
+from fencepost.checkers.core.observations import METADATA_LOG
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy import causes
@@ -36,6 +32,19 @@ from fencepost.checkers.state.quorum_log import Batch, Commit, QuorumLedger
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import (
+    ControllerFatal,
+    DiskLost,
+    NodeStarted,
+    Observation,
+    RaftAppend,
+    RaftFatal,
+    RaftHighWatermark,
+    RaftLogStart,
+    RaftSnapshotCreated,
+    RaftState,
+    RaftTruncate,
+)
 
 LOG_MATCHING = Rule(
     "LogMatching",
@@ -95,19 +104,6 @@ class RaftLogRules(BaseChecker):
     rules = (LOG_MATCHING, MAJORITY, COMPLETENESS, CONSISTENT, MONOTONIC, NO_TRUNCATION, NO_ILLEGAL_STATE)
     views = (View.QUORUM,)
     needs = frozenset({"raft-append", "raft-high-watermark"})
-    consumes = frozenset(
-        {
-            "raft-append",
-            "raft-truncate",
-            "raft-high-watermark",
-            "raft-log-start",
-            "raft-state",
-            "disk-lost",
-            "node-started",
-            "raft-snapshot-created",
-            *_COMPONENTS,
-        }
-    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -127,29 +123,16 @@ class RaftLogRules(BaseChecker):
         #: leader epoch -> (leader, its log end offset at the election, event index)
         self._elected: dict[int, tuple[int, int, int]] = {}
         self._newest_elected = -1
-        self._handlers = {
-            "raft-append": self._on_append,
-            "raft-truncate": self._on_truncate,
-            "disk-lost": self._on_disk_lost,
-            "raft-high-watermark": self._on_high_watermark,
-            "raft-log-start": self._on_log_start,
-            "raft-state": self._on_state,
-            "node-started": self._on_started,
-            "raft-snapshot-created": self._on_snapshot,
-            **dict.fromkeys(_COMPONENTS, self._on_fatal),
-        }
 
-    def handler_for(self, event: Event) -> Handler | None:
-        return self._handlers[event.f]
+    @handles()
+    def _on_started(self, event: NodeStarted) -> None:
+        self._high_watermarks.pop(event.node, None)
 
-    def _on_started(self, event: Event) -> None:
-        if event.node is not None:
-            self._high_watermarks.pop(event.node, None)
-
-    def _on_fatal(self, event: Event) -> None:
+    @handles()
+    def _on_fatal(self, event: RaftFatal | ControllerFatal) -> None:
         message = (
             f"At {seconds(event.time_us)} the {_COMPONENTS[event.f]} of node {event.node} stopped its process: "
-            f"{event.value['reason']}. This must never happen in a correct quorum."
+            f"{event.reason}. This must never happen in a correct quorum."
         )
         last = None if self._furthest is None else self._furthest.last
         if last is None:
@@ -159,10 +142,10 @@ class RaftLogRules(BaseChecker):
 
     # --- writing ----------------------------------------------------------------------------------------------------
 
-    def _on_append(self, event: Event) -> None:
-        assert event.node is not None
+    @handles()
+    def _on_append(self, event: RaftAppend) -> None:
         log = self._ledger.log(event.node)
-        for base, epoch, digest, records in event.value["entries"]:
+        for base, epoch, digest, records in event.entries:
             batch = Batch(base, base + records, epoch, digest, event.index)
             if base < log.end:
                 self._truncate(event, base)
@@ -211,17 +194,16 @@ class RaftLogRules(BaseChecker):
 
     # --- truncation and lost disks ----------------------------------------------------------------------------------
 
-    def _truncate(self, event: Event, end: int) -> None:
-        assert event.node is not None
+    def _truncate(self, event: Observation, end: int) -> None:
         log = self._ledger.log(event.node)
         dropped = log.truncate(end)
         self._compared[event.node] = min(self._compared.get(event.node, 0), log.end)
         self._note_loss(event, dropped, wiped=False)
 
-    def _note_loss(self, event: Event, dropped: list[Batch], wiped: bool) -> bool:
+    def _note_loss(self, event: Observation, dropped: list[Batch], wiped: bool) -> bool:
         """Record the committed batches that a voter has dropped. Return whether there are any."""
         lost = [batch for batch in dropped if self._is_committed(batch)]
-        if lost and event.node is not None:
+        if lost:
             self._ledger.note_loss(event.node, lost[0].base, lost[-1].end, wiped, event)
         return bool(lost)
 
@@ -229,35 +211,38 @@ class RaftLogRules(BaseChecker):
         known = self._committed.get(batch.base)
         return known is not None and (known[0].epoch, known[0].digest) == (batch.epoch, batch.digest)
 
-    def _on_truncate(self, event: Event) -> None:
-        end, high_watermark = event.value["end_offset"], event.value.get("high_watermark")
+    @handles()
+    def _on_truncate(self, event: RaftTruncate) -> None:
+        end, high_watermark = event.end_offset, event.high_watermark
         if high_watermark is not None and end < high_watermark:
-            previous = self._high_watermarks.get(event.node or 0)
+            previous = self._high_watermarks.get(event.node)
             self.report(
                 NO_TRUNCATION,
                 f"At {seconds(event.time_us)} voter {event.node} truncated its metadata log from offset "
-                f"{event.value['old_end_offset']} to {end}, below its high watermark {high_watermark}. Committed "
+                f"{event.old_end_offset} to {end}, below its high watermark {high_watermark}. Committed "
                 "records must never be truncated.",
                 event,
                 () if previous is None else (previous[1],),
             )
         self._truncate(event, end)
 
-    def _on_log_start(self, event: Event) -> None:
-        if event.node is not None:
-            self._ledger.log(event.node).delete_before(event.value["log_start_offset"])
+    @handles()
+    def _on_log_start(self, event: RaftLogStart) -> None:
+        self._ledger.log(event.node).delete_before(event.log_start_offset)
 
-    def _on_snapshot(self, event: Event) -> None:
+    @handles()
+    def _on_snapshot(self, event: RaftSnapshotCreated) -> None:
         """Record a snapshot. It is synced before it is used, so it replaces batches that the log loses."""
-        if event.node is not None and event.node in self._ledger.logs:
+        if event.node in self._ledger.logs:
             log = self._ledger.log(event.node)
-            log.snapshot_end = max(log.snapshot_end, event.value["end_offset"])
+            log.snapshot_end = max(log.snapshot_end, event.end_offset)
 
-    def _on_disk_lost(self, event: Event) -> None:
-        if event.key != METADATA_LOG or event.node is None or event.node not in self._ledger.logs:
+    @handles()
+    def _on_disk_lost(self, event: DiskLost) -> None:
+        if event.key != METADATA_LOG or event.node not in self._ledger.logs:
             return
-        log, lost = self._ledger.log(event.node), DiskLost(event)
-        wiped, from_offset = bool(lost.wiped), lost.from_offset
+        log = self._ledger.log(event.node)
+        wiped, from_offset = event.wiped, event.from_offset
         dropped = log.truncate(from_offset)
         if wiped:
             log.snapshot_end = 0
@@ -286,9 +271,9 @@ class RaftLogRules(BaseChecker):
 
     # --- high watermarks --------------------------------------------------------------------------------------------
 
-    def _on_high_watermark(self, event: Event) -> None:
-        assert event.node is not None
-        node, end = event.node, event.value["high_watermark"]
+    @handles()
+    def _on_high_watermark(self, event: RaftHighWatermark) -> None:
+        node, end = event.node, event.high_watermark
         previous = self._high_watermarks.get(node)
         if previous is not None and end < previous[0]:
             self.report(
@@ -299,12 +284,12 @@ class RaftLogRules(BaseChecker):
                 (previous[1],),
             )
         self._high_watermarks[node] = (end, event.index)
-        if event.value["state"] == "leader":
+        if event.state == "leader":
             self._on_leader_high_watermark(event, node, end)
         self._compare_committed(event, node, end)
 
-    def _on_leader_high_watermark(self, event: Event, node: int, end: int) -> None:
-        epoch = Epochs(event).leader_epoch
+    def _on_leader_high_watermark(self, event: RaftHighWatermark, node: int, end: int) -> None:
+        epoch = event.leader_epoch
         log = self._ledger.log(node)
         last = log.ending_at_or_after(end)
         commit = Commit(end, epoch, last, event.index, node, self.state.voters.of(node))
@@ -343,9 +328,9 @@ class RaftLogRules(BaseChecker):
                 (earlier.event, later.event),
             )
 
-    def _check_majority(self, event: Event, commit: Commit, last: Batch) -> None:
+    def _check_majority(self, event: RaftHighWatermark, commit: Commit, last: Batch) -> None:
         holders = self._ledger.holders(last, commit.voters)
-        synced = event.value.get("synced_end_offset")
+        synced = event.synced_end_offset
         unsynced = synced is not None and synced < commit.end and commit.node in holders
         if unsynced:
             holders.remove(commit.node)
@@ -402,10 +387,11 @@ class RaftLogRules(BaseChecker):
 
     # --- new leaders ------------------------------------------------------------------------------------------------
 
-    def _on_state(self, event: Event) -> None:
-        if event.value["state"] != "leader" or event.node is None:
+    @handles()
+    def _on_state(self, event: RaftState) -> None:
+        if event.state != "leader":
             return
-        epoch, log = Epochs(event).leader_epoch, self._ledger.log(event.node)
+        epoch, log = event.leader_epoch, self._ledger.log(event.node)
         self._elected[epoch] = (event.node, log.reach, event.index)
         self._newest_elected = max(self._newest_elected, epoch)
         earlier = max(
@@ -426,14 +412,7 @@ class RaftLogRules(BaseChecker):
                 self._report_incomplete(event, node, epoch, end, commit, commit.last, index)
 
     def _report_incomplete(
-        self,
-        event: Event,
-        node: int,
-        epoch: int,
-        end: int,
-        earlier: Commit,
-        batch: Batch,
-        elected: int | None = None,
+        self, event: Event, node: int, epoch: int, end: int, earlier: Commit, batch: Batch, elected: int | None = None
     ) -> None:
         message = (
             f"Found at {seconds(event.time_us)}: voter {node} became leader of epoch {epoch} with a metadata "
@@ -448,13 +427,7 @@ class RaftLogRules(BaseChecker):
     # --- causes -----------------------------------------------------------------------------------------------------
 
     def _report_loss(
-        self,
-        rule: Rule,
-        message: str,
-        event: Event,
-        batch: Batch,
-        others: tuple[int, ...],
-        node: int | None = None,
+        self, rule: Rule, message: str, event: Event, batch: Batch, others: tuple[int, ...], node: int | None = None
     ) -> None:
         """Report the loss of a committed batch. Its cause is the wiped disks, if they have left too few copies."""
         losses, cause = self._ledger.excusing_losses(batch, rule != MAJORITY), NO_CAUSE

@@ -16,11 +16,13 @@ if, without the voters that were loyal before its pre-vote began, no majority re
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import NodeStarted, RaftAppend, RaftHighWatermark, RaftState
 
 LEADER_STABILITY = Rule(
     "LeaderStability",
@@ -38,7 +40,6 @@ class LeaderStability(BaseChecker):
     rules = (LEADER_STABILITY,)
     views = (View.QUORUM,)
     needs = frozenset({"raft-state", "raft-append", "raft-high-watermark"})
-    consumes = frozenset({"raft-append", "raft-high-watermark", "node-started", "raft-state"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -49,19 +50,20 @@ class LeaderStability(BaseChecker):
         #: voter -> the event since which it leads, or fetches from the leader of its epoch
         self._loyal: dict[int, Event] = {}
 
-    def feed(self, event: Event) -> None:
+    @handles()
+    def _on_event(self, event: RaftState | NodeStarted | RaftAppend | RaftHighWatermark) -> None:
         node = event.node
-        if node is None or node not in self.state.voters.known:
+        if node not in self.state.voters.known:
             return
-        if event.f == "raft-state":
+        if isinstance(event, RaftState):
             self._on_state(event, node)
         elif event.f == "node-started":
             self._loyal.pop(node, None)
         elif node not in self._loyal and self._states.get(node, ("", 0))[0] == "follower":
             self._loyal[node] = event
 
-    def _on_state(self, event: Event, node: int) -> None:
-        state, epoch = event.value["state"], (event.epochs or {})["leader_epoch"]
+    def _on_state(self, event: RaftState, node: int) -> None:
+        state, epoch = event.state, event.leader_epoch
         before = self._states.get(node)
         self._states[node] = (state, epoch, event)
         self._loyal.pop(node, None)

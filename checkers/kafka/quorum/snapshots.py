@@ -17,17 +17,34 @@ two.
 """
 
 from bisect import bisect_left, bisect_right
+from collections import defaultdict
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import METADATA_LOG, DiskLost
-from fencepost.checkers.core.routing import Handler, NodeEvent
+from fencepost.checkers.core.observations import METADATA_LOG
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.quorum_log import Batch, VoterLog
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import (
+    BrokerState,
+    ControllerClaimed,
+    ControllerRenounced,
+    DiskLost,
+    MetadataApplied,
+    MetadataWrite,
+    NodeStarted,
+    NodeStopped,
+    RaftAppend,
+    RaftHighWatermark,
+    RaftLogStart,
+    RaftSnapshotCreated,
+    RaftSnapshotLoaded,
+    RaftTruncate,
+)
 
 AT_LOG_START = Rule(
     "SnapshotAtLogStart",
@@ -67,24 +84,6 @@ class RaftSnapshots(BaseChecker):
     rules = (AT_LOG_START, DURABLE, NEVER_LOAD, EQUIVALENCE, NOT_STARTING)
     views = (View.QUORUM,)
     needs = frozenset({"raft-snapshot-created"})
-    consumes = frozenset(
-        {
-            "raft-snapshot-created",
-            "raft-snapshot-loaded",
-            "raft-log-start",
-            "raft-append",
-            "raft-truncate",
-            "disk-lost",
-            "raft-high-watermark",
-            "metadata-applied",
-            "metadata-write",
-            "controller-claimed",
-            "controller-renounced",
-            "node-started",
-            "node-stopped",
-            "broker-state",
-        }
-    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -92,7 +91,7 @@ class RaftSnapshots(BaseChecker):
         self._controllers = frozenset(header.get("controllers") or ())
         #: broker -> index of its start event, until it has caught up with its own registration
         self._starting: dict[int, int] = {}
-        self._logs: dict[int, VoterLog] = {}
+        self._logs: dict[int, VoterLog] = defaultdict(VoterLog)
         self._high_watermarks: dict[int, int] = {}
         #: node -> index of the claim of its active controller
         self._active: dict[int, int] = {}
@@ -103,25 +102,6 @@ class RaftSnapshots(BaseChecker):
         self._snapshots: dict[int, tuple[str, Event]] = {}
         #: The end offsets of the batches of metadata records that controllers wrote, committed or not.
         self._written: list[int] = []
-        self._handlers: dict[str, Handler] = {
-            "raft-snapshot-created": self._on_created,
-            "raft-snapshot-loaded": self._on_loaded,
-            "raft-log-start": self._on_log_start,
-            "raft-append": self._on_append,
-            "raft-truncate": self._on_truncate,
-            "disk-lost": self._on_disk_lost,
-            "raft-high-watermark": self._on_high_watermark,
-            "metadata-applied": self._on_applied,
-            "metadata-write": self._on_written,
-            "controller-claimed": self._on_claimed,
-            "controller-renounced": self._on_renounced,
-            "node-started": self._on_process,
-            "node-stopped": self._on_process,
-            "broker-state": self._on_broker_state,
-        }
-
-    def handler_for(self, event: Event) -> Handler | None:
-        return None if event.node is None else self._handlers[event.f]
 
     def finish(self) -> Result:
         self._compare_with_images()
@@ -129,25 +109,21 @@ class RaftSnapshots(BaseChecker):
 
     # --- logs and active controllers --------------------------------------------------------------------------------
 
-    def _log(self, node: int) -> VoterLog:
-        log = self._logs.get(node)
-        if log is None:
-            log = self._logs[node] = VoterLog()
-        return log
-
-    def _on_append(self, event: NodeEvent) -> None:
-        log = self._log(event.node)
-        for base, epoch, digest, records in event.value["entries"]:
+    @handles()
+    def _on_append(self, event: RaftAppend) -> None:
+        log = self._logs[event.node]
+        for base, epoch, digest, records in event.entries:
             log.append(Batch(base, base + records, epoch, digest, event.index))
 
-    def _on_truncate(self, event: NodeEvent) -> None:
-        self._log(event.node).truncate(event.value["end_offset"])
+    @handles()
+    def _on_truncate(self, event: RaftTruncate) -> None:
+        self._logs[event.node].truncate(event.end_offset)
 
-    def _on_disk_lost(self, event: NodeEvent) -> None:
-        lost = DiskLost(event)
+    @handles()
+    def _on_disk_lost(self, event: DiskLost) -> None:
         if event.key == METADATA_LOG:
-            self._log(event.node).truncate(lost.from_offset)
-        elif (event.key or "").endswith(SUFFIX) and not lost.wiped:
+            self._logs[event.node].truncate(event.from_offset)
+        elif event.key.endswith(SUFFIX) and not event.wiped:
             self.report(
                 DURABLE,
                 f"At {seconds(event.time_us)} node {event.node} lost its snapshot {event.key}, which was not synced. A "
@@ -155,35 +131,38 @@ class RaftSnapshots(BaseChecker):
                 event,
             )
 
-    def _on_high_watermark(self, event: NodeEvent) -> None:
-        self._high_watermarks[event.node] = event.value["high_watermark"]
+    @handles()
+    def _on_high_watermark(self, event: RaftHighWatermark) -> None:
+        self._high_watermarks[event.node] = event.high_watermark
 
-    def _on_claimed(self, event: NodeEvent) -> None:
+    @handles()
+    def _on_claimed(self, event: ControllerClaimed) -> None:
         self._active[event.node] = event.index
 
-    def _on_renounced(self, event: NodeEvent) -> None:
+    @handles()
+    def _on_renounced(self, event: ControllerRenounced) -> None:
         self._active.pop(event.node, None)
 
-    def _on_process(self, event: NodeEvent) -> None:
-        node = event.node
-        self._active.pop(node, None)
-        self._high_watermarks.pop(node, None)
-        self._loaded.pop(node, None)
-        self._starting.pop(node, None)
+    @handles()
+    def _on_process(self, event: NodeStarted | NodeStopped) -> None:
+        for by_node in (self._active, self._high_watermarks, self._loaded, self._starting):
+            by_node.pop(event.node, None)
 
-    def _on_broker_state(self, event: NodeEvent) -> None:
+    @handles()
+    def _on_broker_state(self, event: BrokerState) -> None:
         node = event.node
-        if event.value["state"] == "STARTING" and node not in self._controllers:
+        if event.state == "STARTING" and node not in self._controllers:
             self._starting.setdefault(node, event.index)
         else:
             self._starting.pop(node, None)
 
     # --- SnapshotAtLogStart -----------------------------------------------------------------------------------------
 
-    def _on_log_start(self, event: NodeEvent) -> None:
+    @handles()
+    def _on_log_start(self, event: RaftLogStart) -> None:
         node = event.node
-        start, earliest = event.value["log_start_offset"], event.value["earliest_snapshot_end_offset"]
-        self._log(node).delete_before(start)
+        start, earliest = event.log_start_offset, event.earliest_snapshot_end_offset
+        self._logs[node].delete_before(start)
         if start > 0 and (earliest is None or earliest < start):
             has = "has no snapshot" if earliest is None else f"has an earliest snapshot that ends at {earliest}"
             self.report(
@@ -193,9 +172,9 @@ class RaftSnapshots(BaseChecker):
                 event,
             )
 
-    def _on_created(self, event: NodeEvent) -> None:
-        node = event.node
-        end, epoch = event.value["end_offset"], event.value["epoch"]
+    @handles()
+    def _on_created(self, event: RaftSnapshotCreated) -> None:
+        node, end, epoch = event.node, event.end_offset, event.epoch
         if node in self._voters:
             self._check_name(event, node, end, epoch)
         if node in self._starting:
@@ -206,7 +185,6 @@ class RaftSnapshots(BaseChecker):
                 event,
                 (self._starting[node],),
             )
-        self._note_snapshot(event, end, event.value["digest"])
 
     def _check_name(self, event: Event, node: int, end: int, epoch: int) -> None:
         high_watermark = self._high_watermarks.get(node)
@@ -218,7 +196,7 @@ class RaftSnapshots(BaseChecker):
                 f"watermark was {known}. A snapshot must contain only committed records.",
                 event,
             )
-        batch = self._log(node).ending_at_or_after(end)
+        batch = self._logs[node].ending_at_or_after(end)
         if batch is not None and batch.epoch != epoch:
             self.report(
                 AT_LOG_START,
@@ -230,14 +208,14 @@ class RaftSnapshots(BaseChecker):
 
     # --- LeaderNeverLoadSnapshot ------------------------------------------------------------------------------------
 
-    def _on_loaded(self, event: NodeEvent) -> None:
-        node = event.node
-        end = event.value["end_offset"]
+    @handles()
+    def _on_loaded(self, event: RaftSnapshotLoaded) -> None:
+        node, end = event.node, event.end_offset
         claim = self._active.get(node)
         before = self._loaded.setdefault(node, {})
         if claim is None:
             before[end] = True
-        elif event.value["state"] == "leader" and event.value.get("role") != "broker" and end not in before:
+        elif event.state == "leader" and end not in before:
             # On a node with both roles the broker loads the same snapshot that the controller loaded at the start.
             self.report(
                 NEVER_LOAD,
@@ -247,11 +225,12 @@ class RaftSnapshots(BaseChecker):
                 event,
                 (claim,),
             )
-        self._note_snapshot(event, end, event.value["digest"])
 
     # --- SnapshotEquivalence ----------------------------------------------------------------------------------------
 
-    def _note_snapshot(self, event: Event, end: int, digest: str) -> None:
+    @handles()
+    def _note_snapshot(self, event: RaftSnapshotCreated | RaftSnapshotLoaded) -> None:
+        end, digest = event.end_offset, event.digest
         first = self._snapshots.setdefault(end, (digest, event))
         if first[0] != digest:
             self.report(
@@ -263,11 +242,13 @@ class RaftSnapshots(BaseChecker):
                 (first[1].index,),
             )
 
-    def _on_applied(self, event: NodeEvent) -> None:
-        self._images.setdefault(event.value["end_offset"], (event.value["digest"], event.index))
+    @handles()
+    def _on_applied(self, event: MetadataApplied) -> None:
+        self._images.setdefault(event.end_offset, (event.digest, event.index))
 
-    def _on_written(self, event: NodeEvent) -> None:
-        self._written.append(event.value["end_offset"])
+    @handles()
+    def _on_written(self, event: MetadataWrite) -> None:
+        self._written.append(event.end_offset)
 
     def _compare_with_images(self) -> None:
         ends = sorted(self._images)

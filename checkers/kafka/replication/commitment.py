@@ -17,24 +17,29 @@ treats the next three records as committed as soon as it writes them.
 
 from typing import Any
 
-from fencepost.checkers.core.observations import (
-    ACKS_ALL,
-    KAFKA,
-    OFFSET_DELETIONS,
-    OFFSET_FETCHES,
-    OffsetCommit,
-    OffsetCommitAccepted,
-    OffsetFetch,
-    ProduceAnswered,
-    polls_of,
-    records_of,
-)
-from fencepost.checkers.core.routing import Handler
+from fencepost.checkers.core.observations import polls_of
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import OK, Event
+from fencepost.histories.event import OK
+from fencepost.histories.vocabulary import (
+    ACKS_ALL,
+    KAFKA,
+    FinalRead,
+    HighWatermark,
+    LeaderStart,
+    LogAppend,
+    LogOpened,
+    LogTruncate,
+    OffsetFetch,
+    OffsetsAccepted,
+    OffsetWrite,
+    Poll,
+    ProduceAnswered,
+    Txn,
+)
 
 ANSWERED = Rule(
     "AnsweredOnceCommitted",
@@ -60,20 +65,6 @@ class Commitment(BaseChecker):
     name = "commitment"
     rules = (ANSWERED, READ, FETCHED, WITHIN)
     needs = frozenset({"log-opened", "leader-start", "high-watermark", "log-append", "log-truncate"})
-    consumes = frozenset(
-        {
-            *needs,
-            "produce-answered",
-            "poll",
-            "final-read",
-            "commit-offsets",
-            "offset-commit-accepted",
-            "txn",
-            "txn-offsets-accepted",
-            *OFFSET_FETCHES,
-            *OFFSET_DELETIONS,
-        }
-    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -85,33 +76,19 @@ class Commitment(BaseChecker):
         #: (group, topic-partition, offset) -> the first record of that commit: (its offset, its partition, event)
         self._commits: dict[tuple[str, str, int], tuple[int, str, int]] = {}
 
-    def handler_for(self, event: Event) -> Handler | None:
-        if event.process is None:
-            handlers: dict[str, Handler] = {
-                "offset-commit-accepted": self._commit_accepted,
-                "txn-offsets-accepted": self._commit_accepted,
-                "produce-answered": self._check_acknowledgement,
-                "log-append": self._appended,
-            }
-            return handlers.get(event.f) or self._position_changed
-        if event.type != OK:
-            return None
-        if event.f in OFFSET_FETCHES:
-            return self._check_offset_fetch
-        return self._check_offset_commit if event.f in ("commit-offsets", *OFFSET_DELETIONS) else self._check_read
+    @handles()
+    def _appended(self, event: LogAppend) -> None:
+        self._ends[event.node, event.key, event.topic_id] = event.base_offset + len(event.records)
 
-    def _appended(self, event: Event) -> None:
-        value = event.value
-        self._ends[event.node, event.key or "", value["topic_id"]] = value["base_offset"] + len(records_of(event))
-
-    def _position_changed(self, event: Event) -> None:
-        value, key = event.value, event.key or ""
-        replica = (event.node, key, value["topic_id"])
-        if event.f != "high-watermark":
-            self._ends[replica] = value["end_offset"]
+    @handles()
+    def _position_changed(self, event: LogOpened | LogTruncate | LeaderStart | HighWatermark) -> None:
+        key = event.key
+        replica = (event.node, key, event.topic_id)
+        if not isinstance(event, HighWatermark):
+            self._ends[replica] = event.end_offset
         if event.f == "log-truncate":
             return
-        high_watermark = self._high_watermarks[replica] = value["high_watermark"]
+        high_watermark = self._high_watermarks[replica] = event.high_watermark
         if high_watermark > self._highest.get(key, 0):
             self._highest[key] = high_watermark
         end_offset = self._ends.get(replica)
@@ -123,33 +100,34 @@ class Commitment(BaseChecker):
                 event,
             )
 
-    def _check_acknowledgement(self, event: Event) -> None:
-        response = ProduceAnswered(event)
-        high_watermark = self._high_watermarks.get((event.node, event.key or "", response.topic_id))
-        if event.error is not None or response.acks != ACKS_ALL or high_watermark is None:
+    @handles()
+    def _check_acknowledgement(self, event: ProduceAnswered) -> None:
+        high_watermark = self._high_watermarks.get((event.node, event.key, event.topic_id))
+        if event.error is not None or event.acks != ACKS_ALL or high_watermark is None:
             return
-        if response.end_offset > high_watermark:
+        if event.end_offset > high_watermark:
             self.report(
                 ANSWERED,
-                f"Broker {event.node} acknowledged {response.records[0]} at offset {response.base_offset} of "
+                f"Broker {event.node} acknowledged {event.records[0]} at offset {event.base_offset} of "
                 f"{event.key} at {seconds(event.time_us)}, but its high watermark was only {high_watermark}",
                 event,
             )
 
-    def _check_offset_commit(self, event: Event) -> None:
-        commit = OffsetCommit(event)
-        key = commit.partition
-        if key is not None and commit.record_offset >= self._highest.get(key, 0):
+    @handles(OK)
+    def _check_offset_commit(self, event: OffsetWrite) -> None:
+        key = event.partition
+        if key is not None and event.record_offset >= self._highest.get(key, 0):
             what = "An offset commit" if event.f == "commit-offsets" else f"A {event.f}"
             self.report(
                 ANSWERED,
                 f"{what} of group {event.key} was acknowledged at {seconds(event.time_us)}. Its "
-                f"record is at offset {commit.record_offset} of {key}, {self._not_committed(key)}",
+                f"record is at offset {event.record_offset} of {key}, {self._not_committed(key)}",
                 event,
                 key=key,
             )
 
-    def _check_read(self, event: Event) -> None:
+    @handles(OK)
+    def _check_read(self, event: Poll | FinalRead | Txn) -> None:
         for key, records in (each for poll in polls_of(event) for each in poll.items()):
             last = records[-1][0] if records else -1
             if last >= self._highest.get(key, 0):
@@ -161,16 +139,17 @@ class Commitment(BaseChecker):
                     key=key,
                 )
 
-    def _commit_accepted(self, event: Event) -> None:
-        commit = OffsetCommitAccepted(event)
-        for partition, record_offset in (commit.record_offsets or {}).items():
-            committed = event.key or "", partition, commit.offsets[partition]
-            record = record_offset, commit.partition, event.index
+    @handles()
+    def _commit_accepted(self, event: OffsetsAccepted) -> None:
+        for partition, record_offset in (event.record_offsets or {}).items():
+            committed = event.key, partition, event.offsets[partition]
+            record = record_offset, event.partition, event.index
             self._commits[committed] = min(self._commits.get(committed, record), record)
 
-    def _check_offset_fetch(self, event: Event) -> None:
-        for partition, offset in OffsetFetch(event).offsets_in(KAFKA).items():
-            record_offset, key, accepted = self._commits.get((event.key or "", partition, offset), (-1, "", 0))
+    @handles(OK)
+    def _check_offset_fetch(self, event: OffsetFetch) -> None:
+        for partition, offset in event.offsets_in(KAFKA).items():
+            record_offset, key, accepted = self._commits.get((event.key, partition, offset), (-1, "", 0))
             if record_offset >= self._highest.get(key, 0):
                 self.report(
                     FETCHED,

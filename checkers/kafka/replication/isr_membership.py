@@ -25,14 +25,15 @@ leaves its ISRs some time after its registration is gone, and the broker epochs 
 
 from typing import Any
 
-from fencepost.checkers.core.observations import IsrChange, OptionalEpochs
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, WITH_QUORUM, WITH_ZOOKEEPER, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.state.metadata_view import Changes, PartitionChange
+from fencepost.checkers.state.metadata_view import PartitionChange
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import IsrEvent, IsrProposed, LeaderStart, MetadataApplied
 
 ONE_LEADER = Rule(
     "AtMostOneLeaderPerLeaderEpoch",
@@ -93,41 +94,36 @@ class IsrMembership(BaseChecker):
     name = "isr-membership"
     rules = (ONE_LEADER, LEADER_IN_ISR, IN_SYNC, NEVER_EMPTY, FENCED, UNCLEAN, SUPERSET, COMPARED)
     needs = frozenset({"metadata-applied"})
-    consumes = frozenset({"metadata-applied", "leader-start", "isr-proposed", "isr-changed"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         if header.get("mode") == ZK:
             self.notes.append(f"{FENCED.name} and {UNCLEAN.name} were not checked: they apply only to KRaft mode")
-        self._leaders: dict[tuple[str, int], Event] = {}
+        self._leaders: dict[tuple[str, int], LeaderStart] = {}
         #: (partition, leader epoch, partition epoch before the change) -> the proposals
-        self._proposals: dict[tuple[str, int, int], list[Event]] = {}
-        self._reported: dict[tuple[Rule, str, int, int], None] = {}
+        self._proposals: dict[tuple[str, int, int], list[IsrProposed]] = {}
+        self._reported: set[tuple[Rule, str, int, int]] = set()
 
     @property
     def _with_zookeeper(self) -> bool:
         """Whether a ZooKeeper-mode controller currently manages the ISRs."""
         return self.state.ledger.bounced_brokers is not None
 
-    def feed(self, event: Event) -> None:
-        if event.f == "metadata-applied":
-            if self.state.metadata.changes is not None:
-                self._metadata(self.state.metadata.changes, event)
-            return
+    @handles()
+    def _on_isr(self, event: LeaderStart | IsrEvent) -> None:
         partition = self.state.ledger.of(event)
-        if event.f == "leader-start":
+        if isinstance(event, LeaderStart):
             self._one_leader(partition, event)
-        elif event.f == "isr-proposed":
-            epochs = OptionalEpochs(event)
-            key = (partition.name, epochs.leader_epoch, epochs.partition_epoch)
+        elif isinstance(event, IsrProposed):
+            key = (partition.name, event.leader_epoch, event.partition_epoch)
             self._proposals.setdefault(key, []).append(event)
             self._in_sync(partition, event)
         self._superset(partition, event)
 
     # --- leaders --------------------------------------------------------------------------------------------------
 
-    def _one_leader(self, partition: PartitionLedger, event: Event) -> None:
-        epoch = OptionalEpochs(event).leader_epoch
+    def _one_leader(self, partition: PartitionLedger, event: LeaderStart) -> None:
+        epoch = event.leader_epoch
         first = self._leaders.setdefault((partition.name, epoch), event)
         if first.node != event.node:
             self.report(
@@ -162,13 +158,13 @@ class IsrMembership(BaseChecker):
                     partition.key,
                 )
 
-    def _in_sync(self, partition: PartitionLedger, event: Event) -> None:
+    def _in_sync(self, partition: PartitionLedger, event: IsrProposed) -> None:
         """Check that the replicas that a leader proposes have caught up.
 
         The leader cannot know what they have lost in a disk fault, or truncated for a newer leader, since their fetch.
         """
-        leader = partition.leaders.get(event.node or 0)
-        epoch = OptionalEpochs(event).leader_epoch
+        leader = partition.leaders.get(event.node)
+        epoch = event.leader_epoch
         if leader is None or leader.epoch != epoch or partition.forked:
             return
         if partition.newest is not None and partition.newest.epoch > epoch:
@@ -182,7 +178,7 @@ class IsrMembership(BaseChecker):
             0,
         )
         required = max(leader.high_watermark, began)
-        for node in IsrChange(event).isr:
+        for node in event.isr:
             log = partition.replica(node)
             reached = max([log.end, *(fault.end for fault in log.outstanding)])
             if node in leader.isr or node == leader.node or reached >= required or log.deleted:
@@ -201,7 +197,11 @@ class IsrMembership(BaseChecker):
 
     # --- the controller's committed ISR ---------------------------------------------------------------------------
 
-    def _metadata(self, changes: Changes, event: Event) -> None:
+    @handles()
+    def _metadata(self, event: MetadataApplied) -> None:
+        changes = self.state.metadata.changes
+        if changes is None:
+            return
         names = dict.fromkeys(change.partition for change in changes.partitions)
         brokers = dict.fromkeys(change.broker for change in changes.brokers)
         for broker in brokers:
@@ -228,7 +228,7 @@ class IsrMembership(BaseChecker):
         if before is None or after is None or after.leader_epoch != before.leader_epoch or after.isr == before.isr:
             return
         proposals = self._proposals.get((change.partition, before.leader_epoch, before.partition_epoch), ())
-        if not any(sorted(IsrChange(proposal).isr) == sorted(after.isr) for proposal in proposals):
+        if not any(sorted(proposal.isr) == sorted(after.isr) for proposal in proposals):
             key = change.partition.partition("/")[0]
             self.report(
                 COMPARED,
@@ -236,9 +236,7 @@ class IsrMembership(BaseChecker):
                 f"{seconds(event.time_us)}, but no leader had proposed that change for leader epoch "
                 f"{after.leader_epoch} and partition epoch {before.partition_epoch}",
                 event,
-                (),
-                None,
-                key,
+                key=key,
             )
 
     def _leader_in_isr(self, name: str, event: Event) -> None:
@@ -253,9 +251,8 @@ class IsrMembership(BaseChecker):
                 f"controller's committed ISR is {list(state.isr)} (partition epoch {state.partition_epoch}, at "
                 f"{seconds(event.time_us)})",
                 event,
-                (),
-                state.leader,
-                key,
+                node=state.leader,
+                key=key,
             )
 
     def _empty(self, change: PartitionChange, event: Event) -> None:
@@ -293,9 +290,8 @@ class IsrMembership(BaseChecker):
                     f"Broker {node} {why} (broker epoch {epoch}), but the controller's committed ISR of {key} "
                     f"is {list(state.isr)} (partition epoch {state.partition_epoch}, at {seconds(event.time_us)})",
                     event,
-                    (),
-                    node,
-                    key,
+                    node=node,
+                    key=key,
                 )
 
     def _unclean_members(self, partition: PartitionLedger, event: Event) -> None:
@@ -355,17 +351,10 @@ class IsrMembership(BaseChecker):
         key = (rule, name, node, number)
         if key in self._reported:
             return False
-        self._reported[key] = None
+        self._reported.add(key)
         return True
 
 
-def _proposed_epoch(proposal: Event, node: int) -> int | None:
-    """Return the node's broker epoch in a proposal. `broker_epochs` is keyed by id, or is in the order of `isr`."""
-    epochs = proposal.value.get("broker_epochs")
-    if isinstance(epochs, dict):
-        found = epochs.get(str(node))
-        return None if found is None else int(found)
-    isr = IsrChange(proposal).isr
-    if epochs is None or node not in isr:
-        return None
-    return int(epochs[isr.index(node)])
+def _proposed_epoch(proposal: IsrProposed, node: int) -> int | None:
+    """Return the node's broker epoch in a proposal."""
+    return dict(zip(proposal.isr, proposal.broker_epochs or (), strict=False)).get(node)

@@ -25,9 +25,10 @@ The logs are compared when a high watermark or an ISR changes, when a leader sta
 """
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Any
 
-from fencepost.checkers.core.routing import Handler, NodeEvent
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
@@ -35,6 +36,18 @@ from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog, first_di
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import (
+    DiskLost,
+    FollowerStart,
+    HighWatermark,
+    IsrChanged,
+    LeaderStart,
+    LogAppend,
+    LogOpened,
+    LogTruncate,
+    MetadataApplied,
+    ReplicaStopped,
+)
 
 WEAK = Rule(
     "WeakIsr",
@@ -73,16 +86,14 @@ MONOTONIC = Rule(
 _STARTED, _APPENDED, _MONOTONIC = range(3)
 
 
+@dataclass(slots=True)
 class _LastHighWatermark:
     """The last high watermark of a replica in an epoch."""
 
-    __slots__ = ("epoch", "event", "phase", "value")
-
-    def __init__(self, epoch: int, value: int, event: int, phase: int) -> None:
-        self.epoch = epoch
-        self.value = value
-        self.event = event
-        self.phase = phase
+    epoch: int
+    value: int
+    event: int
+    phase: int
 
 
 class Replication(BaseChecker):
@@ -91,46 +102,18 @@ class Replication(BaseChecker):
     name = "replication"
     rules = (WEAK, STRONG, CANDIDATES, MATCHING, MONOTONIC)
     needs = frozenset({"log-append", "log-truncate", "leader-start", "high-watermark", "metadata-applied"})
-    consumes = frozenset(
-        {
-            "high-watermark",
-            "leader-start",
-            "follower-start",
-            "isr-changed",
-            "log-append",
-            "log-truncate",
-            "log-opened",
-            "disk-lost",
-            "replica-stopped",
-            "metadata-applied",
-        }
-    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._high_watermarks: dict[tuple[str, int], _LastHighWatermark] = {}
-        self._reported: dict[tuple[Rule, str, int, int, int], None] = {}
-        self._handlers: dict[str, Handler] = {
-            "high-watermark": self._high_watermark,
-            "leader-start": self._leader_start,
-            "follower-start": self._follower_start,
-            "isr-changed": self._isr_changed,
-            "log-append": self._log_append,
-            "log-truncate": self._shrunk,
-            "log-opened": self._shrunk,
-            "disk-lost": self._disk_lost,
-            "replica-stopped": self._forget,
-            "metadata-applied": self._metadata_applied,
-        }
-
-    def handler_for(self, event: Event) -> Handler | None:
-        return None if event.node is None else self._handlers[event.f]
+        self._reported: set[tuple[Rule, str, int, int, int]] = set()
 
     # --- events ---------------------------------------------------------------------------------------------------
 
-    def _high_watermark(self, event: NodeEvent) -> None:
+    @handles()
+    def _high_watermark(self, event: HighWatermark) -> None:
         partition, node = self.state.ledger.of(event), event.node
-        leads = event.value.get("role") == "leader"
+        leads = event.role == "leader"
         self._monotonic(partition, event, node, leads)
         self._matching(partition, partition.replicas.get(node) or partition.replica(node), event)
         if leads and (leader := partition.leaders.get(node)) is not None:
@@ -140,7 +123,8 @@ class Replication(BaseChecker):
                     self._check_member(WEAK, partition, leader, member, event, pending=True)
             self._check_candidates(partition, event)
 
-    def _leader_start(self, event: NodeEvent) -> None:
+    @handles()
+    def _leader_start(self, event: LeaderStart) -> None:
         partition = self.state.ledger.of(event)
         leader = partition.leaders[event.node]
         if partition.starts[-1].resumed:
@@ -153,37 +137,40 @@ class Replication(BaseChecker):
         self._check_leader(partition, leader, event)
         self._check_candidates(partition, event)
 
-    def _follower_start(self, event: NodeEvent) -> None:
-        self._high_watermarks.pop((self.state.ledger.of(event).name, event.node), None)
-
-    def _isr_changed(self, event: NodeEvent) -> None:
+    @handles()
+    def _isr_changed(self, event: IsrChanged) -> None:
         partition = self.state.ledger.of(event)
         leader = partition.leaders.get(event.node)
         if leader is not None:
             self._check_leader(partition, leader, event)
             self._check_candidates(partition, event)
 
-    def _log_append(self, event: NodeEvent) -> None:
+    @handles()
+    def _log_append(self, event: LogAppend) -> None:
         last = self._high_watermarks.get((self.state.ledger.of(event).name, event.node))
         if last is not None and last.phase == _STARTED:
             last.phase = _APPENDED
 
-    def _shrunk(self, event: NodeEvent) -> None:
+    @handles()
+    def _shrunk(self, event: LogTruncate | LogOpened) -> None:
         partition = self.state.ledger.of(event)
-        self._forget(event)
+        self._high_watermarks.pop((partition.name, event.node), None)
         for leader in partition.leaders.values():
             if leader.running and leader.node != event.node:
                 self._check_member(WEAK, partition, leader, event.node, event)
         self._check_strong(partition, event)
         self._check_candidates(partition, event)
 
-    def _disk_lost(self, event: NodeEvent) -> None:
-        self._high_watermarks.pop((event.key or "", event.node), None)
+    @handles()
+    def _disk_lost(self, event: DiskLost) -> None:
+        self._high_watermarks.pop((event.key, event.node), None)
 
-    def _forget(self, event: NodeEvent) -> None:
+    @handles()
+    def _forget(self, event: FollowerStart | ReplicaStopped) -> None:
         self._high_watermarks.pop((self.state.ledger.of(event).name, event.node), None)
 
-    def _metadata_applied(self, event: NodeEvent) -> None:
+    @handles()
+    def _metadata_applied(self, event: MetadataApplied) -> None:
         changes = self.state.metadata.changes
         if changes is None:
             return
@@ -196,8 +183,8 @@ class Replication(BaseChecker):
 
     # --- high watermarks ------------------------------------------------------------------------------------------
 
-    def _monotonic(self, partition: PartitionLedger, event: Event, node: int, leads: bool) -> None:
-        value, epoch = event.value["high_watermark"], (event.epochs or {}).get("leader_epoch", -1)
+    def _monotonic(self, partition: PartitionLedger, event: HighWatermark, node: int, leads: bool) -> None:
+        value, epoch = event.high_watermark, event.leader_epoch
         key = (partition.name, node)
         last = self._high_watermarks.get(key)
         if last is None or last.epoch != epoch:
@@ -239,9 +226,8 @@ class Replication(BaseChecker):
                     f"({log.high_watermark} and {other.high_watermark}). Replica {log.node} has {mine}, but replica "
                     f"{other.node} has {theirs}",
                     event,
-                    (),
-                    log.node,
-                    partition.key,
+                    node=log.node,
+                    key=partition.key,
                 )
 
     # --- in-sync replicas -----------------------------------------------------------------------------------------
@@ -378,7 +364,7 @@ class Replication(BaseChecker):
         key = (rule, partition.name, node, other, epoch)
         if key in self._reported:
             return False
-        self._reported[key] = None
+        self._reported.add(key)
         return True
 
 

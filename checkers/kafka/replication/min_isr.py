@@ -12,18 +12,22 @@ replicas. If the setting was changed, the topic's lowest value counts, because a
 
 from typing import Any
 
-from fencepost.checkers.core.observations import (
-    ACKS_ALL,
-    ProduceAnswered,
-    records_of,
-)
-from fencepost.checkers.core.routing import Handler
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import INVOKE, Event
+from fencepost.histories.event import INVOKE
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.vocabulary import (
+    ACKS_ALL,
+    HighWatermark,
+    LogAppend,
+    Produce,
+    ProduceAnswered,
+    RecordsEvent,
+    ReplicaEvent,
+)
 
 ACKS = Rule(
     "AcksAllNeedsMinIsr",
@@ -49,60 +53,53 @@ class MinIsr(BaseChecker):
     name = "min-isr"
     rules = (ACKS, HIGH_WATERMARK)
     needs = frozenset({"leader-start", "isr-changed", "high-watermark", "metadata-applied"})
-    consumes = frozenset({"produce", "log-append", "produce-answered", "high-watermark"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: The records that clients sent with acks=all.
-        self._sent: dict[str, None] = {}
-        self._reported: dict[tuple[Rule, str, int, int, tuple[int, ...]], None] = {}
+        self._sent: set[str] = set()
+        self._reported: set[tuple[Rule, str, int, int, tuple[int, ...]]] = set()
 
-    def handler_for(self, event: Event) -> Handler | None:
-        if event.f == "produce":
-            return self._on_produce if event.type == INVOKE else None
-        if event.f == "log-append":
-            return self._on_append
-        return self._on_answered if event.f == "produce-answered" else self._on_high_watermark
+    @handles(INVOKE)
+    def _on_produce(self, event: Produce) -> None:
+        if event.acks == ACKS_ALL:
+            self._sent.update(event.records)
 
-    def _on_produce(self, event: Event) -> None:
-        if event.value["acks"] == ACKS_ALL:
-            self._sent.update(dict.fromkeys(event.value["records"]))
-
-    def _on_append(self, event: Event) -> None:
-        if event.value.get("role") == "leader":
-            first = records_of(event)[0]
-            if (first in self._sent or (event.key or "").startswith(_OFFSETS_PREFIX)) and self._is_too_small(event):
+    @handles()
+    def _on_append(self, event: LogAppend) -> None:
+        if event.role == "leader":
+            first = event.records[0]
+            if (first in self._sent or event.key.startswith(_OFFSETS_PREFIX)) and self._is_too_small(event):
                 self._report(ACKS, f"appended the acks=all write {first}", event)
 
-    def _on_answered(self, event: Event) -> None:
-        response = ProduceAnswered(event)
-        if event.error is None and response.acks == ACKS_ALL and response.records:
-            first, offset = response.records[0], response.base_offset
-            if self._is_too_small(event):
-                self._report(ACKS, f"acknowledged {first} at offset {offset}", event)
+    @handles()
+    def _on_answered(self, event: ProduceAnswered) -> None:
+        if event.error is None and event.acks == ACKS_ALL and event.records and self._is_too_small(event):
+            self._report(ACKS, f"acknowledged {event.records[0]} at offset {event.base_offset}", event)
 
-    def _on_high_watermark(self, event: Event) -> None:
-        if event.value.get("role") == "leader" and self._is_too_small(event):
-            self._report(HIGH_WATERMARK, f"moved the high watermark to {event.value['high_watermark']}", event)
+    @handles()
+    def _on_high_watermark(self, event: HighWatermark) -> None:
+        if event.role == "leader" and self._is_too_small(event):
+            self._report(HIGH_WATERMARK, f"moved the high watermark to {event.high_watermark}", event)
 
-    def _is_too_small(self, event: Event) -> bool:
+    def _is_too_small(self, event: RecordsEvent | HighWatermark) -> bool:
         """Whether the node leads in the event's epoch, with fewer members in its ISR than it needs."""
         partition = self.state.ledger.of(event)
-        leader = partition.leaders.get(event.node or 0)
+        leader = partition.leaders.get(event.node)
         return (
             leader is not None
-            and leader.epoch == (event.epochs or {}).get("leader_epoch", -1)
+            and leader.epoch == event.leader_epoch
             and len(leader.isr) < self.state.ledger.required_isr_size(partition, leader)
         )
 
-    def _report(self, rule: Rule, action: str, event: Event) -> None:
+    def _report(self, rule: Rule, action: str, event: ReplicaEvent) -> None:
         partition = self.state.ledger.of(event)
-        leader = partition.leaders[event.node or 0]
+        leader = partition.leaders[event.node]
         required = self.state.ledger.required_isr_size(partition, leader)
         key = (rule, partition.name, leader.node, leader.epoch, leader.isr)
         if key in self._reported:
             return
-        self._reported[key] = None
+        self._reported.add(key)
         self.report(
             rule,
             f"Broker {leader.node}, the leader of {partition.key} in epoch {leader.epoch}, {action} at "

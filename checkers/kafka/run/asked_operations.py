@@ -10,9 +10,9 @@ In the header, `asked_operations` says what the user's operations are meant to d
 from collections import Counter
 from typing import Any
 
-from fencepost.checkers.core.observations import Txn
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import Poll, Produce, Txn
 from fencepost.histories.vocabulary.operations import COMMIT, PIPELINE, POLL, PRODUCE, PURPOSES, SEND
 
 #: Every gap of this module ends with these words.
@@ -47,18 +47,17 @@ class AskedOperations:
         """Count an invocation or a completion."""
         if event.type == INVOKE:
             (self._early.discard if self.is_healed else self._early.add)(event.process)
-        elif event.f == "produce":
+        elif isinstance(event, Produce):
             self._count(PRODUCE, event, event.type == OK)
-            self._note_write(event.key or "", event.type != FAIL)
-        elif event.f == "poll":
-            self._count(POLL, event, event.type == OK and any(event.value["records"].values()))
-        elif event.f == "txn":
-            did = Txn(event)
+            self._written[event.key] = self._written.get(event.key, False) or event.type != FAIL
+        elif isinstance(event, Poll):
+            self._count(POLL, event, event.type == OK and any(event.records.values()))
+        elif isinstance(event, Txn):
             self._count(COMMIT, event, event.type == OK)
-            if did.transform:
-                self._count(PIPELINE, event, event.type != FAIL and bool(did.inputs))
+            if event.transform:
+                self._count(PIPELINE, event, event.type != FAIL and bool(event.inputs))
             else:
-                self._count(SEND, event, any(offset is not None for _, _, offset in did.sends))
+                self._count(SEND, event, any(offset is not None for _, _, offset in event.sends))
 
     def _count(self, purpose: str, event: Event, has_succeeded: bool) -> None:
         if has_succeeded:
@@ -67,9 +66,6 @@ class AskedOperations:
                 self._served_early.add(purpose)
         elif event.error is not None:
             self._errors[purpose][event.error] += 1
-
-    def _note_write(self, partition: str, may_be_written: bool) -> None:
-        self._written[partition] = self._written.get(partition, False) or may_be_written
 
     def _is_untested(self, purpose: str) -> bool:
         return (

@@ -12,12 +12,12 @@ from typing import Any
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.checkers.core.observations import Injected
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import FAULT, Event
+from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import TRAITS, Trait, has_trait
+from fencepost.histories.vocabulary import EndedEarly, Injected
 
 #: Such a fault does nothing unless it lasts for some time.
 _NEEDS_TIME = (
@@ -68,30 +68,33 @@ class RequestedFaults(BaseChecker):
             self._skipped += [f"fault {index}, which was never triggered" for index in self._waiting]
             self._skipped += [f"{fault}, when all faults end" for fault in self._lasting.get(event.time_us, ())]
             self._waiting.clear()
-        elif event.f == "ended-early":
-            self._not_reached.pop(event.value["ended"], None)
-            began_us, description = self._began.pop(event.value["ended"], (None, ""))
+        elif isinstance(event, EndedEarly):
+            self._not_reached.pop(event.ended, None)
+            began_us, description = self._began.pop(event.ended, (None, ""))
             if began_us == event.time_us:
                 self._skipped.append(f"{description}, whose until was reached at once")
-        elif event.type == FAULT:
-            fault = Injected(event)
-            description = f"fault {fault.fault}, {event.f} at {seconds(event.time_us)}"
-            self._waiting.pop(fault.fault, None)
-            if fault.fault in self._refused:
-                return
-            if event.error is None and fault.fault in self._until:
-                self._not_reached[fault.fault] = (
-                    f"fault {fault.fault}, {event.f}, never reached its until point {self._until[fault.fault]}, so it "
-                    "lasted its whole duration"
-                )
-            if event.error is not None and (fault.asked or fault.fault in self._requested):
+        elif isinstance(event, Injected):
+            self._waiting.pop(event.fault, None)
+            if event.fault not in self._refused:
+                self._on_fault(event, event.fault)
+
+    def _on_fault(self, event: Injected, index: int | None) -> None:
+        description = f"fault {index}, {event.f} at {seconds(event.time_us)}"
+        if event.error is None and index in self._until:
+            self._not_reached[index] = (
+                f"fault {index}, {event.f}, never reached its until point {self._until[index]}, so it lasted its "
+                "whole duration"
+            )
+        needs_time = has_trait(event.f, _NEEDS_TIME)
+        if event.error is not None:
+            if event.asked or index in self._requested:
                 self._skipped.append(description)
-            elif fault.asked and _lasts_no_time(event):
-                self._skipped.append(f"{description}, whose duration is 0")
-            elif event.error is None and fault.fault in self._requested and fault.duration_us:
-                self._lasting.setdefault(event.time_us, []).append(description)
-                if has_trait(event.f, _NEEDS_TIME):
-                    self._began[fault.fault] = (event.time_us, description)
+        elif event.asked and needs_time and not event.duration_us and not event.remains:
+            self._skipped.append(f"{description}, whose duration is 0")
+        elif index in self._requested and event.duration_us:
+            self._lasting.setdefault(event.time_us, []).append(description)
+            if needs_time:
+                self._began[index] = (event.time_us, description)
 
     def finish(self) -> Result:
         if self._skipped:
@@ -100,7 +103,3 @@ class RequestedFaults(BaseChecker):
             self.gap(f"a fault of the schedule was not injected ({first}{more}), so the run did not test the schedule")
         self.notes += self._not_reached.values()
         return super().finish()
-
-
-def _lasts_no_time(fault: Event) -> bool:
-    return has_trait(fault.f, _NEEDS_TIME) and fault.value.get("duration_us") == 0 and not fault.value.get("remains")

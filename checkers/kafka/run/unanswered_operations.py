@@ -9,16 +9,31 @@ Only operations that never wait for another client are counted. A poll, for exam
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import METADATA_READS, OFFSET_DELETIONS
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.stability.disruptions import has_known_timing
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import FAULT, INVOKE, OK, Event
-from fencepost.histories.vocabulary import MARKS
+from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.vocabulary import (
+    AlterClient,
+    CreatePartitions,
+    DeleteAcl,
+    DeleteGroup,
+    DeleteOffsets,
+    ElectLeader,
+    Heal,
+    Injected,
+    MetadataRead,
+    Reassign,
+    Recovered,
+)
 
 #: The errors that say nothing about a server or a connection.
 _SILENT = (None, "TIMED_OUT", "NEVER_SENT")
+_Counted = (
+    MetadataRead | DeleteOffsets | DeleteGroup | AlterClient | CreatePartitions | DeleteAcl | ElectLeader | Reassign
+)
 
 
 class UnansweredOperations(BaseChecker):
@@ -26,18 +41,6 @@ class UnansweredOperations(BaseChecker):
 
     name = "unanswered-operations"
     views = (View.WHOLE,)
-    consumes = frozenset(
-        {
-            *METADATA_READS,
-            *OFFSET_DELETIONS,
-            "alter-client",
-            "create-partitions",
-            "delete-acl",
-            "elect-leader",
-            "reassign",
-        }
-    )
-    consumes_faults = True
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -53,25 +56,25 @@ class UnansweredOperations(BaseChecker):
         self._unanswered: dict[str, Event] = {}
         self._answered: set[str] = set()
 
-    def feed(self, event: Event) -> None:
-        if event.type == FAULT:
-            self._on_fault(event)
-        elif event.type == INVOKE:
+    @handles()
+    def _on_operation(self, event: _Counted) -> None:
+        if event.type == INVOKE:
             if self._is_healthy:
                 self._open[event.process] = event
-        else:
-            invocation = self._open.pop(event.process, None)
-            if event.type == OK or event.error not in (*_SILENT, "DISCONNECTED"):
-                self._answered.add(event.f)
-            elif invocation is not None and event.error in _SILENT:
-                self._unanswered.setdefault(event.f, invocation)
+            return
+        invocation = self._open.pop(event.process, None)
+        if event.type == OK or event.error not in (*_SILENT, "DISCONNECTED"):
+            self._answered.add(event.f)
+        elif invocation is not None and event.error in _SILENT:
+            self._unanswered.setdefault(event.f, invocation)
 
-    def _on_fault(self, event: Event) -> None:
-        if event.f == "heal":
-            self._has_lost_nodes = bool((event.value or {}).get("outside"))
-        elif event.f == "recovered":
+    @handles()
+    def _on_fault(self, event: Injected | Heal | Recovered) -> None:
+        if isinstance(event, Heal):
+            self._has_lost_nodes = bool(event.outside)
+        elif isinstance(event, Recovered):
             self._is_healthy = not self._has_lost_nodes
-        elif event.f not in MARKS and event.error is None:
+        elif event.error is None:
             self._is_healthy = False
             self._open.clear()
 

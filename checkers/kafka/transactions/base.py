@@ -84,7 +84,7 @@ class TransactionChecker(BaseChecker):
 def subject_of(state: SharedState, *transactions: Transaction) -> Subject:
     """Return what a finding about these transactions rests on."""
     places = [partition for each in transactions for partition in each.partitions]
-    if any(each.did.offsets for each in transactions):
+    if any(each.completion.offsets for each in transactions):
         places.append(OFFSETS_TOPIC)
     ids: dict[str, int] = {}
     for each in transactions:

@@ -20,6 +20,7 @@ from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.transactions import Call, FinalReadCommitted, Read, Transaction
 from fencepost.histories.event import FAIL, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
+from fencepost.histories.vocabulary import FinalOffsets, Poll, Txn
 
 EXACTLY_ONCE = Rule(
     "ExactlyOnceTransform",
@@ -50,8 +51,8 @@ class ExactlyOnce(TransactionChecker):
         visible = history.visible()
         groups: dict[str, list[Transaction]] = {}
         for transaction in history.all:
-            if transaction.did.transform:
-                groups.setdefault(transaction.did.group or "", []).append(transaction)
+            if transaction.completion.transform:
+                groups.setdefault(transaction.completion.group or "", []).append(transaction)
         checked = sum(self._check_group(group, transactions, visible) for group, transactions in groups.items())
         if checked:
             return super().finish()
@@ -72,7 +73,7 @@ class ExactlyOnce(TransactionChecker):
         """Return the number of inputs with an output."""
         outputs: dict[tuple[str, int], list[_Output]] = {}
         for transaction in transactions:
-            for record, (partition, offset) in transaction.did.inputs.items():
+            for record, (partition, offset) in transaction.completion.inputs.items():
                 if record in visible:
                     outputs.setdefault((partition, offset), []).append(_Output(record, transaction, visible[record]))
         for (partition, offset), (first, *others) in outputs.items():
@@ -91,7 +92,7 @@ class ExactlyOnce(TransactionChecker):
         self._check_aborted_inputs(group, outputs)
         final = self.state.transactions.final_offsets.get(group)
         if final is not None and self._is_settled(group, transactions, final):
-            for partition, offset in final.completion.value["offsets"].items():
+            for partition, offset in final.completion.offsets.items():
                 self._check_partition(group, partition, max(offset, 0), transactions, outputs, final)
         elif outputs:
             self._untested(f"the offsets and the outputs of group {group} were not all read after its last transaction")
@@ -103,15 +104,15 @@ class ExactlyOnce(TransactionChecker):
         home = f"{OFFSETS_TOPIC}-{group_partition(group, count)}" if count else OFFSETS_TOPIC
         return self.cause_of(*writers, shared=(partition, home), shown_by=shown_by)
 
-    def _is_settled(self, group: str, transactions: list[Transaction], offsets: Call) -> bool:
+    def _is_settled(self, group: str, transactions: list[Transaction], offsets: Call[FinalOffsets]) -> bool:
         """Whether the final reads show all outputs of the group, and began after its last transaction."""
         history = self.state.transactions
         finals = [history.final_reads.get(partition) for each in transactions for partition in each.partitions]
         began = min([offsets.invocation.index, *(final.call.invocation.index for final in finals if final)])
         return (
             all(final is not None and final.start == 0 and final.stable >= final.end for final in finals)
-            and all(each.completion.index < began or not each.did.sends for each in transactions)
-            and all(invocation.value.get("group") != group for invocation in history.open)
+            and all(each.completion.index < began or not each.completion.sends for each in transactions)
+            and not any(isinstance(one, Txn | Poll) and one.group == group for one in history.open)
         )
 
     def _check_partition(
@@ -121,7 +122,7 @@ class ExactlyOnce(TransactionChecker):
         committed: int,
         transactions: list[Transaction],
         outputs: dict[tuple[str, int], list[_Output]],
-        final: Call,
+        final: Call[FinalOffsets],
     ) -> None:
         ahead = [
             (offset, found[0]) for (key, offset), found in outputs.items() if key == partition and offset >= committed
@@ -148,7 +149,7 @@ class ExactlyOnce(TransactionChecker):
             if offset < committed and (partition, offset) not in outputs
         ]
         for offset, record in skipped[:1]:
-            passing = [each for each in transactions if each.did.offsets.get(partition, 0) > offset]
+            passing = [each for each in transactions if each.completion.offsets.get(partition, 0) > offset]
             writer = self.state.transactions.writers.get(record)
             self.report(
                 EXACTLY_ONCE,
@@ -165,7 +166,7 @@ class ExactlyOnce(TransactionChecker):
         for (partition, offset), (output, *_) in outputs.items():
             if is_read_committed(output.writer.invocation):
                 continue
-            polled = [dict(poll.get(partition, ())).get(offset, "") for poll in output.writer.did.polls]
+            polled = [dict(poll.get(partition, ())).get(offset, "") for poll in output.writer.completion.polls]
             writer = next(filter(None, map(self.state.transactions.writers.get, polled)), None)
             if writer is not None and writer.completion.type == FAIL:
                 self.report(

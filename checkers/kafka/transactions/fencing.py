@@ -10,6 +10,7 @@ from fencepost.checkers.kafka.transactions.base import FENCING, TransactionCheck
 from fencepost.checkers.state.transactions import Call, Transaction
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK
+from fencepost.histories.vocabulary import InitTransactions
 
 
 class ReplacedProducers(TransactionChecker):
@@ -26,40 +27,34 @@ class ReplacedProducers(TransactionChecker):
         replaced = [
             (each, successor)
             for each in history.all
-            if (successor := successors.get((each.id, each.did.producer))) is not None
+            if (successor := successors.get((each.id, each.completion.producer))) is not None
             and successor.completion.time_us < each.ending_us
         ]
         for transaction, successor in replaced:
-            did = transaction.did
+            did = transaction.completion
             if (transaction.completion.type == OK and (did.sends or did.offsets)) or any(
                 record in visible for _, record, _ in did.sends
             ):
                 self._report(transaction, successor)
         return super().finish() if replaced else self.not_applicable()
 
-    def _successors(self) -> dict[tuple[str, str], Call]:
+    def _successors(self) -> dict[tuple[str, str], Call[InitTransactions]]:
         """Return, for each (id, producer), the first initialisation of that id that began after its own had ended."""
         calls = self.state.transactions.initialised
-        found: dict[tuple[str, str], Call] = {}
+        found: dict[tuple[str, str], Call[InitTransactions]] = {}
         for place, own in enumerate(calls):
-            later = next(
-                (
-                    other
-                    for other in calls[place + 1 :]
-                    if other.completion.key == own.completion.key and other.invocation.index > own.completion.index
-                ),
-                None,
-            )
-            if later is not None:
-                found[own.completion.key or "", own.invocation.value["producer"]] = later
+            for other in calls[place + 1 :]:
+                if other.completion.key == own.completion.key and other.invocation.index > own.completion.index:
+                    found[own.completion.key, own.completion.producer] = other
+                    break
         return found
 
-    def _report(self, transaction: Transaction, successor: Call) -> None:
+    def _report(self, transaction: Transaction, successor: Call[InitTransactions]) -> None:
         self.report(
             FENCING,
-            f"Producer {successor.invocation.value['producer']} had initialised {transaction.id} by "
-            f"{seconds(successor.completion.time_us)}, which must fence producer {transaction.did.producer}. But that "
-            f"producer's transaction was still open at {seconds(transaction.ending_us)}, and committed",
+            f"Producer {successor.completion.producer} had initialised {transaction.id} by "
+            f"{seconds(successor.completion.time_us)}, which must fence producer {transaction.completion.producer}. "
+            f"But that producer's transaction was still open at {seconds(transaction.ending_us)}, and committed",
             transaction.completion,
             (transaction.invocation.index, successor.completion.index),
             cause=self.cause_of(transaction),

@@ -48,7 +48,7 @@ def over_by(state: SharedState, transaction: Transaction) -> int:
             for each in state.transactions.all
             if each.id == transaction.id
             and each.completion.type == OK
-            and each.did.sends
+            and each.completion.sends
             and each.invocation.index > transaction.completion.index
         ),
         NEVER,

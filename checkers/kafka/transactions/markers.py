@@ -16,7 +16,8 @@ A partition may forget a producer after producer.id.expiration.ms, and then acce
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import OffsetCommitAccepted, is_read_committed, polls_of
+from fencepost.checkers.core.observations import is_read_committed, polls_of
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.guarantees.rules import ORDER
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, FENCING, PRECOMMITTED, TransactionChecker
@@ -29,11 +30,11 @@ from fencepost.checkers.state.transaction_logs import (
     PREPARED,
     Appended,
     State,
-    is_transactional_append,
 )
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import FAIL, INVOKE, OK, Event
+from fencepost.histories.event import COMPLETIONS, FAIL, OK, Event
+from fencepost.histories.vocabulary import LogAppend, Poll, Txn, TxnOffsetsAccepted, TxnStateWritten
 
 DECISION = Rule(
     "DecisionIsFinal",
@@ -50,7 +51,7 @@ class Markers(TransactionChecker):
     name = "transaction-markers"
     rules = (DECISION, OWN, FENCING, ORDER, PRECOMMITTED, ATOMICITY)
     needs = frozenset({"txn-state-written"})
-    consumes = ClockError.CONSUMES | {"log-append", "txn-state-written", "txn-offsets-accepted", "txn", "poll"}
+    consumes = ClockError.CONSUMES
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -59,18 +60,10 @@ class Markers(TransactionChecker):
         #: (transactional id, offsets) -> the last record of each commit of these offsets
         self._offsets: dict[tuple[str, str], list[Appended]] = {}
 
-    def feed(self, event: Event) -> None:
-        if event.f == "log-append":
-            if is_transactional_append(event):
-                self._check_append(self.state.transaction_logs.of(event)[0])
-        elif event.f == "txn-state-written":
-            self._check_state(self.state.transaction_logs.states[event.key or ""][-1])
-        elif event.f == "txn-offsets-accepted":
-            self._note_offsets(event)
-        elif event.f in ClockError.CONSUMES:
+    @handles()
+    def _on_any(self, event: Event) -> None:
+        if event.f in ClockError.CONSUMES:
             self._clocks.take(event)
-        elif event.type != INVOKE and is_read_committed(event):
-            self._check_reads(event)
 
     def _cause(self, *written: Appended) -> Cause:
         ids = self.state.transaction_logs.ids
@@ -80,7 +73,11 @@ class Markers(TransactionChecker):
 
     # --- appends --------------------------------------------------------------------------------------------------
 
-    def _check_append(self, new: Appended) -> None:
+    @handles()
+    def _check_append(self, event: LogAppend) -> None:
+        if not event.is_of_transaction:
+            return
+        new = self.state.transaction_logs.of(event)[0]
         what = "records" if new.verdict is None else f"the marker {new.verdict}"
         words = (
             f"At {seconds(new.event.time_us)} broker {new.event.node} appended {what} of producer "
@@ -165,16 +162,18 @@ class Markers(TransactionChecker):
             cause=self._cause(marker),
         )
 
-    def _check_state(self, state: State) -> None:
-        decision, key = state.previous, state.event.key or ""
+    @handles()
+    def _check_state(self, event: TxnStateWritten) -> None:
+        state = self.state.transaction_logs.states[event.key][-1]
+        decision, key = state.previous, event.key
         if state.name not in COMPLETED or decision is None or decision.name == state.name:
             return
-        words = f"At {seconds(state.event.time_us)} broker {state.event.node} wrote {state.name} for {key}"
+        words = f"At {seconds(event.time_us)} broker {event.node} wrote {state.name} for {key}"
         if PREPARED.get(decision.name) != COMPLETED[state.name]:
             self.report(
                 DECISION,
                 f"{words}, but the state before it is {decision.name}",
-                state.event,
+                event,
                 (decision.event.index,),
                 cause=self.cause_in((), [key]),
             )
@@ -194,22 +193,26 @@ class Markers(TransactionChecker):
                 self.report(
                     DECISION,
                     f"{words}, but {partition} had not replicated its marker",
-                    state.event,
+                    event,
                     (decision.event.index,),
                     cause=self.cause_in([partition], [key]),
                 )
 
-    def _note_offsets(self, event: Event) -> None:
-        accepted, logs = OffsetCommitAccepted(event), self.state.transaction_logs
-        entries = self.state.ledger.named[accepted.partition].replica(event.node or 0).entries
-        record = logs.appended[entries[max((accepted.record_offsets or {}).values())]]
-        key = logs.ids.get(record.producer_id, ""), str(sorted(accepted.offsets.items()))
+    @handles()
+    def _note_offsets(self, event: TxnOffsetsAccepted) -> None:
+        logs = self.state.transaction_logs
+        entries = self.state.ledger.named[event.partition].replica(event.node).entries
+        record = logs.appended[entries[max((event.record_offsets or {}).values())]]
+        key = logs.ids.get(record.producer_id, ""), str(sorted(event.offsets.items()))
         self._offsets.setdefault(key, []).append(record)
 
     # --- reads ----------------------------------------------------------------------------------------------------
 
-    def _check_reads(self, event: Event) -> None:
+    @handles(*COMPLETIONS)
+    def _check_reads(self, event: Txn | Poll) -> None:
         appended = self.state.transaction_logs.appended
+        if not is_read_committed(event):
+            return
         for poll in polls_of(event):
             for key, records in poll.items():
                 for offset, record in records:
@@ -264,9 +267,9 @@ class Markers(TransactionChecker):
         """Each partition must have the first records that were sent to it, unless a send failed in the client."""
         written = {each.entry.record: each for each in records}
         lacking: dict[str, str] = {}
-        for partition, record, _ in transaction.did.sends:
+        for partition, record, _ in transaction.completion.sends:
             if record not in written:
-                if record not in transaction.did.unsent:
+                if record not in transaction.completion.unsent:
                     lacking.setdefault(partition, record)
             elif partition in lacking:
                 self.report(
@@ -281,13 +284,13 @@ class Markers(TransactionChecker):
 
     def _offsets_of(self, transaction: Transaction) -> list[Appended]:
         """Return the committed records of the transaction's offsets. Its retries may have written them again."""
-        epochs = transaction.completion.epochs or {}
-        commits = self._offsets.get((transaction.id, str(sorted(transaction.did.offsets.items()))), ())
+        did = transaction.completion
+        commits = self._offsets.get((transaction.id, str(sorted(transaction.completion.offsets.items()))), ())
         return [
             each
             for each in commits
             if each.partition.is_committed(each.entry)
-            and (each.producer_id, each.producer_epoch) == (epochs.get("producer_id"), epochs.get("producer_epoch"))
+            and (each.producer_id, each.producer_epoch) == (did.producer_id, did.producer_epoch)
             and transaction.invocation.index < each.event.index < transaction.completion.index
         ]
 
@@ -312,7 +315,7 @@ class Markers(TransactionChecker):
             for each, marker in shown
         )
         events = [index for each, marker in shown for index in (each.event.index, marker.event.index)]
-        last = max((transaction.completion, *(marker.event for _, marker in shown)), key=_index)
+        last = max((transaction.completion, *(marker.event for _, marker in shown)), key=lambda event: event.index)
         self.report(
             ATOMICITY,
             f"The {transaction} {words}{': ' if verdicts else ''}{verdicts}",
@@ -326,14 +329,14 @@ class Markers(TransactionChecker):
         """Name what the transaction was given, but is in no committed log."""
         written = {each.entry.record for each in records}
         ledger = self.state.ledger
-        for partition, record, _ in transaction.did.sends:
+        for partition, record, _ in transaction.completion.sends:
             is_acknowledged = any(
                 found.is_required(entry) and entry in found.acknowledged_only
                 for found, entry in ledger.written(partition, record)
             )
             if record not in written and not is_acknowledged:
                 return f"its record {record} for {partition}"
-        return "its offsets" if transaction.did.offsets and not offsets else ""
+        return "its offsets" if transaction.completion.offsets and not offsets else ""
 
 
 def _first_copy(decision: State) -> State:
@@ -341,7 +344,3 @@ def _first_copy(decision: State) -> State:
     while decision.previous is not None and decision.previous.name == decision.name:
         decision = decision.previous
     return decision
-
-
-def _index(event: Event) -> int:
-    return event.index

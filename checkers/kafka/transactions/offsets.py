@@ -11,13 +11,7 @@ OffsetInUseNeverExpires: neither an offset nor its group expires while a transac
 
 from typing import Any, NamedTuple
 
-from fencepost.checkers.core.observations import (
-    OFFSET_FETCHES,
-    OffsetCommitAccepted,
-    OffsetFetch,
-    OptionalEpochs,
-    Tombstone,
-)
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.offsets.committed_offsets import NONE_COMMITTED
 from fencepost.checkers.kafka.offsets.generations import IN_USE
@@ -25,7 +19,16 @@ from fencepost.checkers.kafka.transactions.base import TransactionChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import COMMIT, Appended
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import INVOKE, OBSERVE, OK, Event
+from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.vocabulary import (
+    HighWatermark,
+    LeaderStart,
+    OffsetExpired,
+    OffsetFetch,
+    OffsetsAccepted,
+    Tombstone,
+    TxnOffsetsAccepted,
+)
 
 STABLE = Rule(
     "StableOffsetFetch",
@@ -54,49 +57,44 @@ class TransactionalOffsets(TransactionChecker):
     name = "transactional-offsets"
     rules = (STABLE, IN_USE)
     needs = frozenset({"txn-offsets-accepted"})
-    consumes = frozenset(
-        {"txn-offsets-accepted", "offset-commit-accepted", "offset-expired", "offset-deleted", *OFFSET_FETCHES}
-    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: (group, partition) -> its commits
         self._commits: dict[tuple[str | None, str], list[_Commit]] = {}
-        self._invoked: dict[int | None, Event] = {}
+        self._invoked: dict[int | None, OffsetFetch] = {}
 
-    def feed(self, event: Event) -> None:
-        if event.type == OBSERVE:
-            if event.error is None:
-                self._note(event, OptionalEpochs(event).coordinator_epoch)
-        elif event.type == INVOKE:
+    @handles(INVOKE, OK)
+    def _on_fetch(self, event: OffsetFetch) -> None:
+        if event.type == INVOKE:
             self._invoked[event.process] = event
-        elif event.type == OK and OffsetFetch(event).zxids is None:
-            for partition, offset in OffsetFetch(event).offsets.items():
+        elif event.zxids is None:
+            for partition, offset in event.offsets.items():
                 self._check(partition, offset, self._invoked[event.process], event)
 
-    def _note(self, event: Event, epoch: int) -> None:
-        if event.f in ("offset-expired", "offset-deleted"):
-            tombstone = Tombstone(event)
-            if event.f == "offset-expired":
-                self._check_expiry(event, tombstone)
-            self._commits.setdefault((event.key, tombstone.of or ""), []).append(
-                _Commit((epoch, tombstone.record_offset), NONE_COMMITTED, event)
-            )
-            return
-        accepted = OffsetCommitAccepted(event)
-        for partition, record_offset in (accepted.record_offsets or {}).items():
+    @handles()
+    def _on_accepted(self, event: OffsetsAccepted) -> None:
+        for partition, record_offset in (event.record_offsets or {}).items():
             record = None
-            if event.f == "txn-offsets-accepted":
-                log = self.state.ledger.named[accepted.partition].replica(event.node or 0)
+            if isinstance(event, TxnOffsetsAccepted):
+                log = self.state.ledger.named[event.partition].replica(event.node)
                 record = self.state.transaction_logs.appended[log.entries[record_offset]]
-            self._commits.setdefault((event.key, partition), []).append(
-                _Commit((epoch, record_offset), accepted.offsets[partition], event, record)
-            )
+            commit = _Commit((event.coordinator_epoch, record_offset), event.offsets[partition], event, record)
+            self._commits.setdefault((event.key, partition), []).append(commit)
 
-    def _check_expiry(self, event: Event, tombstone: Tombstone) -> None:
-        log = self.state.ledger.named[tombstone.partition].replica(event.node or 0)
+    @handles()
+    def _on_tombstone(self, event: Tombstone) -> None:
+        if event.error is not None:
+            return
+        if isinstance(event, OffsetExpired):
+            self._check_expiry(event)
+        commit = _Commit((event.coordinator_epoch, event.record_offset), NONE_COMMITTED, event)
+        self._commits.setdefault((event.key, event.of or ""), []).append(commit)
+
+    def _check_expiry(self, event: Tombstone) -> None:
+        log = self.state.ledger.named[event.partition].replica(event.node)
         for (group, partition), commits in self._commits.items():
-            for commit in reversed(commits) if group == event.key and tombstone.of in (None, partition) else ():
+            for commit in reversed(commits) if group == event.key and event.of in (None, partition) else ():
                 record = commit.record
                 if commit.offset == NONE_COMMITTED:
                     break
@@ -110,8 +108,8 @@ class TransactionalOffsets(TransactionChecker):
                     )
                     return
 
-    def _check(self, partition: str, offset: int, invocation: Event, event: Event) -> None:
-        epoch = OptionalEpochs(event).coordinator_epoch
+    def _check(self, partition: str, offset: int, invocation: OffsetFetch, event: OffsetFetch) -> None:
+        epoch = event.coordinator_epoch
         commits = [each for each in self._commits.get((event.key, partition), ()) if each.position[0] <= epoch]
         got = "no offset" if offset == NONE_COMMITTED else f"offset {offset}"
         words = f"At {seconds(event.time_us)} group {event.key} fetched {got} for {partition}"
@@ -119,7 +117,7 @@ class TransactionalOffsets(TransactionChecker):
         if matching and offset != NONE_COMMITTED and not any(each.may_be_visible for each in matching):
             self._report(f"{words}, but only a transaction that is open or aborted had sent it", matching[-1], event)
             return
-        if not OffsetFetch(invocation).require_stable:
+        if not invocation.require_stable:
             return
         for commit in reversed(commits):
             record = commit.record
@@ -159,4 +157,8 @@ class TransactionalOffsets(TransactionChecker):
 def _was_replicated(record: Appended, invocation: Event, epoch: int) -> bool:
     """Whether the coordinator of `epoch`, or an earlier one, had replicated the record before the fetch began."""
     shown = record.replicated
-    return shown is not None and shown.index < invocation.index and OptionalEpochs(shown).leader_epoch <= epoch
+    return (
+        isinstance(shown, HighWatermark | LeaderStart)
+        and shown.index < invocation.index
+        and shown.leader_epoch <= epoch
+    )

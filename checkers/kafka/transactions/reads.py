@@ -17,14 +17,16 @@ from typing import Any
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import is_read_committed
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import Target
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, PRECOMMITTED, TransactionChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transactions import FinalReadCommitted, Read, Transaction
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import FAIL, OK, Event
+from fencepost.histories.event import FAIL, OK
 from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import FinalRead, Heal
 
 ABORTED = Rule(
     "NoAbortedRead",
@@ -43,7 +45,7 @@ class TransactionReads(TransactionChecker):
     name = "transaction-reads"
     rules = (ATOMICITY, ABORTED, PRECOMMITTED, SKIPPED)
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
-    consumes = frozenset({"txn", "poll", "final-read", "heal"})
+    consumes = frozenset({"txn", "poll"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -52,11 +54,13 @@ class TransactionReads(TransactionChecker):
         #: The records of committed transactions that no final read covers.
         self._unchecked: list[str] = []
 
-    def feed(self, event: Event) -> None:
-        if event.f == "heal":
-            self._has_permanent_faults = bool((event.value or {}).get("outside"))
-        elif event.f == "final-read" and is_read_committed(event):
-            self._has_tried_final_reads = True
+    @handles()
+    def _on_heal(self, event: Heal) -> None:
+        self._has_permanent_faults = bool(event.outside)
+
+    @handles()
+    def _on_final_read(self, event: FinalRead) -> None:
+        self._has_tried_final_reads |= is_read_committed(event)
 
     def finish(self) -> Result:
         history = self.state.transactions
@@ -75,7 +79,7 @@ class TransactionReads(TransactionChecker):
     def _with_evidence(self, was_read: bool) -> Result:
         """A workload that set out to test transactions and could not is UNKNOWN. Any other is not applicable."""
         history = self.state.transactions
-        has_committed = any(each.completion.type == OK and each.did.sends for each in history.all)
+        has_committed = any(each.completion.type == OK and each.completion.sends for each in history.all)
         if has_committed and was_read:
             return super().finish()
         missing = "nothing was read at read_committed" if has_committed else "no transaction with records committed"
@@ -149,7 +153,7 @@ class TransactionReads(TransactionChecker):
         )
 
     def _check_atomicity(self, transaction: Transaction, visible: dict[str, Read]) -> None:
-        sends, finals = transaction.did.sends, self.state.transactions.final_reads
+        sends, finals = transaction.completion.sends, self.state.transactions.final_reads
         seen = next((record for _, record, _ in sends if record in visible), None)
         if transaction.completion.type == FAIL or (transaction.completion.type != OK and seen is None):
             return

@@ -26,7 +26,7 @@ def known_flaw(state: SharedState, ids: Sequence[str], is_real: bool) -> Cause |
     """
     old = [each for each in state.transactions.all if each.id in ids and each.version == 1]
     if is_real:
-        producers = [each.did.producer for each in old]
+        producers = [each.completion.producer for each in old]
         is_reused = len(set(producers)) < len(producers)
         return Cause(explanation=f"A delayed request can explain this: {_FLAW}. {_REMEDY}") if is_reused else None
     logs = state.transaction_logs
@@ -41,15 +41,14 @@ def _late_ends(logs: TransactionLogs, transactions: Sequence[Transaction]) -> It
     """Yield the decisions that the running transaction had not asked for, but an earlier one in its epoch had."""
     asked: dict[tuple[str, str], set[str | None]] = {}
     for transaction in transactions:
-        earlier = asked.setdefault((transaction.id, transaction.did.producer), set())
-        verdict = {"commit": COMMIT, "abort": ABORT}.get(transaction.did.end or "")
-        epochs = transaction.completion.epochs or {}
+        earlier = asked.setdefault((transaction.id, transaction.completion.producer), set())
+        verdict = {"commit": COMMIT, "abort": ABORT}.get(transaction.completion.end or "")
         for state in logs.states.get(transaction.id, ()):
             event = state.event
             if (
                 state.why == "end"
                 and PREPARED.get(state.name) in earlier
-                and state.producer_id == epochs.get("producer_id")
+                and state.producer_id == transaction.completion.producer_id
                 and transaction.invocation.index < event.index < _next_index(transactions, transaction)
                 and (event.time_us <= transaction.ending_us or PREPARED[state.name] != verdict)
             ):
@@ -97,7 +96,7 @@ def _late_appends(
             and any(
                 each.id == writer.id
                 and writer.completion.index < each.invocation.index < record.event.index
-                and each.did.producer == writer.did.producer
+                and each.completion.producer == writer.completion.producer
                 for each in transactions
             )
         ):
@@ -107,12 +106,15 @@ def _late_appends(
 def _late_offsets(logs: TransactionLogs, transactions: Sequence[Transaction]) -> Iterator[tuple[Event, str]]:
     """Yield the accepted offsets that the running transaction had not sent, but an earlier one of its producer had."""
     for accepted in logs.accepted_offsets:
-        key, offsets = logs.ids.get(accepted.value["producer"][0]), accepted.value["offsets"]
+        key, offsets = logs.ids.get(accepted.producer[0]), accepted.offsets
         begun = [each for each in transactions if each.id == key and each.invocation.index < accepted.index]
         running = max(begun, key=lambda each: each.invocation.index, default=None)
         if (
             running is not None
-            and running.did.offsets != offsets
-            and any(each.did.offsets == offsets and each.did.producer == running.did.producer for each in begun)
+            and running.completion.offsets != offsets
+            and any(
+                each.completion.offsets == offsets and each.completion.producer == running.completion.producer
+                for each in begun
+            )
         ):
             yield accepted, f"a delayed TxnOffsetCommit of an earlier transaction joined the {running}"

@@ -14,11 +14,13 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, OK, Event
+from fencepost.histories.vocabulary import LockAcquire, LockOwner, LockRelease, LockRenew, SessionClose, ZnodeOperation
 
 EXCLUSION = Rule(
     "LockExclusion", "Two sessions never hold the same ephemeral znode at once.", "guide", modes=(ENSEMBLE,)
@@ -37,8 +39,8 @@ ENDS = Rule(
 class _Hold(NamedTuple):
     """One period in which a lock was held: from its creation to the holder's last successful update."""
 
-    taken: Event
-    renewed: Event
+    taken: ZnodeOperation
+    renewed: ZnodeOperation
 
 
 class ClientLocks(BaseChecker):
@@ -47,7 +49,6 @@ class ClientLocks(BaseChecker):
     name = "znode-locks"
     rules = (EXCLUSION, LASTS, ENDS)
     targets = (Target.REAL_ZOOKEEPER,)
-    consumes = frozenset({"acquire", "renew", "release", "owner", "close"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -55,22 +56,25 @@ class ClientLocks(BaseChecker):
         self._open: dict[tuple[int | None, str], _Hold] = {}
         #: session -> the event that reported its end; znode -> the last read of its owner
         self._expired: dict[int, Event] = {}
-        self._owned: dict[str, Event] = {}
+        self._owned: dict[str, ZnodeOperation] = {}
 
-    def feed(self, event: Event) -> None:
-        epochs = event.epochs or {}
-        if event.f == "close":
-            if event.type == OK:
-                self._expired[epochs["session"]] = event
-        elif event.f == "owner":
-            if event.type == OK:
-                self._owned[str(event.key)] = event
-        elif event.f == "release":
-            self._open.pop((event.process, str(event.key)), None)
-        elif event.f in ("acquire", "renew"):
-            self._on_lock_operation(event, str(event.key), epochs)
+    @handles(OK)
+    def _on_close(self, event: SessionClose) -> None:
+        if event.session is None:
+            raise ValueError("the event has no session")
+        self._expired[event.session] = event
 
-    def _on_lock_operation(self, event: Event, key: str, epochs: dict[str, int]) -> None:
+    @handles(OK)
+    def _on_owner(self, event: LockOwner) -> None:
+        self._owned[event.key] = event
+
+    @handles()
+    def _on_release(self, event: LockRelease) -> None:
+        self._open.pop((event.process, event.key), None)
+
+    @handles()
+    def _on_lock_operation(self, event: LockAcquire | LockRenew) -> None:
+        key = event.key
         hold = self._open.get((event.process, key))
         if event.f == "acquire" and event.type == OK:
             self._open[event.process, key] = _Hold(event, event)
@@ -79,20 +83,19 @@ class ClientLocks(BaseChecker):
             self._holds[key].remove(hold)
             self._open[event.process, key] = _Hold(hold.taken, event)
             self._holds[key].append(self._open[event.process, key])
-        elif event.f == "renew" and event.type == FAIL and hold is not None and "session" in epochs:
+        elif event.f == "renew" and event.type == FAIL and hold is not None and event.session is not None:
             self.report(
                 LASTS,
                 f"Process {event.process} held {key} and updated it with the expected version. It got "
                 f"{event.error}, although its session is alive.",
                 event,
                 (hold.taken.index, hold.renewed.index),
-                key=key,
             )
 
     def finish(self) -> Result:
         """Check the final owner of each lock, and that the periods in which it was held do not overlap."""
         for key, event in self._owned.items():
-            ended = self._expired.get((event.epochs or {}).get("owner", 0))
+            ended = self._expired.get(event.owner)
             if ended is not None:
                 self.report(
                     ENDS,
@@ -100,23 +103,17 @@ class ClientLocks(BaseChecker):
                     f"{ended.process} learned of the expiry at {seconds(ended.time_us)}.",
                     event,
                     (ended.index,),
-                    key=key,
                 )
         for key, holds in self._holds.items():
-            holds.sort(key=lambda hold: _zxid(hold.taken))
+            holds.sort(key=lambda hold: hold.taken.zxid)
             for before, after in pairwise(holds):
-                if _zxid(after.taken) < _zxid(before.renewed):
+                if after.taken.zxid < before.renewed.zxid:
                     self.report(
                         EXCLUSION,
-                        f"Process {after.taken.process} took {key} at zxid {_zxid(after.taken):#x}, but "
-                        f"process {before.taken.process} held it from {_zxid(before.taken):#x} to "
-                        f"{_zxid(before.renewed):#x}",
+                        f"Process {after.taken.process} took {key} at zxid {after.taken.zxid:#x}, but "
+                        f"process {before.taken.process} held it from {before.taken.zxid:#x} to "
+                        f"{before.renewed.zxid:#x}",
                         after.taken,
                         (before.taken.index, before.renewed.index),
-                        key=key,
                     )
         return super().finish()
-
-
-def _zxid(event: Event) -> int:
-    return (event.epochs or {})["zxid"]

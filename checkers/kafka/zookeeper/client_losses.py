@@ -10,11 +10,13 @@ is UNKNOWN if an updated znode has no such read.
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import OK, Event
+from fencepost.histories.event import OK
+from fencepost.histories.vocabulary import Heal, ZnodeCas, ZnodeOperation, ZnodeRead, ZnodeWrite
 
 LOST = Rule(
     "NoAckedUpdateLost",
@@ -30,40 +32,41 @@ class ClientLosses(BaseChecker):
     name = "znode-losses"
     rules = (LOST,)
     targets = (Target.REAL_ZOOKEEPER,)
-    consumes = frozenset({"write", "cas", "read", "heal"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._is_healed = False
-        self._acknowledged: dict[str, Event] = {}
-        self._found: dict[str, Event] = {}
+        self._acknowledged: dict[str, ZnodeOperation] = {}
+        self._found: dict[str, ZnodeOperation] = {}
         #: Sessions that have written since the heal.
-        self._fresh: dict[int | None, None] = {}
+        self._fresh: set[int] = set()
 
-    def feed(self, event: Event) -> None:
-        if event.f == "heal":
-            self._is_healed = True
-        elif event.type == OK:
-            session = (event.epochs or {}).get("session")
-            if event.f != "read":
-                _keep_newest(self._acknowledged, event)
-                if self._is_healed and session is not None:
-                    self._fresh[session] = None
-            elif session in self._fresh:
-                _keep_newest(self._found, event)
+    @handles()
+    def _on_heal(self, event: Heal) -> None:
+        self._is_healed = True
+
+    @handles(OK)
+    def _on_update(self, event: ZnodeWrite | ZnodeCas) -> None:
+        _keep_newest(self._acknowledged, event)
+        if self._is_healed and event.session is not None:
+            self._fresh.add(event.session)
+
+    @handles(OK)
+    def _on_read(self, event: ZnodeRead) -> None:
+        if event.session in self._fresh:
+            _keep_newest(self._found, event)
 
     def finish(self) -> Result:
         for key, found in self._found.items():
             update = self._acknowledged.get(key)
-            if update is not None and _version(found) < _version(update):
+            if update is not None and found.version < update.version:
                 self.report(
                     LOST,
-                    f"Version {_version(update)} of {key} is lost. It was acknowledged to process "
+                    f"Version {update.version} of {key} is lost. It was acknowledged to process "
                     f"{update.process} at {seconds(update.time_us)}, but the newest version read after the faults is "
-                    f"{_version(found)}.",
+                    f"{found.version}.",
                     found,
                     (update.index,),
-                    key=key,
                 )
         unread = [key for key in self._acknowledged if key not in self._found]
         if unread:
@@ -74,11 +77,7 @@ class ClientLosses(BaseChecker):
         return super().finish()
 
 
-def _keep_newest(events: dict[str, Event], event: Event) -> None:
-    before = events.get(str(event.key))
-    if before is None or _version(before) < _version(event):
-        events[str(event.key)] = event
-
-
-def _version(event: Event) -> int:
-    return (event.epochs or {})["version"]
+def _keep_newest(events: dict[str, ZnodeOperation], event: ZnodeOperation) -> None:
+    before = events.get(event.key)
+    if before is None or before.version < event.version:
+        events[event.key] = event

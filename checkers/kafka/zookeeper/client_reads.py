@@ -12,11 +12,13 @@ from bisect import bisect_right
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import FAIL, INVOKE, OK, Event
+from fencepost.histories.event import FAIL, INVOKE, OK
+from fencepost.histories.vocabulary import ZnodeCas, ZnodeOperation, ZnodeRead, ZnodeSyncRead, ZnodeWrite
 
 SESSION_ORDER = Rule(
     "SessionOrder", "After a session has seen a zxid, it reads no older state of any znode.", "guide", modes=(ENSEMBLE,)
@@ -38,50 +40,49 @@ class ClientReads(BaseChecker):
     name = "session-order"
     rules = (SESSION_ORDER, ONE_VALUE, WRITTEN)
     targets = (Target.REAL_ZOOKEEPER,)
-    consumes = frozenset({"read", "sync-read", "write", "cas"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._responses: list[Event] = []
+        self._responses: list[ZnodeOperation] = []
         #: znode -> version -> the first response that showed it
-        self._versions: dict[str, dict[int, Event]] = {}
+        self._versions: dict[str, dict[int, ZnodeOperation]] = {}
         #: (znode, value) -> the number of updates that may have written it; process -> its open update
         self._updates: dict[tuple[str | None, Any], int] = {}
         self._open: dict[int | None, tuple[str | None, Any]] = {}
 
-    def feed(self, event: Event) -> None:
+    @handles()
+    def _on_operation(self, event: ZnodeRead | ZnodeSyncRead | ZnodeWrite | ZnodeCas) -> None:
         if event.f in ("write", "cas") and event.type == INVOKE:
             update = self._open[event.process] = event.key, event.value
             self._updates[update] = self._updates.get(update, 0) + 1
         elif event.f in ("write", "cas") and event.type == FAIL and event.process in self._open:
             self._updates[self._open.pop(event.process)] -= 1
-        if event.type != OK or event.key is None or event.epochs is None:
+        if event.type != OK or event.epochs is None:
             return
         self._responses.append(event)
-        version = event.epochs["version"]
+        version = event.version
         first = self._versions.setdefault(event.key, {}).setdefault(version, event)
-        if (first.value, _zxid(first)) != (event.value, _zxid(event)):
+        if (first.value, first.zxid) != (event.value, event.zxid):
             self.report(
                 ONE_VALUE,
                 f"Process {event.process} saw version {version} of {event.key} as {event.value} (zxid "
-                f"{_zxid(event):#x}), but process {first.process} saw it as {first.value} (zxid {_zxid(first):#x}).",
+                f"{event.zxid:#x}), but process {first.process} saw it as {first.value} (zxid {first.zxid:#x}).",
                 event,
                 (first.index,),
-                key=event.key,
             )
 
     def finish(self) -> Result:
         """Check each session's responses in order. This needs all versions, so it happens at the end."""
         known = {key: sorted(versions) for key, versions in self._versions.items()}
-        highest: dict[int, Event] = {}
+        highest: dict[int, ZnodeOperation] = {}
         for event in self._responses:
-            session = (event.epochs or {}).get("session")
+            session = event.session
             if session is None:
                 continue
             seen = highest.get(session)
             if seen is not None:
-                self._check_session_order(event, seen, known[str(event.key)])
-            if seen is None or _zxid(event) > _zxid(seen):
+                self._check_session_order(event, seen, known[event.key])
+            if seen is None or event.zxid > seen.zxid:
                 highest[session] = event
         for key, versions in known.items():
             for version in versions:
@@ -89,43 +90,35 @@ class ClientReads(BaseChecker):
                     self._claim_update(self._versions[key][version], version)
         return super().finish()
 
-    def _claim_update(self, event: Event, version: int) -> None:
+    def _claim_update(self, event: ZnodeOperation, version: int) -> None:
         """Match a version with an update that wrote its value. Each update can explain only one version."""
         update = event.key, event.value
         if self._updates.get(update):
             self._updates[update] -= 1
             return
-        why = (
-            "each update that wrote it was refused or made another version"
-            if update in self._updates
-            else ("no client wrote it")
-        )
+        why = "no client wrote it"
+        if update in self._updates:
+            why = "each update that wrote it was refused or made another version"
         self.report(
             WRITTEN,
             f"Process {event.process} saw the value {event.value} in version {version} of {event.key}, but {why}",
             event,
-            key=event.key,
         )
 
-    def _check_session_order(self, event: Event, seen: Event, versions: list[int]) -> None:
+    def _check_session_order(self, event: ZnodeOperation, seen: ZnodeOperation, versions: list[int]) -> None:
         """Report a response if a newer version already existed at the highest zxid that the session had seen."""
-        version = (event.epochs or {})["version"]
+        version = event.version
         place = bisect_right(versions, version)
         if place == len(versions):
             return
-        later = self._versions[str(event.key)][versions[place]]
-        if _zxid(later) <= _zxid(seen):
+        later = self._versions[event.key][versions[place]]
+        if later.zxid <= seen.zxid:
             self.report(
                 SESSION_ORDER,
                 f"Process {event.process} got the stale version {version} of {event.key}. Its session "
-                f"had already seen zxid {_zxid(seen):#x} ({seen.f} of {seen.key} at {seconds(seen.time_us)}). Version "
-                f"{versions[place]} has existed since zxid {_zxid(later):#x}, as process {later.process} saw at "
+                f"had already seen zxid {seen.zxid:#x} ({seen.f} of {seen.key} at {seconds(seen.time_us)}). Version "
+                f"{versions[place]} has existed since zxid {later.zxid:#x}, as process {later.process} saw at "
                 f"{seconds(later.time_us)}.",
                 event,
                 (seen.index, later.index),
-                key=event.key,
             )
-
-
-def _zxid(event: Event) -> int:
-    return (event.epochs or {})["zxid"]

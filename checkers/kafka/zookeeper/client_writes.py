@@ -13,6 +13,7 @@ and deposed can answer a `sync` before it notices.
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.linearizability import WorkBudget, linearizable
@@ -21,6 +22,7 @@ from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.pairing import pair
+from fencepost.histories.vocabulary import LockAcquire, LockRenew, ZnodeCas, ZnodeOperation, ZnodeWrite
 
 LINEARIZABLE = Rule(
     "LinearizableWrites",
@@ -33,7 +35,6 @@ ZXID_ORDER = Rule(
 )
 
 _MODEL = "versioned-register"
-_REGISTER = ("write", "cas")
 #: The limit of the search, where the versions alone do not decide the order. It takes about a minute.
 _MAX_CONFIGURATIONS = 50_000_000
 
@@ -44,22 +45,22 @@ class ClientWrites(BaseChecker):
     name = "znode-writes"
     rules = (LINEARIZABLE, ZXID_ORDER)
     targets = (Target.REAL_ZOOKEEPER,)
-    consumes = frozenset({*_REGISTER, "acquire", "renew"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._events: list[Event] = []
         #: The highest zxid acknowledged so far, and its value when each process invoked its open operation.
-        self._highest: tuple[int, Event | None] = (0, None)
-        self._before: dict[int | None, tuple[int, Event | None]] = {}
+        self._highest: tuple[int, ZnodeOperation | None] = (0, None)
+        self._before: dict[int | None, tuple[int, ZnodeOperation | None]] = {}
 
-    def feed(self, event: Event) -> None:
-        if event.f in _REGISTER:
+    @handles()
+    def _on_update(self, event: ZnodeWrite | ZnodeCas | LockAcquire | LockRenew) -> None:
+        if isinstance(event, ZnodeWrite | ZnodeCas):
             self._events.append(event)
         if event.type == INVOKE:
             self._before[event.process] = self._highest
         elif event.type == OK:
-            zxid = (event.epochs or {})["zxid"]
+            zxid = event.zxid
             before, earlier = self._before[event.process]
             if earlier is not None and zxid <= before:
                 self.report(
@@ -69,25 +70,11 @@ class ClientWrites(BaseChecker):
                     f"for its {earlier.f} of {earlier.key}.",
                     event,
                     (earlier.index,),
-                    key=event.key,
                 )
             self._highest = max(self._highest, (zxid, event), key=lambda entry: entry[0])
 
     def finish(self) -> Result:
-        calls = pair(
-            HistoryOp(
-                event.index,
-                event.time_us,
-                event.type,
-                event.process,
-                event.f,
-                event.key,
-                event.value,
-                event.error,
-                event.epochs or {},
-            )
-            for event in self._events
-        )
+        calls = pair(map(_as_operation, self._events))
         analysis = linearizable(MODELS[_MODEL].read(calls), make_model(_MODEL), budget=WorkBudget(_MAX_CONFIGURATIONS))
         events = {event.index: event for event in self._events}
         ends = {
@@ -95,14 +82,15 @@ class ClientWrites(BaseChecker):
             for call in calls
         }
         for part, counterexample in analysis.counterexamples:
-            shown = sorted(
-                {
-                    ends[operation.process, operation.call]
-                    for operation in (counterexample.operation, *counterexample.related)
-                }
-            )
+            operations = counterexample.operation, *counterexample.related
+            shown = sorted({ends[one.process, one.call] for one in operations})
             last = events[max(shown, key=lambda index: events[index].time_us)]
             self.report(LINEARIZABLE, counterexample.words(part), last, shown, key=str(part))
         for undecided in analysis.undecided:
             self.gap(f"{undecided.part}: undecided within {undecided.reason}")
         return super().finish()
+
+
+def _as_operation(event: Event) -> HistoryOp:
+    index, time_us, type_, f, process, _, key, value, error, epochs = event
+    return HistoryOp(index, time_us, type_, process, f, key, value, error, epochs or {})

@@ -6,12 +6,13 @@ fetches, so the leader proposes it again, and the controller accepts. Writes the
 
 from typing import Any
 
-from fencepost.checkers.core.observations import AlterPartition
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import AlterPartition, BrokerList, ControlledShutdown
 
 REFUSED = Rule(
     "IneligibleReplicaRefused",
@@ -28,7 +29,6 @@ class EligibleMembers(BaseChecker):
     rules = (REFUSED,)
     views = (View.ZOOKEEPER,)
     needs = frozenset({"broker-list"})
-    consumes = frozenset({"broker-list", "controlled-shutdown", "alter-partition"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -39,22 +39,22 @@ class EligibleMembers(BaseChecker):
         #: controller -> its epoch
         self._epochs: dict[int, int] = {}
 
-    def feed(self, event: Event) -> None:
-        node = event.node or 0
-        if event.f == "alter-partition":
-            if event.error is None and not AlterPartition(event).unchanged and node in self._epochs:
-                self._accepted(event, node, self._epochs[node])
-            return
-        epochs = event.epochs or {}
-        epoch = self._epochs[node] = epochs["controller_epoch"]
-        if event.f == "broker-list":
-            self._registered[node, epoch] = dict(event.value["brokers"])
-        else:
-            self._stopping.setdefault((node, epoch, event.value["broker"], epochs["broker_epoch"]), event)
+    @handles()
+    def _on_list(self, event: BrokerList) -> None:
+        epoch = self._epochs[event.node] = event.controller_epoch
+        self._registered[event.node, epoch] = dict(event.brokers)
 
-    def _accepted(self, event: Event, node: int, epoch: int) -> None:
+    @handles()
+    def _on_shutdown(self, event: ControlledShutdown) -> None:
+        epoch = self._epochs[event.node] = event.controller_epoch
+        self._stopping.setdefault((event.node, epoch, event.broker, event.broker_epoch), event)
+
+    @handles()
+    def _on_alter_partition(self, event: AlterPartition) -> None:
+        node, isr, epoch = event.node, event.isr, self._epochs.get(event.node)
+        if event.error is not None or event.unchanged or epoch is None:
+            return
         registered = self._registered.get((node, epoch), {})
-        isr = AlterPartition(event).isr
         for member in isr:
             stopping = self._stopping.get((node, epoch, member, registered.get(member, -1)))
             if member in registered and stopping is None:
@@ -67,5 +67,4 @@ class EligibleMembers(BaseChecker):
                 event,
                 () if stopping is None else (stopping.index,),
                 member,
-                event.key,
             )

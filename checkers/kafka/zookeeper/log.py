@@ -16,16 +16,24 @@ lost log, or the lost accepted epoch. A majority can then form without that know
 
 from typing import Any
 
-from fencepost.checkers.core.observations import DiskLost
-from fencepost.checkers.core.routing import Handler, NodeEvent
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
-from fencepost.checkers.kafka.zookeeper.observations import ZkState
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, majority_can_forget
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import (
+    DiskLost,
+    NodeStarted,
+    ZkAppend,
+    ZkApply,
+    ZkFatal,
+    ZkSnapshot,
+    ZkState,
+    ZkTruncate,
+)
 
 ONE_LEADER = Rule(
     "ZkOneLeaderPerEpoch", "At most one ZooKeeper server leads an epoch.", "Zab", modes=WITH_ZOOKEEPER, assumes=()
@@ -96,9 +104,6 @@ class ZooKeeperLog(BaseChecker):
     rules = (ONE_LEADER, MONOTONIC_EPOCH, LOG_MATCHING, TOTAL_ORDER, DURABLE, NO_ILLEGAL_STATE)
     views = (View.ZOOKEEPER,)
     needs = frozenset({"zk-state", "zk-append", "zk-apply"})
-    consumes = frozenset(
-        {"zk-state", "zk-append", "zk-truncate", "zk-snapshot", "zk-apply", "zk-fatal", "node-started", "disk-lost"}
-    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -123,36 +128,23 @@ class ZooKeeperLog(BaseChecker):
     def is_applicable(self) -> bool:
         return bool(self.header.get("zookeepers")) and super().is_applicable
 
-    def handler_for(self, event: Event) -> Handler | None:
-        handlers: dict[str, Handler] = {
-            "zk-apply": self._on_apply,
-            "zk-append": self._on_append,
-            "zk-state": self._on_state,
-            "zk-truncate": self._on_truncate,
-            "zk-snapshot": self._on_snapshot,
-            "node-started": self._on_started,
-            "disk-lost": self._on_disk_lost,
-            "zk-fatal": self._on_fatal,
-        }
-        return None if event.node is None else handlers[event.f]
-
-    def _on_started(self, event: NodeEvent) -> None:
+    @handles()
+    def _on_started(self, event: NodeStarted) -> None:
         self._last_applied.pop(event.node, None)
 
-    def _on_fatal(self, event: Event) -> None:
-        self.report(
-            NO_ILLEGAL_STATE, f"At {seconds(event.time_us)} server {event.node} exited: {event.value['reason']}.", event
-        )
+    @handles()
+    def _on_fatal(self, event: ZkFatal) -> None:
+        self.report(NO_ILLEGAL_STATE, f"At {seconds(event.time_us)} server {event.node} exited: {event.reason}.", event)
 
     def _log(self, node: int) -> _Log:
         return self._logs.get(node) or self._logs.setdefault(node, _Log())
 
     # --- epochs -------------------------------------------------------------------------------------------------------
 
-    def _on_state(self, event: NodeEvent) -> None:
+    @handles()
+    def _on_state(self, event: ZkState) -> None:
         node = event.node
-        epochs = event.epochs or {}
-        now = (epochs["current_epoch"], epochs["accepted_epoch"])
+        now = (event.current_epoch, event.accepted_epoch)
         before = self._epochs.get(node)
         if before is not None and (now[0] < before[0][0] or now[1] < before[0][1]):
             self.report(
@@ -164,30 +156,30 @@ class ZooKeeperLog(BaseChecker):
                 (before[1],),
             )
         self._epochs[node] = (now, event.index)
-        server = ZkState(event)
-        if server.state != "looking":
+        if event.state != "looking":
             self._established[node] = (now[0], event.index)
-            self._on_established(event, node, server, now[0])
+            self._on_established(event, event.leader or 0, now[0])
 
-    def _on_established(self, event: Event, node: int, server: ZkState, epoch: int) -> None:
-        first = self._leaders.setdefault(epoch, (server.leader, event.index))
-        if first[0] != server.leader:
+    def _on_established(self, event: ZkState, leader: int, epoch: int) -> None:
+        first = self._leaders.setdefault(epoch, (leader, event.index))
+        if first[0] != leader:
             message = (
-                f"At {seconds(event.time_us)} server {node} named {server.leader} as the leader of epoch {epoch}, "
+                f"At {seconds(event.time_us)} server {event.node} named {leader} as the leader of epoch {epoch}, "
                 f"which server {first[0]} leads (event {first[1]}). An epoch must have at most one leader."
             )
             self._report_with_cause(ONE_LEADER, message, event, (first[1],))
-        elif server.state == "leading":
-            self._on_leading(event, node, epoch)
+        elif event.state == "leading":
+            self._on_leading(event, event.node, epoch)
 
     # --- the log ------------------------------------------------------------------------------------------------------
 
-    def _on_append(self, event: NodeEvent) -> None:
-        log, base = self._logs.get(event.node) or self._log(event.node), event.value["base_offset"]
+    @handles()
+    def _on_append(self, event: ZkAppend) -> None:
+        log, base = self._logs.get(event.node) or self._log(event.node), event.base_offset
         entries = log.entries
         if base != log.start + len(entries):
             log.truncate(base)
-        for zxid, digest, kind, _, _ in event.value["entries"]:
+        for zxid, digest, kind, _, _ in event.entries:
             before = entries[-1][0] if entries else None if log.base_zxid else log.base_zxid
             known = self._logged.get(zxid)
             if known is None:
@@ -196,8 +188,9 @@ class ZooKeeperLog(BaseChecker):
                 self._match(event, event.node, zxid, digest, kind, before)
             entries.append((zxid, digest))
 
-    def _on_truncate(self, event: NodeEvent) -> None:
-        self._log(event.node).truncate(event.value["end_offset"])
+    @handles()
+    def _on_truncate(self, event: ZkTruncate) -> None:
+        self._log(event.node).truncate(event.end_offset)
 
     def _match(self, event: Event, node: int, zxid: int, digest: str, kind: str, before: int | None) -> None:
         known = self._logged[zxid]
@@ -216,24 +209,25 @@ class ZooKeeperLog(BaseChecker):
         elif known[1] is None:
             self._logged[zxid] = (digest, before, event.index)
 
-    def _on_snapshot(self, event: NodeEvent) -> None:
+    @handles()
+    def _on_snapshot(self, event: ZkSnapshot) -> None:
         log = self._log(event.node)
-        if event.value["source"] != "taken":
+        if event.source != "taken":
             log.entries.clear()
-        log.delete_before(event.value["log_start_offset"], event.value["base_zxid"])
+        log.delete_before(event.log_start_offset, event.base_zxid)
 
-    def _on_disk_lost(self, event: NodeEvent) -> None:
+    @handles()
+    def _on_disk_lost(self, event: DiskLost) -> None:
         node = event.node
-        lost = DiskLost(event)
         if event.key == LOG_FILE:
-            if lost.wiped:
+            if event.wiped:
                 self._note_forgotten(event, node, self._others_with_end_of(node))
-            if lost.wiped and not lost.from_offset:
+            if event.wiped and not event.from_offset:
                 self._logs[node] = _Log()
             else:
-                self._log(node).truncate(lost.from_offset)
-        elif event.key in _EPOCH_FILES and not lost.wiped:
-            self._check_kept(event, node, int(event.value["kept"]))
+                self._log(node).truncate(event.from_offset)
+        elif event.key in _EPOCH_FILES and not event.wiped:
+            self._check_kept(event, node, int(str(event.kept)))
         elif event.key in _EPOCH_FILES:
             known = self._epochs.pop(node, None)
             self._established.pop(node, None)
@@ -269,9 +263,10 @@ class ZooKeeperLog(BaseChecker):
 
     # --- applying -----------------------------------------------------------------------------------------------------
 
-    def _on_apply(self, event: NodeEvent) -> None:
+    @handles()
+    def _on_apply(self, event: ZkApply) -> None:
         node = event.node
-        zxid, digest = event.value["zxid"], event.value["digest"]
+        zxid, digest = event.zxid, event.digest
         last = self._last_applied.get(node)
         if last is not None and zxid <= last[0]:
             self.report(

@@ -6,12 +6,12 @@ registered. The old session expires 10 s later, and the znode is deleted (KAFKA-
 
 from typing import Any
 
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
-from fencepost.checkers.kafka.zookeeper.observations import ZkSession
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import BrokerRegistered, ZkSession
 
 OWNED_BY_SESSION = Rule(
     "RegisteredImpliesOwnedByLiveSession",
@@ -29,20 +29,20 @@ class ZkRegistration(BaseChecker):
     rules = (OWNED_BY_SESSION,)
     views = (View.ZOOKEEPER,)
     needs = frozenset({"broker-registered", "zk-session"})
-    consumes = frozenset({"broker-registered", "zk-session"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: session -> event of its end
         self._closed: dict[int, int] = {}
 
-    def feed(self, event: Event) -> None:
-        if event.f == "zk-session":
-            change = ZkSession(event)
-            if change.what == "closed":
-                self._closed.setdefault(change.session, event.index)
-            return
-        broker, own, owner = event.node, event.value["session"], event.value["owner"]
+    @handles()
+    def _on_session(self, event: ZkSession) -> None:
+        if event.what == "closed":
+            self._closed.setdefault(event.session, event.index)
+
+    @handles()
+    def _on_registered(self, event: BrokerRegistered) -> None:
+        broker, own, owner = event.node, event.session, event.owner
         if owner != own:
             ended = self._closed.get(owner)
             others = () if ended is None else (ended,)
@@ -51,7 +51,7 @@ class ZkRegistration(BaseChecker):
             self.report(
                 OWNED_BY_SESSION,
                 f"At {seconds(event.time_us)} broker {broker} considered itself registered with broker epoch "
-                f"{(event.epochs or {}).get('broker_epoch')}. Its session is {own:#x}, but its znode belongs to "
+                f"{event.broker_epoch}. Its session is {own:#x}, but its znode belongs to "
                 f"session {owner:#x}. {subject} {fate}.",
                 event,
                 others,

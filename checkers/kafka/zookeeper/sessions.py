@@ -14,13 +14,12 @@ Examples of violations:
 from collections import defaultdict
 from typing import Any
 
-from fencepost.checkers.core.routing import Handler
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
-from fencepost.checkers.kafka.zookeeper.observations import ZkAnswered, ZkSession, ZkWatch
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import ZkAnswered, ZkAppend, ZkSession, ZkSessionAttached, ZkSessionExpired, ZkWatch
 
 SINGLE_IMAGE = Rule(
     "ZkSingleSystemImage",
@@ -71,8 +70,8 @@ class _Session:
         self.xid = self.zxid = 0
         self.event = -1
         self.logged = (0, 0, -1)
-        self.data: dict[str, tuple[int | None, int]] = {}
-        self.child: dict[str, tuple[int, int]] = {}
+        self.data: dict[str | None, tuple[int | None, int]] = {}
+        self.child: dict[str | None, tuple[int | None, int]] = {}
 
 
 class ZooKeeperSessions(BaseChecker):
@@ -82,9 +81,6 @@ class ZooKeeperSessions(BaseChecker):
     rules = (SINGLE_IMAGE, CLIENT_ORDER, EPHEMERALS_GONE, SESSION_KEPT, WATCH_BEFORE_DATA)
     views = (View.ZOOKEEPER,)
     needs = frozenset({"zk-session", "zk-answered", "zk-watch"})
-    consumes = frozenset(
-        {"zk-append", "zk-session", "zk-session-expired", "zk-session-attached", "zk-answered", "zk-watch"}
-    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -96,54 +92,46 @@ class ZooKeeperSessions(BaseChecker):
     def is_applicable(self) -> bool:
         return bool(self.header.get("zookeepers")) and super().is_applicable
 
-    def handler_for(self, event: Event) -> Handler | None:
-        handlers: dict[str, Handler] = {
-            "zk-answered": self._on_answered,
-            "zk-append": self._on_append,
-            "zk-watch": self._on_watch,
-            "zk-session-attached": self._on_attached,
-            "zk-session": self._on_session,
-            "zk-session-expired": self._on_expired,
-        }
-        return handlers[event.f]
-
     # --- sessions -----------------------------------------------------------------------------------------------------
 
-    def _on_attached(self, event: Event) -> None:
-        seen, has = event.value["last_zxid_seen"], event.value["zxid"]
+    @handles()
+    def _on_attached(self, event: ZkSessionAttached) -> None:
+        seen, has = event.last_zxid_seen, event.zxid
         if seen > has:
             self.report(
                 SINGLE_IMAGE,
                 f"At {seconds(event.time_us)} server {event.node}, whose last zxid is {has:#x}, accepted session "
-                f"{event.value['session']}, whose client has seen {seen:#x}. A client must never see an older state.",
+                f"{event.session}, whose client has seen {seen:#x}. A client must never see an older state.",
                 event,
             )
 
-    def _on_session(self, event: Event) -> None:
-        change = ZkSession(event)
-        if change.what != "closed":
+    @handles()
+    def _on_session(self, event: ZkSession) -> None:
+        if event.what != "closed":
             return
-        self._closed.setdefault(change.session, (change.zxid, event.index))
-        if change.left:
+        self._closed.setdefault(event.session, (event.zxid, event.index))
+        if event.left:
             self.report(
                 EPHEMERALS_GONE,
-                f"At {seconds(event.time_us)} server {event.node} closed session {change.session}, but kept its "
-                f"ephemeral znodes {', '.join(change.left)}.",
+                f"At {seconds(event.time_us)} server {event.node} closed session {event.session}, but kept its "
+                f"ephemeral znodes {', '.join(event.left)}.",
                 event,
             )
 
-    def _on_expired(self, event: Event) -> None:
-        silent_us, timeout_us = event.value["silent_us"], event.value["timeout_us"]
+    @handles()
+    def _on_expired(self, event: ZkSessionExpired) -> None:
+        silent_us, timeout_us = event.silent_us, event.timeout_us
         if silent_us < timeout_us:
             self.report(
                 SESSION_KEPT,
-                f"At {seconds(event.time_us)} leader {event.node} expired session {event.value['session']} "
+                f"At {seconds(event.time_us)} leader {event.node} expired session {event.session} "
                 f"{seconds(silent_us)} after it last heard from its client. The timeout is {seconds(timeout_us)}.",
                 event,
             )
 
-    def _on_append(self, event: Event) -> None:
-        for zxid, _, kind, session, request in event.value["entries"]:
+    @handles()
+    def _on_append(self, event: ZkAppend) -> None:
+        for zxid, _, kind, session, request in event.entries:
             if not request or kind == "Error":
                 continue
             last_zxid, last, index = self._sessions[session].logged
@@ -161,9 +149,9 @@ class ZooKeeperSessions(BaseChecker):
 
     # --- responses ----------------------------------------------------------------------------------------------------
 
-    def _on_answered(self, event: Event) -> None:
-        value = event.value
-        session_id, xid, zxid, path = value["session"], value["xid"], value["zxid"], value["path"]
+    @handles()
+    def _on_answered(self, event: ZkAnswered) -> None:
+        session_id, xid, zxid, path = event.session, event.xid, event.zxid, event.path
         session = self._sessions[session_id]
         if xid <= session.xid:
             self.report(
@@ -182,28 +170,28 @@ class ZooKeeperSessions(BaseChecker):
                 (session.event,),
             )
         session.xid, session.zxid, session.event = xid, zxid, event.index
-        if session_id in self._closed or value.get("owner", 0) in self._closed:
-            self._check_closed_sessions(event, ZkAnswered(event))
+        if session_id in self._closed or event.owner in self._closed:
+            self._check_closed_sessions(event)
         if path in session.data or path in session.child:
-            self._check_watches(event, ZkAnswered(event), session)
-        if value.get("watch"):
-            self._set_watch(event, ZkAnswered(event), session)
+            self._check_watches(event, session)
+        if event.watch:
+            self._set_watch(event, session)
 
-    def _check_closed_sessions(self, event: Event, answer: ZkAnswered) -> None:
-        closed = self._closed.get(answer.owner)
-        if closed is not None and answer.zxid >= closed[0]:
+    def _check_closed_sessions(self, event: ZkAnswered) -> None:
+        closed = self._closed.get(event.owner)
+        if closed is not None and event.zxid >= closed[0]:
             self.report(
                 EPHEMERALS_GONE,
-                f"At {seconds(event.time_us)} a response at zxid {answer.zxid:#x} showed {answer.path}, an ephemeral "
-                f"znode of session {answer.owner}, which was closed at {closed[0]:#x} (event {closed[1]}).",
+                f"At {seconds(event.time_us)} a response at zxid {event.zxid:#x} showed {event.path}, an ephemeral "
+                f"znode of session {event.owner}, which was closed at {closed[0]:#x} (event {closed[1]}).",
                 event,
                 (closed[1],),
             )
-        own = self._closed.get(answer.session)
-        if own is not None and event.error is None and answer.operation in _WRITES and answer.zxid > own[0]:
+        own = self._closed.get(event.session)
+        if own is not None and event.error is None and event.operation in _WRITES and event.zxid > own[0]:
             self.report(
                 EPHEMERALS_GONE,
-                f"At {seconds(event.time_us)} session {answer.session} wrote {answer.path} at zxid {answer.zxid:#x}, "
+                f"At {seconds(event.time_us)} session {event.session} wrote {event.path} at zxid {event.zxid:#x}, "
                 f"after it was closed at {own[0]:#x} (event {own[1]}).",
                 event,
                 (own[1],),
@@ -211,49 +199,50 @@ class ZooKeeperSessions(BaseChecker):
 
     # --- watches ------------------------------------------------------------------------------------------------------
 
-    def _set_watch(self, event: Event, answer: ZkAnswered, session: _Session) -> None:
+    def _set_watch(self, event: ZkAnswered, session: _Session) -> None:
         if event.error is None:
-            if answer.operation == "GetChildren":
-                session.child[answer.path] = (answer.pzxid, event.index)
-            else:
-                session.data[answer.path] = (answer.mzxid, event.index)
-        elif event.error == "NONODE" and answer.operation == "Exists":
-            session.data[answer.path] = (None, event.index)
+            is_of_children = event.operation == "GetChildren"
+            zxid = event.pzxid if is_of_children else event.mzxid
+            if zxid is None:
+                raise ValueError("the response has no stat")
+            (session.child if is_of_children else session.data)[event.path] = (zxid, event.index)
+        elif event.error == "NONODE" and event.operation == "Exists":
+            session.data[event.path] = (None, event.index)
 
-    def _on_watch(self, event: Event) -> None:
-        fired = ZkWatch(event)
-        session = self._sessions[fired.session]
-        if fired.type != "child":
-            session.data.pop(fired.path, None)
-        if fired.type in ("child", "deleted"):
-            session.child.pop(fired.path, None)
+    @handles()
+    def _on_watch(self, event: ZkWatch) -> None:
+        session = self._sessions[event.session]
+        if event.type_ != "child":
+            session.data.pop(event.path, None)
+        if event.type_ in ("child", "deleted"):
+            session.child.pop(event.path, None)
 
-    def _check_watches(self, event: Event, answer: ZkAnswered, session: _Session) -> None:
-        watched = session.data.get(answer.path)
-        if watched is not None and _shows_change(event, answer, watched[0], getattr(answer, "mzxid", None)):
-            self._report_missed_watch(event, answer, watched[1], "data")
-            del session.data[answer.path]
-        watched_list = session.child.get(answer.path)
-        if watched_list is not None and _shows_change(event, answer, watched_list[0], getattr(answer, "pzxid", None)):
-            self._report_missed_watch(event, answer, watched_list[1], "list of children")
-            del session.child[answer.path]
+    def _check_watches(self, event: ZkAnswered, session: _Session) -> None:
+        watched = session.data.get(event.path)
+        if watched is not None and _shows_change(event, watched[0], event.mzxid):
+            self._report_missed_watch(event, watched[1], "data")
+            del session.data[event.path]
+        watched_list = session.child.get(event.path)
+        if watched_list is not None and _shows_change(event, watched_list[0], event.pzxid):
+            self._report_missed_watch(event, watched_list[1], "list of children")
+            del session.child[event.path]
 
-    def _report_missed_watch(self, event: Event, answer: ZkAnswered, watch_index: int, what: str) -> None:
+    def _report_missed_watch(self, event: ZkAnswered, watch_index: int, what: str) -> None:
         self.report(
             WATCH_BEFORE_DATA,
-            f"At {seconds(event.time_us)} session {answer.session} got a response to {answer.operation} that shows a "
-            f"change of the {what} of {answer.path}. It watches that znode (event {watch_index}), but got no watch "
+            f"At {seconds(event.time_us)} session {event.session} got a response to {event.operation} that shows a "
+            f"change of the {what} of {event.path}. It watches that znode (event {watch_index}), but got no watch "
             "event.",
             event,
             (watch_index,),
         )
 
 
-def _shows_change(event: Event, answer: ZkAnswered, watched_zxid: int | None, zxid: int | None) -> bool:
+def _shows_change(event: ZkAnswered, watched_zxid: int | None, zxid: int | None) -> bool:
     """Return whether a response shows that a znode has changed since the watch was set.
 
     watched_zxid: None if the znode did not exist then. zxid: of its last change; None if the response has none.
     """
     if event.error == "NONODE":
-        return watched_zxid is not None and answer.operation != "Create"
+        return watched_zxid is not None and event.operation != "Create"
     return zxid is not None and (watched_zxid is None or zxid > watched_zxid)

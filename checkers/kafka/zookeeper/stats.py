@@ -7,12 +7,12 @@ update them, their trees are still equal, but the client never hears of the chan
 
 from typing import Any
 
-from fencepost.checkers.core.routing import Handler
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import ZkAnswered, ZkSession
 
 CURRENT = Rule(
     "ZkStatCurrent",
@@ -31,7 +31,6 @@ class ZooKeeperStats(BaseChecker):
     rules = (CURRENT,)
     views = (View.ZOOKEEPER,)
     needs = frozenset({"zk-answered"})
-    consumes = needs | {"zk-session"}
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -39,40 +38,40 @@ class ZooKeeperStats(BaseChecker):
         self._data: dict[str, tuple[int, int]] = {}
         self._children: dict[str, tuple[int, int]] = {}
 
-    def handler_for(self, event: Event) -> Handler | None:
-        return self._on_session if event.f == "zk-session" else self._on_answered
-
-    def _on_session(self, event: Event) -> None:
-        for path in event.value.get("removed", ()):
+    @handles()
+    def _on_session(self, event: ZkSession) -> None:
+        for path in event.removed:
             _note(self._children, _parent(path), event)
 
-    def _on_answered(self, event: Event) -> None:
-        value = event.value
-        path = value["path"]
+    @handles()
+    def _on_answered(self, event: ZkAnswered) -> None:
+        path = event.path
+        if path is None:
+            return
         # The response to a write has the zxid of that write.
-        if value["operation"] in _WRITES and event.error is None:
-            if value["operation"] != "SetData":
+        if event.operation in _WRITES and event.error is None:
+            if event.operation != "SetData":
                 _note(self._children, _parent(path), event)
-            if value["operation"] != "Delete":
+            if event.operation != "Delete":
                 _note(self._data, path, event)
-        if path in self._children and "pzxid" in value and value["pzxid"] < self._children[path][0] <= value["zxid"]:
-            self._report(event, "pzxid", "children", self._children[path])
-        if path in self._data and "mzxid" in value and value["mzxid"] < self._data[path][0] <= value["zxid"]:
-            self._report(event, "mzxid", "data", self._data[path])
+        if path in self._children:
+            self._check(event, "pzxid", event.pzxid, "children", self._children[path])
+        if path in self._data:
+            self._check(event, "mzxid", event.mzxid, "data", self._data[path])
 
-    def _report(self, event: Event, field: str, what: str, known: tuple[int, int]) -> None:
-        value = event.value
-        self.report(
-            CURRENT,
-            f"At {seconds(event.time_us)} a response at zxid {value['zxid']:#x} showed {value['path']} with "
-            f"the {field} {value[field]:#x}, although its {what} had changed at {known[0]:#x}",
-            event,
-            (known[1],),
-        )
+    def _check(self, event: ZkAnswered, name: str, shown: int | None, what: str, known: tuple[int, int]) -> None:
+        if shown is not None and shown < known[0] <= event.zxid:
+            self.report(
+                CURRENT,
+                f"At {seconds(event.time_us)} a response at zxid {event.zxid:#x} showed {event.path} with "
+                f"the {name} {shown:#x}, although its {what} had changed at {known[0]:#x}",
+                event,
+                (known[1],),
+            )
 
 
-def _note(changes: dict[str, tuple[int, int]], path: str, event: Event) -> None:
-    zxid = event.value["zxid"]
+def _note(changes: dict[str, tuple[int, int]], path: str, event: ZkSession | ZkAnswered) -> None:
+    zxid = event.zxid
     if path not in changes or changes[path][0] < zxid:
         changes[path] = zxid, event.index
 

@@ -12,12 +12,13 @@ election before or after the writes that it should have fenced, so both orders a
 
 from typing import Any
 
-from fencepost.checkers.core.observations import Epochs
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import ControllerClaimed, MetadataWrite
 
 WRITE_FENCING = Rule(
     "ZkWriteFencing",
@@ -34,7 +35,6 @@ class ZkWriteFencing(BaseChecker):
     rules = (WRITE_FENCING,)
     views = (View.ZOOKEEPER,)
     needs = frozenset({"controller-claimed", "metadata-write"})
-    consumes = frozenset({"controller-claimed", "metadata-write"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -43,17 +43,18 @@ class ZkWriteFencing(BaseChecker):
         #: controller epoch -> (highest offset that was written under it, event)
         self._last_writes: dict[int, tuple[int, Event]] = {}
 
-    def feed(self, event: Event) -> None:
-        epoch = Epochs(event).controller_epoch
-        if event.f == "controller-claimed":
-            offset = event.value["epoch_start_offset"]
-            self._elections[epoch] = (offset, event)
-            for earlier in sorted(self._last_writes):
-                written, write = self._last_writes[earlier]
-                if earlier < epoch and written > offset:
-                    self._report(earlier, epoch, write, event)
-            return
-        written = event.value["base_offset"]
+    @handles()
+    def _on_claimed(self, event: ControllerClaimed) -> None:
+        epoch, offset = event.controller_epoch, event.epoch_start_offset
+        self._elections[epoch] = (offset, event)
+        for earlier in sorted(self._last_writes):
+            written, write = self._last_writes[earlier]
+            if earlier < epoch and written > offset:
+                self._report(earlier, epoch, write, event)
+
+    @handles()
+    def _on_written(self, event: MetadataWrite) -> None:
+        epoch, written = event.controller_epoch, event.base_offset
         if written > self._last_writes.get(epoch, (-1, event))[0]:
             self._last_writes[epoch] = (written, event)
         for later in sorted(self._elections):
