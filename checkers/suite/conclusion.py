@@ -6,8 +6,8 @@ from typing import Any, NamedTuple
 from fencepost.checkers.core.decision import INVALID, Evidence, decide
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.histories.event import FAULT, Event
-from fencepost.histories.vocabulary import MARKS
+from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import Injected
 
 #: The gap of a run whose schedule has faults of which none was injected. Among many generated runs such a run is left
 #: out, because the others have tested the cluster.
@@ -52,12 +52,5 @@ def conclude(
 
 def injected_faults(events: Iterable[Event]) -> set[int]:
     """The places, in the schedule, of the faults that were injected."""
-    return {
-        event.value["fault"]
-        for event in events
-        if event.type == FAULT
-        and event.error is None
-        and event.f not in MARKS
-        and isinstance(event.value, dict)
-        and event.value.get("fault") is not None
-    }
+    faults = (event for event in events if isinstance(event, Injected) and event.error is None)
+    return {fault.fault for fault in faults if fault.fault is not None}

@@ -1,6 +1,7 @@
 """Which brokers hold a copy of each acknowledged record and committed offset."""
 
 from fencepost.histories.event import OK, Event
+from fencepost.histories.vocabulary import CommitOffsets, LogAppend, Produce
 from fencepost.model.broker.partition_core import LEADER, record_id
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.kernel.disk import LogFile
@@ -29,17 +30,17 @@ class Copies:
         cluster.recorder.subscribe(self._on_event)
 
     def _on_event(self, event: Event) -> None:
-        if event.f == "log-append" and event.node is not None:
-            for record in event.value["records"]:
+        if isinstance(event, LogAppend):
+            for record in event.records:
                 self._held.setdefault(_name(record), {})[event.node] = event.time_us
-            if event.value["role"] == LEADER:
-                self._written.update(event.value["records"])
-        elif event.f == "produce" and event.type == OK:
-            self._answered += event.value["records"]
-            copies = len(self._held.get(event.value["records"][-1], ()))
+            if event.role == LEADER:
+                self._written.update(event.records)
+        elif isinstance(event, Produce) and event.type == OK:
+            self._answered += event.records
+            copies = len(self._held.get(event.records[-1], ()))
             self.fewest = copies if self.fewest is None else min(self.fewest, copies)
-        elif event.f == "commit-offsets" and event.key == self._group:
-            self.commits.append((event.value["offsets"][self._partition], event.type == OK))
+        elif isinstance(event, CommitOffsets) and event.offsets and event.key == self._group:
+            self.commits.append((event.offsets[self._partition], event.type == OK))
 
     @property
     def acknowledged(self) -> list[str]:

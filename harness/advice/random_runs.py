@@ -15,6 +15,7 @@ from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.event import FAULT, OK
 from fencepost.histories.fault_traits import TRAITS, Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.vocabulary import FinalRead
 
 _OFFSETS, _METADATA = "CommittedOffsetReadable", "ConsistentCommittedData"
 #: Without idempotence Kafka permits duplicates; the table has a column for them.
@@ -93,8 +94,8 @@ def _loss(violations: list[Violation]) -> DataLoss:
 
 def _has_duplicates(result: RunResult) -> bool:
     reads = (
-        [record for _, record in event.value["records"]]
+        [record for _, record in event.records]
         for event in result.events
-        if event.f == "final-read" and event.type == OK
+        if isinstance(event, FinalRead) and event.type == OK
     )
     return any(len(set(records)) < len(records) for records in reads)

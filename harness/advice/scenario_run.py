@@ -39,6 +39,7 @@ from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.harness.simulation.workload import GROUPS, TOPICS
 from fencepost.histories.event import OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
+from fencepost.histories.vocabulary import FinalOffsets, FinalRead
 from fencepost.model.configuration.modelled import NEVER
 from fencepost.model.configuration.shape import Shape
 
@@ -516,11 +517,11 @@ class _Run:
             )
         limit_us = self._waits.resume_us
         read = driver.call(_ADMIN, limit_us, {"f": "final-read", "topic": TOPIC, "partition": 0})
-        if not is_recovered or read is None or read.type != OK:
+        if not is_recovered or not isinstance(read, FinalRead) or read.type != OK:
             evidence.gap("the cluster did not recover after the repair, so its data could not be read")
             gone = [record for record in acknowledged if not copies.has_copy(record)]
             return replace(outcome, records=self._loss(gone), writes_us=PERMANENT_US, example=self._example(gone))
-        present = [record for _, record in read.value["records"]]
+        present = [record for _, record in read.records]
         missing = [record for record in acknowledged if record not in present]
         outcome = replace(
             outcome,
@@ -535,10 +536,10 @@ class _Run:
         read = self._driver.call(
             _ADMIN, self._waits.resume_us, {"f": "final-offsets", "group": GROUPS[0], "partitions": [[TOPIC, 0]]}
         )
-        if read is None or read.type != OK:
+        if not isinstance(read, FinalOffsets) or read.type != OK:
             outcome.evidence.gap("the committed offsets could not be read after the repair")
             return outcome
-        offset = read.value["offsets"].get(PARTITION, -1)
+        offset = read.offsets.get(PARTITION, -1)
         if copies.may_be_committed(offset):
             return replace(outcome, offsets=DataLoss.KEPT)
         found = "no offset" if offset < 0 else f"offset {offset}"

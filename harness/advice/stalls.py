@@ -13,6 +13,7 @@ from fencepost.harness.runtime.gc_tuning import infrequent_gc
 from fencepost.harness.simulation.recovered import has_recovered
 from fencepost.harness.simulation.spec import RunSpec, config_of
 from fencepost.histories.event import OK
+from fencepost.histories.vocabulary import Poll
 from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED
 from fencepost.model.configuration.shape import Shape
 
@@ -199,7 +200,8 @@ class _Run:
             driver.sleep(max(_STEP_US, (round_us - began_us) // 100))
             for member in self._members:
                 for answer in driver.answers[member][seen[member] :]:
-                    self._read.update(dict.fromkeys(answer.value.get("records", ()), (driver.now_us, member)))
+                    if isinstance(answer, Poll) and answer.type == OK:
+                        self._read.update(dict.fromkeys(answer.records, (driver.now_us, member)))
             for partition, (read_us, _) in self._read.items():
                 stalls_us[partition] = max(stalls_us[partition], driver.now_us - read_us)
             readers = {member for read_us, member in self._read.values() if read_us == driver.now_us}

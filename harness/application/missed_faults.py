@@ -9,12 +9,13 @@ from fencepost.harness.application.scenarios import SCENARIOS
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind
 from fencepost.histories.event import FAULT, INVOKE, Event
+from fencepost.histories.vocabulary import AppCommit, AppProduce, EndedEarly
 
 
 def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], list[Gap]]:
     """Return the scenarios that did not happen, and the gaps: for these, and for other faults that had no effect."""
     events, faults = execution.recorder.events, execution.spec.faults or []
-    ended = {event.value["ended"] for event in events if event.type == FAULT and event.f == "ended-early"}
+    ended = {event.ended for event in events if isinstance(event, EndedEarly)}
     injected = injected_faults(events)
     unmet = {index for index, fault in enumerate(faults) if index not in (ended if fault.get("until") else injected)}
     missed = [
@@ -41,17 +42,16 @@ def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], 
 def _has_survived(events: Sequence[Event], fault: int) -> bool:
     """Whether the member or the producer whose request triggered a kill has sent another one under the same id."""
     kill = next((event for event in events if event.type == FAULT and fault in injected_faults([event])), None)
-    requests = [event for event in events if event.type == INVOKE and event.f in ("app-produce", "app-commit")]
+    requests = [event for event in events if event.type == INVOKE and isinstance(event, AppProduce | AppCommit)]
     before = [event for event in requests if kill is not None and event.index < kill.index]
     client = _client_of(before[-1]) if before else None
     return client is not None and any(_client_of(event) == client for event in requests[len(before) :])
 
 
-def _client_of(request: Event) -> str | int | None:
+def _client_of(request: AppProduce | AppCommit) -> str | int | None:
     """Return an id that a new process cannot have. A transactional id keeps its producer id."""
-    value = request.value
-    own_id = value["producer"][0] if value["producer"] and value["transactional_id"] is None else None
-    return value.get("member") or own_id
+    own_id = request.producer[0] if request.producer and request.transactional_id is None else None
+    return (isinstance(request, AppCommit) and request.member) or own_id
 
 
 def _has_missed_all_faults(execution: WireExecution, first_event: int) -> bool:
@@ -71,8 +71,8 @@ def _has_missed_all_faults(execution: WireExecution, first_event: int) -> bool:
     heals_us = [one.time_us for one in execution.inputs if one.kind == Kind.END_FAULTS]
     faults, ends_us = execution.spec.faults or [], dict[int, int]()
     for event in events[first_event:]:
-        if event.type == FAULT and event.f == "ended-early":
-            ends_us[event.value["ended"]] = event.time_us
+        if isinstance(event, EndedEarly):
+            ends_us[event.ended] = event.time_us
         for index in injected_faults([event]):
             end_us = opened_us if faults[index].get("remains") else event.time_us + faults[index].get("duration_us", 0)
             ends_us[index] = min([end_us, *(heal_us for heal_us in heals_us if heal_us > event.time_us)])

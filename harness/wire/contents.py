@@ -15,6 +15,7 @@ from fencepost.harness.wire.codec.batches import ClientRecord, InvalidRecordsErr
 from fencepost.harness.wire.codec.compression import DecompressionError, TooLargeError
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import INVOKE, Event
+from fencepost.histories.vocabulary import AppProduce
 from fencepost.model.cluster.simulated_cluster import SimulatedCluster
 from fencepost.model.protocol.records import RecordBatch
 
@@ -68,7 +69,7 @@ def observe_contents(
 ) -> None:
     """Record `app-records` for each batch that was sent and is readable, and `app-log` for each partition."""
     recorder = cluster.recorder
-    sent = {event.value["batch"]: event.key or "" for event in recorder.events if event.f == "app-produce"}
+    sent = {event.batch: event.key for event in recorder.events if isinstance(event, AppProduce)}
     for name, partition in sent.items():
         with suppress(*UNREADABLE):
             value = {"batch": name, **_contents(spec, batches[name], partition.rpartition("-")[0], max_bytes)}

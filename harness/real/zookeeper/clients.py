@@ -15,6 +15,7 @@ from fencepost.harness.real.hosts.host import Host, ServerError
 from fencepost.harness.real.system.deadlines import stop_clients
 from fencepost.harness.real.zookeeper.ensemble import Ensemble
 from fencepost.harness.real.zookeeper.session import QUIET, Process, Session
+from fencepost.histories.vocabulary import Heal
 from fencepost.model.kernel.randomness import Stream
 
 _ROOT = "/fencepost"
@@ -60,8 +61,8 @@ class ZooKeeperClients:
         self._threads = [client.start() for client in self._clients]
 
     def begin_recovery(self) -> None:
-        heal = next(event for event in reversed(self._ensemble.recorder.events) if event.f == "heal")
-        servers = [node for node in self._ensemble.zookeepers if node not in heal.value.get("outside", ())]
+        heal = next(event for event in reversed(self._ensemble.recorder.events) if isinstance(event, Heal))
+        servers = [node for node in self._ensemble.zookeepers if node not in heal.outside]
         for index, client in enumerate(self._clients):
             client.visit(servers[index :: len(self._clients)] or [servers[index % len(servers)]])
 

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
+from fencepost.histories.vocabulary import ZnodeCas, ZnodeRead, ZnodeSyncRead, ZnodeWrite
 
 _WORDS = {"read": "plain reads", "sync-read": "reads after a sync"}
 
@@ -18,13 +19,13 @@ def staleness(events: Sequence[Event]) -> list[str]:
     calls: dict[int | None, int] = {}
     ages: dict[str, list[int]] = {f: [] for f in _WORDS}
     for event in events:
-        if event.f not in ages:
+        if not isinstance(event, ZnodeRead | ZnodeSyncRead):
             continue
         if event.type == INVOKE:
             calls[event.process] = event.time_us
         elif event.type == OK:
-            versions, since_us = known[str(event.key)]
-            index = bisect_right(versions, (event.epochs or {})["version"])
+            versions, since_us = known[event.key]
+            index = bisect_right(versions, event.version)
             ages[event.f].append(max(0, calls[event.process] - since_us[index]) if index < len(versions) else 0)
     return [_summary(_WORDS[f], them) for f, them in ages.items() if them]
 
@@ -40,8 +41,8 @@ def _known_versions(events: Sequence[Event]) -> dict[str, tuple[list[int], list[
     """Return each znode's versions in order, and when each version or a later one was first seen."""
     first_us: dict[str, dict[int, int]] = {}
     for event in events:
-        if event.type == OK and event.key is not None and "version" in (event.epochs or {}):
-            first_us.setdefault(event.key, {}).setdefault((event.epochs or {})["version"], event.time_us)
+        if event.type == OK and isinstance(event, ZnodeRead | ZnodeSyncRead | ZnodeWrite | ZnodeCas):
+            first_us.setdefault(event.key, {}).setdefault(event.version, event.time_us)
     known = {}
     for key, times in first_us.items():
         versions = sorted(times)

@@ -22,6 +22,7 @@ from fencepost.harness.real.kafka.connection.connector import Connector
 from fencepost.harness.real.kafka.connection.failures import FAILURES, RequestFailed, name_of
 from fencepost.harness.real.run.wall_clock import WallClock, WallRecorder
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK
+from fencepost.histories.vocabulary import Txn
 from fencepost.model.client.classification import (
     ADMINISTRATION,
     BY_STATE,
@@ -95,9 +96,9 @@ class Application:
     def _transform_until_output(self, operation: dict[str, Any]) -> None:
         """Repeat a worker's transaction until any worker has committed an output after that time, or `latest_us`."""
         while self._clock.now_us <= operation["latest_us"] and not any(
-            event.f == "txn"
+            isinstance(event, Txn)
             and event.type == OK
-            and event.value["inputs"]
+            and event.inputs
             and event.time_us > operation["until_output_after_us"]
             for event in reversed(self._recorder.events)
         ):

@@ -7,6 +7,7 @@ from typing import Any
 from fencepost.checkers.kafka.black_box.refusals import is_denied
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import FinalRead, Txn
 
 #: The operations that `--rate` counts.
 _LOAD = ("produce", "poll", "commit-offsets")
@@ -31,18 +32,15 @@ def figures(header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[s
 
 def _transactions(events: Sequence[Event]) -> dict[str, list[str]]:
     """Return the outcomes of the transactions, and how many of their records the final reads have returned."""
-    ended = [event for event in events if event.f == "txn" and event.type != INVOKE and event.value["sends"]]
+    ended = [event for event in events if isinstance(event, Txn) and event.type != INVOKE and event.sends]
     if not ended:
         return {}
     read = {
-        record
-        for event in events
-        if event.f == "final-read" and event.type == OK
-        for _, record in event.value["records"]
+        record for event in events if isinstance(event, FinalRead) and event.type == OK for _, record in event.records
     }
     lines = []
     for type_, outcome in ((OK, "committed"), (FAIL, "aborted"), (INFO, "indeterminate")):
-        sends = [event.value["sends"] for event in ended if event.type == type_]
+        sends = [event.sends for event in ended if event.type == type_]
         records = [record for sent in sends for _, record, offset in sent if offset is not None or record in read]
         if sends:
             lines.append(

@@ -10,6 +10,7 @@ In the control, the first copy arrives before step 2.
 from fencepost.harness.real.kafka.clients.librdkafka.member import Member, with_offsets
 from fencepost.harness.real.kafka.scenarios.stage import FIRST, PATIENCE_S, SECOND, TOPIC, Stage
 from fencepost.harness.simulation.workload import GROUPS, PARTITIONS
+from fencepost.histories.vocabulary import DescribeGroup
 
 _A, _B, _ADMINISTRATOR = 1, 2, 0
 _POLL = {"f": "poll", "group": GROUPS[0], "topics": [TOPIC], "instance": None}
@@ -29,7 +30,7 @@ def late_join(stage: Stage) -> None:
         if stage.do(_ADMINISTRATOR, {"f": "describe-group", "key": GROUPS[0]}) is not None:
             return 0
         events = reversed(stage.cluster.recorder.events)
-        return next(len(event.value["members"]) for event in events if event.f == "describe-group")
+        return next(len(event.members) for event in events if isinstance(event, DescribeGroup))
 
     for index in range(PARTITIONS):
         stage.must(

@@ -142,7 +142,7 @@ def test_a_consumer_that_rejoins_has_no_partitions_yet() -> None:
         reader = ApplicationReader(header, SharedState(header, Policy(header)))
         run.check()
         for event in run.recorder.events:
-            reader.take(event)
+            reader.feed(event)
         return standing_of(reader, reader.groups["g"], run.now_us, 0).is_assigned
 
     assert is_assigned(consumer())

@@ -27,7 +27,7 @@ def broken(before: Step = nothing, during: Step = nothing, key: str = "t-0", sup
         principals=["User:a"], properties={"super.users": super_users}, recovery_us={}, observations=list(OBSERVATIONS)
     )
     history.client("invoke", "create-acl", "topic:t", ACL)
-    history.client("ok", "create-acl", "topic:t", {})
+    history.client("ok", "create-acl", "topic:t", ACL)
     before(history)
     history.client("invoke", "produce", key, {"acks": -1, "records": ["r"]}, at_us=2_000_000)
     during(history)

@@ -23,7 +23,8 @@ def lists(written: WrittenHistory, registered: tuple[tuple[int, int], ...], cont
 def accepts(written: WrittenHistory, isr: list[int], **changes: object) -> list[str]:
     error = changes.pop("error", None)
     value = {"topic_id": "orders@1", "broker": 1, "isr": isr, "broker_epochs": [-1] * len(isr), **changes}
-    written.observe("alter-partition", 1, value, key="orders-0", error=error, leader_epoch=0, partition_epoch=0)
+    epochs = {f"{when}{name}_epoch": 0 for when in ("", "current_") for name in ("leader", "partition", "broker")}
+    written.observe("alter-partition", 1, value, key="orders-0", error=error, **epochs)
     return [rule for rule in written.rules() if rule == "IneligibleReplicaRefused"]
 
 
