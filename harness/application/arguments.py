@@ -1,7 +1,9 @@
 """Checks and converts the arguments of `LiveCluster`. All functions raise InputError."""
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 from fencepost.checkers.kafka.application.checker import ALLOWANCES
 from fencepost.harness.application.checking_commands import CheckingCommands
@@ -9,12 +11,16 @@ from fencepost.harness.application.course import Course
 from fencepost.harness.wire.spec import WIRE_PROPERTIES, Topic
 from fencepost.histories.durations import read_duration
 from fencepost.histories.errors import InputError
+from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.plurals import count
-from fencepost.model.configuration.checked import classify_file
+from fencepost.model.configuration.checked import GivenProperties, classify_file
 from fencepost.model.configuration.known import RELEASES
 from fencepost.model.configuration.properties_file import PropertyError, read_properties_file
 from fencepost.nemesis.core.targets import is_topic
 
+SYNTAX = "KIND [TARGET] [FIELD=VALUE ...] [for DURATION]"
+#: The duration of a fault that lasts until it is healed.
+_UNTIL_HEALED = "24h"
 #: Clients do not log in, so an authorizer would refuse them all.
 _AUTHORIZATION = ("authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found")
 _LONGEST_S = 365 * 86_400
@@ -27,6 +33,11 @@ def read_broker_file(path: Path | str | None, mode: str) -> tuple[dict[str, str]
     given = classify_file(read_properties_file(Path(path)), "broker", RELEASES[0 if mode == "zk" else -1])
     if given.errors:
         raise PropertyError(*given.errors)
+    return used_settings(given, str(path))
+
+
+def used_settings(given: GivenProperties, path: str) -> tuple[dict[str, str], list[str]]:
+    """Like `read_broker_file`, for a file that has been read."""
     used = {name: value for name, value in given.modelled.items() if name not in _AUTHORIZATION}
     used |= {
         name: item.value
@@ -116,3 +127,32 @@ def check_combination(course: Course, commands: CheckingCommands) -> None:
         )
     if course.expect == "each" and course.baseline is not None:
         raise InputError("baseline: use it with expect='baseline' or expect='final'")
+
+
+def typed_fault(line: str) -> dict[str, Any]:
+    """Read a line such as `kill leader orders-0 for 5s` as a fault of a schedule file that begins at once."""
+    kind, *words = line.split() or [""]
+    if not kind:
+        raise InputError(f"a fault is written {SYNTAX}")
+    fault: dict[str, Any] = {"kind": kind, "at": "0s"}
+    if words[-2:-1] == ["for"]:
+        *words, _, fault["duration"] = words
+    elif not has_trait(kind, Trait.INSTANT):
+        fault["duration"] = _UNTIL_HEALED
+    if target := [word for word in words if "=" not in word]:
+        fault["target"] = f"node {target[-1]}" if re.fullmatch(r"(broker )?\d+", " ".join(target)) else " ".join(target)
+    for name, _, value in (word.partition("=") for word in words if "=" in word):
+        fault[name] = _value(name, value)
+    return fault
+
+
+def _value(name: str, text: str) -> Any:
+    if name == "replicas" and re.fullmatch(r"\d{1,9}(,\d{1,9})*", text):
+        return list(map(int, text.split(",")))
+    if name == "other" and text.isdecimal():
+        return f"node {text}"
+    return (
+        int(text)
+        if re.fullmatch(r"-?\d{1,18}", text) and name != "topic"
+        else ({"true": True, "false": False}.get(text, text))
+    )

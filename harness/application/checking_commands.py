@@ -54,15 +54,9 @@ class CheckingCommands:
         if self.output_ids is not None:
             finished = self._run(self.output_ids, servers)
             if not _why_no_ids(finished) and (ids := _ids(finished.stdout)):
-                course.gaps.append(
-                    Gap(
-                        GapKind.NOT_CHECKED,
-                        (
-                            f"--output-ids printed {count(len(ids), 'line')} before the application had started; "
-                            "let --setup empty the database, and print no header"
-                        ),
-                    )
-                )
+                early = f"--output-ids printed {count(len(ids), 'line')} before the application had started"
+                advice = "let --setup empty the database, and print no header"
+                course.gaps.append(Gap(GapKind.NOT_CHECKED, f"{early}; {advice}"))
         if self.input_ids is not None:
             finished = self._run(self.input_ids, servers)
             course.input_ids = None if _why_no_ids(finished) else _ids(finished.stdout)

@@ -5,9 +5,9 @@ import select
 import sys
 from collections.abc import Callable
 
+from fencepost.harness.application.arguments import SYNTAX
 from fencepost.harness.application.live_cluster import LiveCluster
 from fencepost.harness.application.scenarios import SCENARIOS
-from fencepost.harness.application.typed_faults import SYNTAX
 from fencepost.harness.debugger.cluster_state import ClusterState
 from fencepost.harness.text.printer import Printer
 from fencepost.histories.errors import InputError

@@ -12,19 +12,20 @@ from typing import Any, Self
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.suite.conclusion import injected_faults
 from fencepost.harness.application import arguments
+from fencepost.harness.application.arguments import typed_fault
 from fencepost.harness.application.checking_commands import CheckingCommands
 from fencepost.harness.application.course import Course, Outputs
 from fencepost.harness.application.instances import Command, Supervisor
 from fencepost.harness.application.output_tail import LINES
 from fencepost.harness.application.scenarios import SCENARIOS, Layout
 from fencepost.harness.application.topic_access import Data, Headers, Record, Writer, new_record, read_topic
-from fencepost.harness.application.typed_faults import typed_fault
 from fencepost.harness.application.verdict import ApplicationResult, check_application
 from fencepost.harness.application.watch import ProgressWatch
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.harness.schedules.schedule_file import asked
 from fencepost.harness.simulation.recovered import has_recovered
+from fencepost.harness.simulation.spec import check_shape
 from fencepost.harness.wire.contents import ContentSpec
 from fencepost.harness.wire.server import LOOPBACK, WireServer
 from fencepost.harness.wire.spec import wire_spec
@@ -59,7 +60,7 @@ class LiveCluster:
     recover_within: the time for progress after the faults, such as "30s". By default it follows the clients' timeouts.
     verify, input_ids, output_ids: command lines, as for `fencepost exec`. timeout: how long each may run.
     store: where `assert_valid` stores a run that is not valid. records: store what the clients sent, for a replay.
-    host, port, advertised_host: as for `fencepost cluster`.
+    host, port, advertised_host, controllers, zookeepers, combined, strict: as for `fencepost cluster`.
     Raises InputError if an argument is invalid, or if the cluster cannot listen.
     """
 
@@ -90,6 +91,10 @@ class LiveCluster:
         input_ids: str | None = None,
         output_ids: str | None = None,
         timeout: str | float = "10m",
+        controllers: int = 3,
+        zookeepers: int = 3,
+        combined: bool = False,
+        strict: bool = False,
     ) -> None:
         if mode not in ("kraft", "zk") or not 1 <= instances <= _MOST_INSTANCES:
             raise InputError(f"the mode must be kraft or zk, and the instances must be 1 to {_MOST_INSTANCES}")
@@ -110,23 +115,18 @@ class LiveCluster:
         if isinstance(topics, Mapping):
             topics = [f"{name}:{partitions}" for name, partitions in topics.items()]
         from_file, self.remarks = arguments.read_broker_file(server_properties, mode)
+        settings, configs = from_file | arguments.as_texts(properties), arguments.as_texts(topic_config)
+        first_topics = [arguments.read_topic_argument(text, configs) for text in arguments.several(topics)]
         spec = wire_spec(
-            seed,
-            brokers=brokers,
-            instances=instances,
-            mode=mode,
-            properties=from_file | arguments.as_texts(properties),
-            topics=[
-                arguments.read_topic_argument(text, arguments.as_texts(topic_config))
-                for text in arguments.several(topics)
-            ],
+            seed, brokers=brokers, instances=instances, mode=mode, properties=settings, topics=first_topics
         )
+        shape = replace(spec.run.shape, controllers=controllers, zookeepers=zookeepers, combined=combined)
+        check_shape(shape, "the cluster")
         composer_with(bugs := tuple(arguments.several(bugs)), mode)
         related = (topic for pipeline in self.course.pipelines for side in pipeline for topic in side.split(","))
         contents = ContentSpec(secrets.token_hex(16), key, tuple(filter(None, related)), has_bodies=True)
-        self.server = WireServer(
-            replace(spec, run=replace(spec.run, bugs=bugs), contents=contents), host, port, advertised_host
-        )
+        run = replace(spec.run, bugs=bugs, shape=shape, excuses=not strict)
+        self.server = WireServer(replace(spec, run=run, contents=contents), host, port, advertised_host)
         self.store, self.keeps_records = Path(store), records
         #: The caller's reasons why the run cannot be valid.
         self.gaps: list[str] = []
@@ -162,14 +162,10 @@ class LiveCluster:
     @property
     def refusal(self) -> str | None:
         """Why a scenario cannot work: it kills a process, and none was started."""
-        return next(
-            (
-                f"the scenario {name} has nothing to kill: run the application with live_cluster.start(command)"
-                for name, _ in self.course.scenarios
-                if SCENARIOS[name].kills and not self._supervisors
-            ),
-            None,
-        )
+        for name, _ in self.course.scenarios:
+            if SCENARIOS[name].kills and not self._supervisors:
+                return f"the scenario {name} has nothing to kill: run the application with live_cluster.start(command)"
+        return None
 
     def servers_of(self, instance: int) -> str:
         """Return the value of bootstrap.servers for an instance, counted from 0."""
@@ -423,13 +419,8 @@ class LiveCluster:
         execution, lag, gaps = self.server.execution, self.server.lag, []
         if not self.used_apis:
             refused = "".join(f" (a connection was closed: {why})" for why in list(execution.gateway.refused)[:1])
-            gaps.append(
-                Gap(
-                    GapKind.NOT_CHECKED,
-                    f"the application never connected{refused}; it must use the cluster's "
-                    "bootstrap servers, without TLS or SASL",
-                )
-            )
+            advice = "it must use the cluster's bootstrap servers, without TLS or SASL"
+            gaps.append(Gap(GapKind.NOT_CHECKED, f"the application never connected{refused}; {advice}"))
         if self.refusal is not None:
             gaps.append(Gap(GapKind.FAULT_MISSED, self.refusal))
         elif not any(supervisor.kills for supervisor in self._supervisors):
@@ -441,13 +432,8 @@ class LiveCluster:
             ]
         elapsed_us = (self.course.ended_us or execution.cluster.now_us) - execution.ready_us + lag.skipped_us
         if lag.max_us > _MAX_STALL_US or lag.skipped_us > max(_MAX_STALL_US, _MAX_STALLED_SHARE * elapsed_us):
-            gaps.append(
-                Gap(
-                    GapKind.ENVIRONMENT,
-                    "the machine was too slow to keep time: the cluster stood still for "
-                    f"{rough_duration(lag.skipped_us)}; run it again with less load",
-                )
-            )
+            stall = f"the cluster stood still for {rough_duration(lag.skipped_us)}; run it again with less load"
+            gaps.append(Gap(GapKind.ENVIRONMENT, f"the machine was too slow to keep time: {stall}"))
         return gaps
 
 

@@ -73,55 +73,39 @@ def _output(point: str, layout: Layout) -> str:
 def _crash_before_commit(layout: Layout) -> Faults:
     """A write outside Kafka cannot be seen, but it comes before the commit."""
     point = {None: "processed", "": "sending-commit"}.get(layout.output) or _output("acknowledged", layout)
-    return [{"kind": "kill", **_at(point), "target": "peer", "duration": "200ms"}]
+    return [_fault("kill", _at(point), "peer", "200ms")]
+
+
+def _fault(kind: str, when: dict[str, Any], target: str, duration: str | None = None, **fields: Any) -> dict[str, Any]:
+    return {"kind": kind, **when, "target": target, **({"duration": duration} if duration else {}), **fields}
 
 
 def _unreplicated_tail(layout: Layout) -> Faults:
     cut, death = f"{layout.prefix}cut", f"{layout.prefix}death"
     return [
-        {
-            "kind": "cut-roles",
-            "name": cut,
-            **_at(_output("producing", layout)),
-            "target": "here",
-            "others": "brokers",
-            "duration": "500ms",
-        },
+        _fault("cut-roles", _at(_output("producing", layout)), "here", "500ms", name=cut, others="brokers"),
         # Without power, the host does not deliver the rest of its responses to the followers either.
-        {
-            "kind": "power-loss",
-            "name": death,
-            **_after(cut, "began", "499ms"),
-            "target": f"struck {cut}",
-            "duration": "8s",
-        },
+        _fault("power-loss", _after(cut, "began", "499ms"), f"struck {cut}", "8s", name=death),
         # The host resets the old connections when it is back. Otherwise clients would wait for their request timeout.
-        {"kind": "reset", **_after(death, "ended", "1ms"), "target": f"struck {cut}", "others": "clients"},
+        _fault("reset", _after(death, "ended", "1ms"), f"struck {cut}", others="clients"),
     ]
 
 
 def _rolling_restart(layout: Layout) -> Faults:
     """Each broker waits until the one before it is back in an ISR."""
-    return [
-        {
-            "kind": "shutdown",
-            "name": f"{layout.prefix}{place}",
-            "target": f"node {broker}",
-            "duration": "1500ms",
-            **(
-                {
-                    "at_point": {
-                        "point": "broker.isr-committed",
-                        "after": f"{layout.prefix}{place - 1}",
-                        "delay": "300ms",
-                    }
-                }
-                if place
-                else _at("working")
-            ),
-        }
-        for place, broker in enumerate(layout.brokers)
-    ]
+    faults, when = [], _at("working")
+    for place, broker in enumerate(layout.brokers):
+        faults.append(_fault("shutdown", when, f"node {broker}", "1500ms", name=f"{layout.prefix}{place}"))
+        when = {"at_point": {"point": "broker.isr-committed", "after": f"{layout.prefix}{place}", "delay": "300ms"}}
+    return faults
+
+
+def _late_instance(layout: Layout) -> Faults:
+    return [_fault("kill", {"at": "0s"}, f"node {layout.hosts[-1]}", _LONGEST, until={"point": "application:fetched"})]
+
+
+def _pause(when: dict[str, Any], until: str, delay: str) -> Faults:
+    return [_fault("pause", when, "peer", _LONGEST, until={"point": until, "delay": delay})]
 
 
 def _has_rebalanced(events: Sequence[Event]) -> bool:
@@ -136,9 +120,7 @@ SCENARIOS = {
     "lost-ack": Scenario(
         "A write is appended, and its acknowledgement is lost.",
         "produce with acks=1 or acks=all",
-        lambda layout: [
-            {"kind": "reset", **_at(_output("acknowledged", layout)), "target": "here", "others": "clients"}
-        ],
+        lambda layout: [_fault("reset", _at(_output("acknowledged", layout)), "here", others="clients")],
         requires=PRODUCING,
     ),
     "unreplicated-tail": Scenario(
@@ -151,7 +133,7 @@ SCENARIOS = {
     "leader-crash": Scenario(
         "A leader is killed while the application writes or reads.",
         "produce or fetch a record",
-        lambda layout: [{"kind": "kill", **_at("working"), "target": "here", "duration": "4s"}],
+        lambda layout: [_fault("kill", _at("working"), "here", "4s")],
     ),
     "rolling-restart": Scenario(
         "All brokers are restarted, one after another.",
@@ -162,21 +144,13 @@ SCENARIOS = {
     "coordinator-failover": Scenario(
         "A group's coordinator is killed during an offset commit.",
         "commit an offset",
-        lambda layout: [{"kind": "kill", **_at("committing"), "target": "here", "duration": "4s"}],
+        lambda layout: [_fault("kill", _at("committing"), "here", "4s")],
         requires=COMMITTING,
     ),
     "rebalance": Scenario(
         "Another instance starts while the first processes records.",
         "consume in a group until a second instance has joined",
-        lambda layout: [
-            {
-                "kind": "kill",
-                "at": "0s",
-                "target": f"node {layout.hosts[-1]}",
-                "duration": _LONGEST,
-                "until": {"point": "application:fetched"},
-            }
-        ],
+        _late_instance,
         2,
         _has_rebalanced,
         requires=GROUPS,
@@ -191,37 +165,21 @@ SCENARIOS = {
     "crash-after-commit": Scenario(
         "An instance is killed after an offset commit, and restarted.",
         "commit an offset",
-        lambda layout: [{"kind": "kill", **_at("committed"), "target": "peer", "duration": "200ms"}],
+        lambda layout: [_fault("kill", _at("committed"), "peer", "200ms")],
         requires=COMMITTING,
         kills=True,
     ),
     "zombie": Scenario(
         "An instance is paused with records in hand until its session has expired. Another takes over.",
         f"consume in a group, with a session timeout below {_LONGEST}",
-        lambda layout: [
-            {
-                "kind": "pause",
-                **_at("fetched", delay="50ms"),
-                "target": "peer",
-                "duration": _LONGEST,
-                "until": {"point": "observed:group-member-expired", "delay": "3s"},
-            }
-        ],
+        lambda layout: _pause(_at("fetched", delay="50ms"), "observed:group-member-expired", "3s"),
         2,
         requires=GROUPS,
     ),
     "transaction-timeout": Scenario(
         "An instance is paused in a transaction until the coordinator has aborted it.",
         f"produce in a transaction, with a transaction timeout below {_LONGEST}",
-        lambda layout: [
-            {
-                "kind": "pause",
-                **_at("acknowledged-in-transaction"),
-                "target": "peer",
-                "duration": _LONGEST,
-                "until": {"point": "transaction.timed-out", "delay": "500ms"},
-            }
-        ],
+        lambda layout: _pause(_at("acknowledged-in-transaction"), "transaction.timed-out", "500ms"),
         requires=TRANSACTIONS,
     ),
 }

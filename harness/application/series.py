@@ -6,10 +6,10 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from fencepost.checkers.core.gaps import Gap, GapKind
-from fencepost.harness.application.baseline import disagreement
 from fencepost.harness.application.course import Outputs
 from fencepost.harness.application.instances import Command, Supervisor
 from fencepost.harness.application.live_cluster import WATCH_S, LiveCluster
+from fencepost.harness.application.records import disagreement
 from fencepost.harness.application.scenarios import GROUPS, SCENARIOS, TRANSACTIONS, Schedule
 from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.harness.application.watch import ProgressWatch

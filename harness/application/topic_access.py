@@ -56,13 +56,8 @@ class Record(NamedTuple):
 def new_record(key: Data, value: Data, headers: Headers = ()) -> ClientRecord:
     """Return a record for `Writer.write`. Raises InputError."""
     pairs = headers.items() if isinstance(headers, Mapping) else headers
-    return ClientRecord(
-        0,
-        time.time_ns() // 1_000_000,
-        _bytes(key),
-        _bytes(value),
-        tuple((name.encode(), _bytes(data)) for name, data in pairs),
-    )
+    encoded_headers = tuple((name.encode(), _bytes(data)) for name, data in pairs)
+    return ClientRecord(0, time.time_ns() // 1_000_000, _bytes(key), _bytes(value), encoded_headers)
 
 
 class Writer:
@@ -128,19 +123,9 @@ class Writer:
             ),
             records,
         )
-        response = self._ask(
-            leader,
-            _PRODUCE,
-            b"".join(
-                (
-                    _NULL_STRING,
-                    struct.pack(">hii", -1, _ATTEMPT_S * 1000, 1),
-                    _string(topic),
-                    struct.pack(">iii", 1, index, len(batch)),
-                    batch,
-                )
-            ),
-        )
+        settings = _NULL_STRING + struct.pack(">hii", -1, _ATTEMPT_S * 1000, 1)
+        partition = _string(topic) + struct.pack(">iii", 1, index, len(batch))
+        response = self._ask(leader, _PRODUCE, settings + partition + batch)
         _check(topic, struct.unpack_from(">4x8xh", response, len(_string(topic)))[0])
 
     def _ask(self, broker_id: int, api: tuple[int, int], body: bytes) -> bytes:

@@ -11,11 +11,9 @@ from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.kafka.application.rules import VERIFIED
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
-from fencepost.harness.application.baseline import outputs_of
-from fencepost.harness.application.course import OWN_CLIENT_ID, Course, Outputs
-from fencepost.harness.application.header import final_header
-from fencepost.harness.application.keys import keys_of
+from fencepost.harness.application.course import OWN_CLIENT_ID, Course, Outputs, final_header
 from fencepost.harness.application.missed_faults import missed_faults
+from fencepost.harness.application.records import keys_of, outputs_of
 from fencepost.harness.report.writing import CheckedRun, write_report
 from fencepost.harness.runs.run import RunResult, finish, report
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
@@ -70,18 +68,10 @@ class ApplicationResult:
         """
         run, data = self._run, self.data
         data["application"]["has_records"] = with_records
-        kept = (
-            data
-            if with_records
-            else {
-                **data,
-                "application": {**data["application"], "output": []},
-                "violations": [
-                    {field: value for field, value in one.items() if field not in _PRIVATE}
-                    for one in data["violations"]
-                ],
-            }
-        )
+        kept = data
+        if not with_records:
+            violations = [{name: one[name] for name in one if name not in _PRIVATE} for one in data["violations"]]
+            kept = data | {"application": {**data["application"], "output": []}, "violations": violations}
         try:
             with RunWriter(store, f"{name}-{run.spec.seed}", run.spec.to_data()) as writer:
                 writer.history(run.header, run.events)
@@ -125,16 +115,9 @@ class ApplicationResult:
             for gap in data["evidence"]["gaps"]
             if not (about["missed_scenarios"] and gap.startswith(RequestedFaults.name))
         ]
-        output.print_verdict(
-            page,
-            {
-                **data,
-                "violations": violations,
-                "evidence": {**data["evidence"], "gaps": gaps},
-                "checkers": [one for one in data["checkers"] if one["checker"] != Application.name],
-            },
-            verbose,
-        )
+        checkers = [one for one in data["checkers"] if one["checker"] != Application.name]
+        shown = {"violations": violations, "evidence": {**data["evidence"], "gaps": gaps}, "checkers": checkers}
+        output.print_verdict(page, data | shown, verbose)
         for label, lines in self._details():
             page.listed(label, lines, 2)
         page.listed("note", about["notes"], 2)
@@ -142,13 +125,9 @@ class ApplicationResult:
         restarts = f"; {count(about['restarts'], 'restart')} of the application" if about["restarts"] else ""
         page.listed("faults", [(", ".join(about["faults"]) or "none were injected") + restarts], 2)
         page.listed("not checked", ["; ".join(about["not_checked"])] if about["not_checked"] else [], 2)
+        batches, commits = count(about["unacknowledged_batches"], "batch"), count(about["commits"], "offset commit")
         page.listed(
-            "records",
-            [
-                f"{about['acknowledged']:,} acknowledged, {count(about['unacknowledged_batches'], 'batch')} without "
-                f"acknowledgement, {count(about['commits'], 'offset commit')}"
-            ],
-            2,
+            "records", [f"{about['acknowledged']:,} acknowledged, {batches} without acknowledgement, {commits}"], 2
         )
         if data["run_directory"] is not None:
             holds = " (holds the application's records; --no-records leaves them out)" if about["has_records"] else ""

@@ -7,8 +7,7 @@ from fencepost.checkers.kafka.application.progress import Progress, end_of
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.policy.policy import Policy
 from fencepost.checkers.state.shared import SharedState
-from fencepost.harness.application.course import Course
-from fencepost.harness.application.header import running_facts
+from fencepost.harness.application.course import Course, running_facts
 from fencepost.harness.wire.contents import current_logs
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.recording import Kind

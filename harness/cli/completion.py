@@ -28,7 +28,7 @@ def fault_kinds(context: click.Context) -> Iterable[str]:
 
 def schedules(context: click.Context) -> Iterable[str]:
     """Return the names of the example schedules."""
-    from fencepost.harness.schedules.example_schedules import examples
+    from fencepost.harness.schedules.schedule_file import examples
 
     return examples()
 
@@ -65,15 +65,15 @@ def topic_properties(context: click.Context) -> Iterable[str]:
 
 def run_directories(context: click.Context) -> Iterable[str]:
     """Return the stored runs, newest first."""
-    from fencepost.harness.runs.latest_run import stored_runs
+    from fencepost.harness.runs.store import stored_runs
 
     return [str(run) for run in stored_runs(_store(context))]
 
 
 def broken_rules(context: click.Context) -> Iterable[str]:
     """Return the rules that the chosen run violated."""
-    from fencepost.harness.runs.latest_run import latest_run
     from fencepost.harness.runs.replay import stored_results
+    from fencepost.harness.runs.store import latest_run
 
     with contextlib.suppress(InputError):
         results = stored_results(context.params.get("run_dir") or latest_run(_store(context)))

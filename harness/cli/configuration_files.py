@@ -1,10 +1,10 @@
 """Read the configuration files that the options name: those of brokers, controllers, ZooKeeper and clients."""
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any, TypeVar
 
 from fencepost.harness.cli.options import CLUSTER_FILES
 from fencepost.harness.cluster_files.clients import read_client
@@ -12,9 +12,16 @@ from fencepost.harness.cluster_files.combined import read_cluster_files
 from fencepost.harness.cluster_files.description import Description, Node
 from fencepost.harness.cluster_files.fitted import given_cluster
 from fencepost.harness.cluster_files.forms import Form, recognize
+from fencepost.harness.schedules.schedule_file import GivenSchedule, mode_for
+from fencepost.harness.simulation.spec import check_shape
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import nearest
-from fencepost.model.configuration.checked import GivenProperties, read_old_consumer_properties, read_topic_properties
+from fencepost.model.configuration.checked import (
+    GivenProperties,
+    read_old_consumer_properties,
+    read_server_properties,
+    read_topic_properties,
+)
 from fencepost.model.configuration.checked_zookeeper import GivenZooKeeper, read_zookeeper_properties
 from fencepost.model.configuration.client import read_client_file
 from fencepost.model.configuration.cluster.reading import GivenCluster
@@ -26,13 +33,22 @@ from fencepost.model.configuration.known import (
     old_consumer_fields,
     unknown_name,
 )
-from fencepost.model.configuration.node import mode_of
+from fencepost.model.configuration.node import mode_of as mode_of_file
 from fencepost.model.configuration.properties_file import Property, PropertyError
+from fencepost.model.configuration.shape import Shape
 
-if TYPE_CHECKING:
-    from typing import TypeVar
-
-    Read = TypeVar("Read")
+Read = TypeVar("Read")
+_EXAMPLES = {
+    "broker_property": "min.insync.replicas=2",
+    "topic_config": "min.insync.replicas=2",
+    "producer_property": "transactional.id=app",
+    "consumer_property": "group.protocol=consumer",
+}
+_NOT_IN_MODE = {
+    "kraft": ("zookeepers", "zookeeper_properties"),
+    "zk": ("controllers", "combined"),
+    "migration": ("combined",),
+}
 
 
 @dataclass(slots=True)
@@ -102,11 +118,6 @@ def _running_cluster(bootstrap_server: str, command_config: Path | None) -> Desc
         return read_running_cluster(addresses(bootstrap_server), security, progress)
 
 
-def node_files(options: dict[str, Any]) -> list[Node]:
-    """Return the nodes of `describe_cluster`, each as (its name in errors, its properties)."""
-    return describe_cluster(options).nodes
-
-
 def properties_of(path: Path, form: Form) -> list[Property]:
     """Return the properties of a file. Raises PropertyError if the file is not of the given form."""
     file = recognize(path)
@@ -117,7 +128,7 @@ def properties_of(path: Path, form: Form) -> list[Property]:
 
 def mode_of_nodes(nodes: Iterable[Node]) -> str | None:
     """Return the mode that the nodes' files imply, or None. Raises PropertyError if they imply different modes."""
-    modes = {mode: source for source, properties in nodes if (mode := mode_of(properties)) is not None}
+    modes = {mode: source for source, properties in nodes if (mode := mode_of_file(properties)) is not None}
     if len(modes) > 1:
         raise PropertyError(
             f"{modes['zk']}: a broker on ZooKeeper, but {modes['kraft']} has process.roles; "
@@ -126,55 +137,77 @@ def mode_of_nodes(nodes: Iterable[Node]) -> str | None:
     return next(iter(modes), None)
 
 
+def mode_of(options: dict[str, Any], description: Description, schedule: GivenSchedule | None) -> str:
+    """Return the mode from --mode, the files or the schedule. Raises InputError if they contradict each other."""
+    asked, nodes = options["mode"], description.nodes
+    files = mode_of_nodes(nodes)
+    if (asked, files) == ("migration", "kraft"):
+        raise InputError(
+            f"{nodes[0][0]}: process.roles is for KRaft, so there is nothing to migrate; give the file "
+            "that a broker on ZooKeeper reads, or leave the migration out"
+        )
+    if None not in (asked, files) and asked not in (files, "migration"):
+        why = "process.roles is for KRaft" if files == "kraft" else "zookeeper.connect is for brokers on ZooKeeper"
+        raise InputError(f"{nodes[0][0]}: {why}; leave --mode {asked} out, or use --mode {files}")
+    mode = asked or files or ("zk" if options.get("zookeeper_properties") is not None else None)
+    return mode or "kraft" if schedule is None else mode_for(schedule.data, mode, schedule.source)
+
+
+def shape_of(options: dict[str, Any], configuration: Configuration, clients: int) -> Shape:
+    """Return the node counts from the options, or else from the files. Raises InputError if they disagree."""
+    files, source, ensemble, mode = configuration.cluster, configuration.source, configuration.ensemble, options["mode"]
+    for name, number, words in (
+        ("brokers", files.brokers, f"the files describe {files.brokers} brokers"),
+        (
+            "controllers",
+            files.controllers if mode == "kraft" else None,
+            f"{source}: the quorum has {files.controllers}",
+        ),
+        ("zookeepers", ensemble.servers, f"{ensemble.source}: it names {ensemble.servers} voting servers"),
+    ):
+        if None not in (options[name], number) and options[name] != number:
+            raise InputError(f"{words}, but --{name} is {options[name]}; leave --{name} out")
+    for name in _NOT_IN_MODE[mode]:
+        if options.get(name):
+            why = "zk" if mode == "kraft" else "kraft; with ZooKeeper the brokers are the controllers"
+            raise InputError(f"--{name.replace('_', '-')}: use it with --mode {why}")
+    if options["combined"] and files.combined is False:
+        raise InputError(f"{source}: process.roles has one role; --combined needs broker,controller")
+    if mode == "kraft":
+        combined, controllers = options["combined"] or bool(files.combined), options["controllers"] or files.controllers
+        shape = Shape(controllers or 3, combined=combined, own_controller_ids=files.controller_ids)
+    else:
+        zookeepers = options["zookeepers"] or ensemble.servers or files.zookeepers
+        shape = Shape(options["controllers"] or 3, zookeepers=zookeepers or 3)
+    brokers = options["brokers"] or files.brokers or max(shape.controllers if shape.combined else 3, files.replicas)
+    check_shape(shape := replace(shape, brokers=brokers, clients=clients, own_broker_ids=files.broker_ids), "options")
+    return shape
+
+
 def read_configuration(options: dict[str, Any], description: Description, mode: str) -> Configuration:
     """Read all files and properties. Raises PropertyError with one line for each problem."""
     wrong: list[str] = []
-    release = RELEASE_OF_MODE[mode]
 
-    def read(one: "Callable[[], Read]", nothing: "Read") -> "Read":
+    def read(nothing: Callable[[], Read], reader: Callable[..., Read], *arguments: Any) -> Read:
         try:
-            return one()
+            return reader(*arguments)
         except PropertyError as error:
             wrong.extend(error.args)
-            return nothing
-
-    def client(scope: str, given: list[Property]) -> GivenProperties:
-        path = options[f"{scope}_properties"]
-        of_file = (
-            GivenProperties()
-            if path is None
-            else read(
-                lambda: read_client(path, scope, release, options["client_library"], options["spring_profile"]),
-                GivenProperties(),
-            )
-        )
-        return read(lambda: _with_options(of_file, given, scope, release), GivenProperties())
-
-    def read_ensemble() -> GivenZooKeeper:
-        path, given = options["zookeeper_properties"], description.zookeeper_properties
-        if path is not None:
-            description.zookeeper_properties = properties_of(path, Form.ZOOKEEPER)
-            return read_zookeeper_properties(description.zookeeper_properties, str(path))
-        return read_zookeeper_properties(given, given[0].origin) if given and mode == "zk" else GivenZooKeeper()
+            return nothing()
 
     for name in ("client_library", "spring_profile"):
-        if options[name] and not (options["producer_properties"] or options["consumer_properties"]):
+        if options.get(name) and not (options["producer_properties"] or options["consumer_properties"]):
             raise InputError(f"--{name.replace('_', '-')}: use it with --producer-properties or --consumer-properties")
-    nodes = description.nodes
     description.release = options.get("kafka_version") or description.release
+    old_consumers, consumers = consumer_options(options)
     configuration = Configuration(
-        read(lambda: given_cluster(description, mode, options["brokers"] is not None), GivenCluster())
-        if nodes
-        else GivenCluster(),
-        read(read_ensemble, GivenZooKeeper()),
-        read(
-            lambda: read_topic_properties(named(options["topic_config"], "--topic-config", "min.insync.replicas=2")),
-            GivenProperties(),
-        ),
-        read(lambda: read_old_consumer_properties(consumer_options(options)[0]), GivenProperties()),
-        client("producer", named(options.get("producer_property", ()), "--producer-property", "transactional.id=app")),
-        client("consumer", consumer_options(options)[1]),
-        nodes[0][0] if nodes else "options",
+        read(GivenCluster, _read_brokers, options, description, mode),
+        read(GivenZooKeeper, _read_ensemble, options.get("zookeeper_properties"), description, mode),
+        read(GivenProperties, read_topic_properties, named(options, "topic_config")),
+        read(GivenProperties, read_old_consumer_properties, old_consumers),
+        read(GivenProperties, _read_client, options, "producer", named(options, "producer_property"), mode),
+        read(GivenProperties, _read_client, options, "consumer", consumers, mode),
+        description.nodes[0][0] if description.nodes else "options",
         description,
     )
     if wrong:
@@ -182,19 +215,43 @@ def read_configuration(options: dict[str, Any], description: Description, mode: 
     return configuration
 
 
+def _read_brokers(options: dict[str, Any], description: Description, mode: str) -> GivenCluster:
+    """Return the cluster of the files, with the settings of --broker-property in place of theirs."""
+    cluster = given_cluster(description, mode, options["brokers"] is not None) if description.nodes else GivenCluster()
+    given, typed = cluster.given, read_server_properties(named(options, "broker_property"))
+    for name in typed.items:
+        if name not in typed.modelled and name not in typed.not_modelled:
+            raise PropertyError(f"--broker-property {name}: each node has its own value; give the nodes' files")
+    given.modelled |= typed.modelled
+    given.items |= typed.items
+    given.not_modelled[:] = [name for name in given.not_modelled if name not in typed.items] + typed.not_modelled
+    return cluster
+
+
+def _read_ensemble(path: Path | None, description: Description, mode: str) -> GivenZooKeeper:
+    if path is not None:
+        description.zookeeper_properties = properties_of(path, Form.ZOOKEEPER)
+        return read_zookeeper_properties(description.zookeeper_properties, str(path))
+    given = description.zookeeper_properties
+    return read_zookeeper_properties(given, given[0].origin) if given and mode == "zk" else GivenZooKeeper()
+
+
 def consumer_options(options: dict[str, Any]) -> tuple[list[Property], list[Property]]:
     """Return the `--consumer-property` options of the consumer before 0.9, and those of the current one.
 
     They are all of the old one if one of them is a setting that only it has.
     """
-    given = named(options.get("consumer_property", ()), "--consumer-property", "group.protocol=consumer")
+    given = named(options, "consumer_property")
     current, old = known_names("consumer"), sorted({*known_names(OLD_CONSUMER), *old_consumer_fields()})
     names = [nearest(item.name, [*sorted(current), *old])[:1] for item in given if item.name not in current]
     return (given, []) if any(near and near[0] not in current for near in names) else ([], given)
 
 
-def _with_options(of_file: GivenProperties, given: list[Property], scope: str, release: str) -> GivenProperties:
-    """Return a client's properties with those of the command line, which must be known and replace the file's."""
+def _read_client(options: dict[str, Any], scope: str, given: list[Property], mode: str) -> GivenProperties:
+    """Return a client's file with the properties of the command line, which must be known and replace the file's."""
+    path, release, of_file = options.get(f"{scope}_properties"), RELEASE_OF_MODE[mode], GivenProperties()
+    if path is not None:
+        of_file = read_client(path, scope, release, options["client_library"], options["spring_profile"])
     known = known_names(scope) | {name for name in client_fields() if name.startswith("fencepost.")}
     unknown = [unknown_name(item, scope) for item in given if item.name not in known]
     if unknown:
@@ -207,12 +264,12 @@ def _with_options(of_file: GivenProperties, given: list[Property], scope: str, r
     return both
 
 
-def named(texts: tuple[str, ...], option: str, example: str) -> list[Property]:
-    """Parse the name=value arguments of a repeated option. Raises InputError."""
-    properties = []
-    for text in texts:
+def named(options: dict[str, Any], key: str) -> list[Property]:
+    """Parse the name=value arguments of a repeated option, such as `topic_config`. Raises InputError."""
+    properties, option = [], f"--{key.replace('_', '-')}"
+    for text in options.get(key, ()):
         name, equals, value = text.partition("=")
         if not equals or not name.strip():
-            raise InputError(f"{option} {text}: must be name=value, such as {example}")
+            raise InputError(f"{option} {text}: must be name=value, such as {_EXAMPLES[key]}")
         properties.append(Property(name.strip(), value.strip(), option))
     return properties

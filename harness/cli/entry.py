@@ -11,18 +11,15 @@ from fencepost import __version__
 from fencepost.harness.cli.commands.advise import advise
 from fencepost.harness.cli.commands.application import cluster, exec_command
 from fencepost.harness.cli.commands.bugs import bugs
+from fencepost.harness.cli.commands.campaigns import campaign, soak
 from fencepost.harness.cli.commands.check import check
 from fencepost.harness.cli.commands.compare import compare
 from fencepost.harness.cli.commands.conform import conform
 from fencepost.harness.cli.commands.convert import convert
-from fencepost.harness.cli.commands.debug import debug
 from fencepost.harness.cli.commands.faults import faults
 from fencepost.harness.cli.commands.real import real
 from fencepost.harness.cli.commands.real_kafka import kafka
-from fencepost.harness.cli.commands.report import report
-from fencepost.harness.cli.commands.runs import campaign, replay, run, shrink
-from fencepost.harness.cli.commands.serve import serve
-from fencepost.harness.cli.commands.soak import soak
+from fencepost.harness.cli.commands.runs import debug, replay, report, run, serve, shrink
 from fencepost.harness.cli.values import example_for
 from fencepost.harness.text.plain import say
 from fencepost.harness.text.program import runnable
@@ -82,29 +79,10 @@ def cli(context: click.Context) -> None:
         click.echo(context.get_help())
 
 
-for command in (
-    campaign,
-    run,
-    exec_command,
-    cluster,
-    real,
-    conform,
-    advise,
-    report,
-    replay,
-    debug,
-    shrink,
-    check,
-    convert,
-    compare,
-    faults,
-    bugs,
-    soak,
-    serve,
-):
+_TESTING = (campaign, run, exec_command, cluster, real, conform, advise)
+_ON_STORED_RUNS = (report, replay, debug, shrink, check, convert)
+for command in (*_TESTING, *_ON_STORED_RUNS, compare, faults, bugs, soak, serve):
     cli.add_command(command)
-
-
 real.add_command(kafka)
 
 

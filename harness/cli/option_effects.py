@@ -31,15 +31,10 @@ def with_missing_faults(spec: RunSpec) -> str:
 
 def bug_notes(spec: RunSpec) -> list[str]:
     """Return a note if a bug cannot show with the kinds of fault that are generated."""
-    missing = missing_faults(spec)
-    return (
-        [
-            f"--bug {' and '.join(spec.bugs)} needs faults that are not generated here ({', '.join(missing)}); add "
-            f"--faults {with_missing_faults(spec)}"
-        ]
-        if missing
-        else []
-    )
+    if not (missing := ", ".join(missing_faults(spec))):
+        return []
+    bugs, kinds = " and ".join(spec.bugs), with_missing_faults(spec)
+    return [f"--bug {bugs} needs faults that are not generated here ({missing}); add --faults {kinds}"]
 
 
 def check_effects(spec: RunSpec, options: dict[str, Any], schedule: str) -> list[str]:

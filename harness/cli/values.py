@@ -24,6 +24,16 @@ class _Value(click.ParamType):  # type: ignore[type-arg]  # not generic in older
         self.example = example
 
 
+class Text(click.types.StringParamType):
+    """Any text. form: how the help shows it, such as NAME=VALUE."""
+
+    def __init__(self, form: str) -> None:
+        self.name = form
+
+    def get_metavar(self, *_: Any, **__: Any) -> str:
+        return self.name
+
+
 class _Measured(_Value):
     """A number with a unit."""
 
@@ -106,5 +116,9 @@ def example_for(error: click.UsageError, program: click.Group) -> str:
     return ""
 
 
+#: The kind of an option without a value.
+FLAG = object()
+#: A path that need not exist. The code that opens the file reports that.
+PATH = click.Path(path_type=Path)
 TIME = _Measured("time", "30s", read_duration)
 SIZE = _Measured("size", "2GiB", read_size)

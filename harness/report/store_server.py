@@ -15,9 +15,9 @@ from urllib.parse import unquote, urlsplit
 
 from fencepost.harness.report.page import page
 from fencepost.harness.report.writing import report_page, stored_run
-from fencepost.harness.runs.latest_run import stored_runs
 from fencepost.harness.runs.recheck import recheck
 from fencepost.harness.runs.replay import stored_results
+from fencepost.harness.runs.store import stored_runs
 from fencepost.histories.errors import FencepostError, InputError
 from fencepost.histories.store import REPLAY, read_json
 

@@ -6,6 +6,7 @@ stored violations and history are shown instead.
 
 import contextlib
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -229,9 +230,13 @@ def _replayed_moment(execution: Execution, time_us: int, why: str) -> Moment:
 
 def stop_as_stored(execution: Execution, results: dict[str, Any]) -> None:
     """If the stored run was stopped early, make the execution stop at the same event."""
-    stop_at = results.get("stopped_at")
-    if stop_at is not None:
-        execution.recorder.subscribe(_Stop(execution, int(stop_at)).feed)
+    if (stop_at := results.get("stopped_at")) is not None:
+        execution.recorder.subscribe(partial(_stop_after, execution, int(stop_at)))
+
+
+def _stop_after(execution: Execution, events: int, event: Event) -> None:
+    if event.index + 1 >= events:
+        execution.stop()
 
 
 def _run(execution: Execution, results: dict[str, Any]) -> list[Event]:
@@ -244,18 +249,6 @@ def _run(execution: Execution, results: dict[str, Any]) -> list[Event]:
         if "crash" not in results:
             raise
     return events
-
-
-class _Stop:
-    """Stops an execution after a number of events."""
-
-    def __init__(self, execution: Execution, events: int) -> None:
-        self._execution = execution
-        self._events = events
-
-    def feed(self, event: Event) -> None:
-        if event.index + 1 >= self._events:
-            self._execution.stop()
 
 
 def _line(events: list[Event], position: int) -> str | None:

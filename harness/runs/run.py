@@ -1,7 +1,7 @@
 """One run: spec -> cluster -> history -> checkers -> verdict. The result is a pure function of the spec."""
 
 import traceback
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
@@ -59,24 +59,10 @@ class Crash:
         return f"the model crashed at {seconds(self.time_us)}: {self.error} in {self.where}"
 
 
-class HistoryDigest:
-    """A descriptor that computes the history's digest on first use, because many runs never need it."""
-
-    def __get__(self, result: "RunResult | None", _: type | None = None) -> str:
-        if result is None:
-            return ""
-        own = vars(result)
-        own["_digest"] = own["_digest"] or digest(result.events)
-        return str(own["_digest"])
-
-    def __set__(self, result: "RunResult", value: str) -> None:
-        vars(result)["_digest"] = value
-
-
 class Deferred(Generic[T]):
     """A descriptor for a field that may be given as a `partial`. That is called when the field is first read."""
 
-    def __init__(self, default: partial[T]) -> None:
+    def __init__(self, default: T | partial[T]) -> None:
         self._default = default
 
     def __set_name__(self, _: type, name: str) -> None:
@@ -120,10 +106,14 @@ class RunResult:
     notes: list[str] = field(default_factory=list)
     run_directory: Path | None = None
     away: Deferred[OutageStats] = Deferred(partial(OutageStats))
-    digest: HistoryDigest = HistoryDigest()
+    digest: Deferred[str] = Deferred("")
     evidence: Evidence = field(default_factory=Evidence)
     explained: dict[int, dict[str, Any]] = field(default_factory=dict)
     gaps: "Sequence[Gap]" = ()
+
+    def __post_init__(self) -> None:
+        if not vars(self)["digest"]:
+            self.digest = partial(digest, self.events)
 
     def __bool__(self) -> bool:
         """Whether the verdict is `valid`, so that `assert run(spec)` checks the run."""
@@ -148,7 +138,10 @@ def run(
     Raises InputError if the spec cannot be run. An exception in the model is returned in `crash`, not raised.
     """
     with infrequent_gc():
-        return _run(spec, until_failure, until_rules, watch)
+        execution = Execution(spec).with_progress(watch)
+        checker = OnlineChecker(execution, until_rules) if until_failure or until_rules else None
+        crash = _drive(execution)
+        return _result(execution, None if checker is None else checker.results(), crash, checker, watch)
 
 
 def run_seeking(spec: "RunSpec", rules: "Collection[str]") -> RunResult:
@@ -185,13 +178,6 @@ def injects_no_fault(spec: "RunSpec") -> bool:
         if _drive(execution, until_us) is not None or injected_faults(execution.recorder.events):
             return False
     return True
-
-
-def _run(spec: "RunSpec", until_failure: bool, until_rules: "Collection[str]", watch: ProgressListener) -> RunResult:
-    execution = Execution(spec).with_progress(watch)
-    checker = OnlineChecker(execution, until_rules) if until_failure or until_rules else None
-    crash = _drive(execution)
-    return _result(execution, None if checker is None else checker.results(), crash, checker, watch)
 
 
 def finish(
@@ -328,12 +314,7 @@ def report(result: RunResult, not_modelled: "Sequence[str]" = ()) -> dict[str, A
     if result.stopped_at is not None:
         data["stopped_at"] = result.stopped_at
     if result.crash is not None:
-        data["crash"] = {
-            "error": result.crash.error,
-            "where": result.crash.where,
-            "time_us": result.crash.time_us,
-            "details": result.crash.details,
-        }
+        data["crash"] = asdict(result.crash)
     return data
 
 
@@ -376,13 +357,8 @@ def verdict_report(
         for excuse in result.excused
     ]
     checkers = [
-        {
-            "checker": result.checker,
-            "verdict": result.verdict,
-            "counts": dict(result.counts),
-            "notes": list(result.notes),
-        }
-        for result in results
+        {"checker": one.checker, "verdict": one.verdict, "counts": dict(one.counts), "notes": list(one.notes)}
+        for one in results
     ]
     return {
         "verdict": conclusion.verdict,

@@ -1,4 +1,4 @@
-"""Read hand-written schedule files.
+"""Read what `--schedule` names: a hand-written file, an example in the folder `examples`, or a stored run.
 
 A file has a list of faults, or an object with that list as `faults` and optionally a `mode`. The faults may use the
 short forms of `nemesis.core.spellings`. The object may also have a `workload` and its `duration`, so that the run does
@@ -6,15 +6,52 @@ not depend on what a seed generates.
 """
 
 from dataclasses import replace
-from typing import Any
+from pathlib import Path
+from typing import Any, NamedTuple
 
 from fencepost.harness.simulation.operations.reading import read_written
-from fencepost.harness.simulation.spec import MIN_DURATION_US, MODES, RunSpec, with_required_quorum
+from fencepost.harness.simulation.spec import MIN_DURATION_US, MODES, RunSpec, check_faults, with_required_quorum
 from fencepost.histories.errors import InputError
+from fencepost.histories.store import SPEC, read_json, run_file
 from fencepost.histories.suggestions import nearest
 from fencepost.nemesis.core.spellings import stored_form, stored_times
 
 _FIELDS = ("workload", "duration", "duration_us")
+_EXAMPLES = Path(__file__).with_name("examples")
+
+
+class GivenSchedule(NamedTuple):
+    """data: the file's content. source: its path. faults: in the form of `spec.json`; hand-written ones are `asked`."""
+
+    data: Any
+    source: str
+    faults: list[dict[str, Any]]
+    is_example: bool
+
+    def refuse_own(self, names: tuple[str, ...], why: str) -> None:
+        """Raise InputError if the user has written one of these fields, and the command would not use it."""
+        unused = [name for name in own_fields(self.data) if name in names]
+        if unused and not self.is_example and not is_spec(self.data):
+            raise InputError(f"{self.source}: {why}; take out {' and '.join(unused)}")
+
+
+def given_schedule(given: Path) -> GivenSchedule:
+    """Read the value of `--schedule`. A file wins over an example of the same name. Raises InputError."""
+    known = examples()
+    if not given.exists() and str(given) not in known:
+        near = nearest(given.stem, known)
+        hint = f"did you mean {near[0]}?" if near else f"the examples are {', '.join(known)}"
+        raise InputError(f"--schedule {given}: there is no such file, and no example of that name; {hint}")
+    path = run_file(given, SPEC) if given.is_dir() else given if given.exists() else known[str(given)]
+    data, source = read_json(path), str(path)
+    check_field_names(data, source)
+    check_faults(faults := read_schedule(data, source), source)
+    return GivenSchedule(data, source, faults if is_spec(data) else asked(faults), not given.exists())
+
+
+def examples() -> dict[str, Path]:
+    """Return the file of each example, sorted by name."""
+    return {path.stem: path for path in sorted(_EXAMPLES.glob("*.json"))}
 
 
 def read_schedule(data: Any, where: str) -> Any:
@@ -53,17 +90,23 @@ def own_fields(data: Any) -> list[str]:
     return [name.removesuffix("_us") for name in ("workload", "duration", "duration_us") if data.get(name) is not None]
 
 
-def with_own_workload(spec: RunSpec, data: Any, where: str) -> RunSpec:
-    """Return the spec with the schedule's `workload` and `duration`, if it has them.
-
-    Raises InputError if one of them cannot be read.
-    """
-    if not isinstance(data, dict) or not own_fields(data):
-        return spec
-    duration_us = stored_times(data, {"duration": "duration_us"}, where).get("duration_us", spec.duration_us)
+def own_duration_us(data: Any, where: str) -> int | None:
+    """Return the `duration` of a hand-written schedule, if it has one. Raises InputError if it cannot be read."""
+    if "duration" not in own_fields(data):
+        return None
+    duration_us = stored_times(data, {"duration": "duration_us"}, where)["duration_us"]
     if type(duration_us) is not int or duration_us < MIN_DURATION_US:
         raise InputError(f"{where}: duration must be at least 1s; a cluster needs that long to start")
-    if data.get("workload") is None:
+    return duration_us
+
+
+def with_own_workload(spec: RunSpec, data: Any, where: str, duration_us: int | None = None) -> RunSpec:
+    """Return the spec with the schedule's `workload` and `duration`, if it has them. Raises InputError.
+
+    duration_us: that of `--duration`, which wins.
+    """
+    duration_us = duration_us or own_duration_us(data, where) or spec.duration_us
+    if "workload" not in own_fields(data):
         return replace(spec, duration_us=duration_us)
     workload = read_workload(data["workload"], where, spec.shape.clients)
     workload.sort(key=lambda operation: operation["at_us"])
@@ -75,20 +118,25 @@ def asked(faults: list[dict[str, Any]]) -> list[dict[str, Any]]:
     return [fault if "draws" in fault or fault.get("beyond") is True else {"asked": True, **fault} for fault in faults]
 
 
+def own_mode(data: Any) -> Any:
+    """Return the `mode` of a schedule, or None. That of a run on real servers does not count."""
+    return data.get("mode") if isinstance(data, dict) and "target" not in data else None
+
+
 def mode_for(data: Any, asked: str | None, where: str) -> str:
     """Return the mode that the user gave (`asked`), or else the schedule's mode, or else kraft.
 
     Raises InputError if a hand-written schedule is for another mode. The schedule of a stored run can be used in any
-    mode. The mode of a run on real servers is ignored.
+    mode.
     """
-    own_mode = data.get("mode") if isinstance(data, dict) and "target" not in data else None
-    if own_mode is None:
+    mode = own_mode(data)
+    if mode is None:
         return asked or "kraft"
-    if own_mode not in MODES:
-        raise InputError(f"{where}: mode is {own_mode!r:.60}; it must be one of {', '.join(MODES)}")
-    if asked not in (None, own_mode) and not is_spec(data):
-        raise InputError(f"{where}: this schedule is for --mode {own_mode}, not {asked}; leave --mode out")
-    return asked or str(own_mode)
+    if mode not in MODES:
+        raise InputError(f"{where}: mode is {mode!r:.60}; it must be one of {', '.join(MODES)}")
+    if asked not in (None, mode) and not is_spec(data):
+        raise InputError(f"{where}: this schedule is for --mode {mode}, not {asked}; leave --mode out")
+    return asked or str(mode)
 
 
 def is_spec(data: Any) -> bool:

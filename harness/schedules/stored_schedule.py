@@ -98,15 +98,5 @@ def with_generated_faults(generating: RunSpec, faults: list[dict[str, Any]], sou
 
 def _cluster(spec: RunSpec) -> RunSpec:
     """Return the part of a spec that describes the cluster and its clients."""
-    return replace(
-        spec,
-        seed=0,
-        duration_us=1,
-        bugs=(),
-        excuses=True,
-        workload=None,
-        faults=None,
-        steady=False,
-        sources={},
-        workload_kind="",
-    )
+    blank = replace(spec, seed=0, duration_us=1, bugs=(), excuses=True, steady=False, sources={})
+    return replace(blank, workload=None, faults=None, workload_kind="")

@@ -7,7 +7,6 @@ catch them; other failures are reported too.
 """
 
 import os
-import tempfile
 import time
 import traceback
 from collections.abc import Callable, Iterator
@@ -15,6 +14,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from fencepost.harness.runs.store import check_store
 from fencepost.harness.runtime.pool import MakePool, NotYet, Pool, TaskPool, TaskResult
 from fencepost.harness.search import journal as journals
 from fencepost.harness.search.guide import Guide, Parents, last_known_seed, packed, planned_schedule
@@ -45,18 +45,24 @@ def available_cpus() -> int:
 
 
 def run_campaign(
-    config: CampaignConfig, progress: Progress, *, make_pool: MakePool = Pool, resume: bool = False
+    config: CampaignConfig,
+    progress: Progress,
+    *,
+    make_pool: MakePool = Pool,
+    resume: bool = False,
+    counted: Callable[[SeedOutcome], None] = lambda _: None,
 ) -> Campaign:
     """Run a campaign, and call `progress` after every seed.
 
     The campaign ends early, with its results so far, on Ctrl-C, at the time limit, or on an error after the first
     result. resume: begin with the results of an interrupted run of this campaign, if there is one.
+    counted: gets each result in the order of the seeds, up to the first that is missing.
     Raises StoreError if the store is not writable at the start, and InputError if the spec cannot be run. A later
     failure to store a file is only noted in `unstored`.
     """
     check_store(config.store)
     pool = make_pool(min(config.jobs, config.seeds), run_seed)
-    search = _Search(replace(config, is_remote=pool.is_remote))
+    search = _Search(replace(config, is_remote=pool.is_remote), counted)
     campaign = search.campaign
     try:
         if resume:
@@ -77,13 +83,13 @@ def run_campaign(
 class _Search:
     """The state of `run_campaign`. early: by seed, the results that wait for that of a lower seed."""
 
-    def __init__(self, config: CampaignConfig) -> None:
+    def __init__(self, config: CampaignConfig, counted: Callable[[SeedOutcome], None]) -> None:
         self.campaign = campaign = Campaign(config)
         campaign.started = time.monotonic()
         if not config.search_only:
             campaign.journal = journals.Journal(config.store, f"campaign-{config.spec.mode}", options(config))
         self.early: dict[int, SeedOutcome] = {}
-        self._config = config
+        self._config, self._counted = config, counted
         self._guide = Guide(config.first) if config.guided else None
         #: The lowest failing seed that `until_failure` has, and whether all lower seeds are done too.
         self._failure: int | None = None
@@ -156,6 +162,7 @@ class _Search:
     def _count(self, outcome: SeedOutcome) -> None:
         campaign = self.campaign
         campaign.add(outcome)
+        self._counted(outcome)
         if self._guide is not None:
             self._guide.add(outcome.faults, outcome.states)
         if self._config.until_failure and campaign.is_found(outcome):
@@ -197,13 +204,8 @@ def run_seed(item: Item) -> SeedOutcome:
         raise
     except Exception as error:
         where = traceback.extract_tb(error.__traceback__)[-1]
-        return SeedOutcome(
-            item[1],
-            "unknown",
-            trouble=(
-                f"fencepost crashed: {type(error).__name__}: {error} in {Path(where.filename).name} line {where.lineno}"
-            ),
-        )
+        crash = f"{type(error).__name__}: {error} in {Path(where.filename).name} line {where.lineno}"
+        return SeedOutcome(item[1], "unknown", trouble=f"fencepost crashed: {crash}")
 
 
 def _run_seed(config: CampaignConfig, seed: int, parents: Parents) -> SeedOutcome:
@@ -221,19 +223,11 @@ def _run_seed(config: CampaignConfig, seed: int, parents: Parents) -> SeedOutcom
         outcome.faults, outcome.states = packed(result.spec.faults or ()), states(result.events)
     if not config.search_only or result.verdict != "valid":
         data = report(result, config.not_modelled)
-        outcome = replace(
-            outcome,
-            digest=result.digest,
-            violations=data["violations"],
-            excused=data["excused"],
-            coverage=result.coverage,
-            kernel_events=result.kernel_events,
-            virtual_us=result.end_us,
-            away=result.away,
-        )
-        is_failure = result.verdict == "invalid" or (
-            result.verdict == "unknown" and not config.is_left_out(outcome.trouble)
-        )
+        outcome.digest, outcome.violations, outcome.excused = result.digest, data["violations"], data["excused"]
+        outcome.coverage, outcome.away = result.coverage, result.away
+        outcome.kernel_events, outcome.virtual_us = result.kernel_events, result.end_us
+        is_left_out = result.verdict == "unknown" and config.is_left_out(outcome.trouble)
+        is_failure = result.verdict != "valid" and not is_left_out
         if (is_failure or config.keep == "all") and config.is_remote:
             outcome.result = result
         elif is_failure or config.keep == "all":
@@ -262,20 +256,3 @@ def _store(config: CampaignConfig, result: "RunResult", outcome: SeedOutcome) ->
         outcome.unstored = str(error)
     if outcome.unstored is not None and outcome.violations:
         outcome.spec = result.spec
-
-
-def check_store(store: Path) -> None:
-    """Raise StoreError if the store is not writable. Call it before anything is run."""
-    try:
-        store.mkdir(parents=True, exist_ok=True)
-        tempfile.TemporaryFile(dir=store).close()
-    except OSError as error:
-        raise StoreError(
-            f"{store}: the store cannot be written: {error.strerror or error}; give another directory by --store"
-        ) from None
-
-
-def raise_if_nothing(campaign: Campaign) -> None:
-    """Raise FencepostError if the campaign was interrupted before any seed finished."""
-    if not campaign.done:
-        raise FencepostError("interrupted before the first seed was done")

@@ -94,20 +94,10 @@ def hunt(
             workload_kind=workload_kind or bug.workload,
         )
         searches: list[Campaign] = []
+        config = CampaignConfig(spec, 0, most_runs or _MAX_SEEDS, jobs, store, until_failure=True, sought=bug.rules)
+        config = replace(config, guided=guided, search_only=True, time_limit_s=budget_seconds)
         for first in first_seeds:
-            config = CampaignConfig(
-                spec,
-                first,
-                most_runs or _MAX_SEEDS,
-                jobs,
-                store,
-                True,
-                sought=bug.rules,
-                guided=guided,
-                search_only=True,
-                time_limit_s=budget_seconds,
-            )
-            searches.append(run_campaign(config, searching(bug), make_pool=make_pool))
+            searches.append(run_campaign(replace(config, first=first), searching(bug), make_pool=make_pool))
             if searches[-1].interrupted:
                 break
         ranked = sorted(searches, key=lambda search: _runs_to_find(search) or math.inf)

@@ -46,6 +46,11 @@ class SeedOutcome:
     notes: list[str] = field(default_factory=list)
     text: bytes | None = field(default=None, init=False, compare=False, repr=False)
 
+    @property
+    def first_rule(self) -> str | None:
+        """The rule that it broke first, if any."""
+        return self.violations[0]["rule"] if self.violations else None
+
     def to_json(self) -> bytes:
         """Return `to_data` as one line."""
         return self.text or json.dumps(self.to_data(), separators=(",", ":")).encode()

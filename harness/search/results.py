@@ -108,7 +108,7 @@ class Campaign:
         self.kernel_events += outcome.kernel_events
         self.virtual_us += outcome.virtual_us
         self._left_out += outcome.verdict == "unknown" and self.config.is_left_out(outcome.trouble)
-        rule, trouble = _first_rule(outcome), trouble_class(outcome)
+        rule, trouble = outcome.first_rule, trouble_class(outcome)
         self.expected_losses.update(excuse["reason"] for excuse in outcome.excused)
         for counts, name in ((self.failing, rule), (self.troubles, trouble), (self._unstored, outcome.unstored)):
             if name is not None:
@@ -155,11 +155,8 @@ class Campaign:
 
     def runs_words(self, noun: str = "run") -> str:
         """Return "12 of 60 runs", or "12 runs" if only time limits the campaign."""
-        return (
-            count(self.done, noun)
-            if self.config.seeds == UNLIMITED
-            else (f"{self.done} of {count(self.config.seeds, noun)}")
-        )
+        is_open = self.config.seeds == UNLIMITED
+        return count(self.done, noun) if is_open else f"{self.done} of {count(self.config.seeds, noun)}"
 
     @property
     def seeds(self) -> int:
@@ -180,7 +177,7 @@ class Campaign:
         """Group the kept failures by the rule that each broke first. Seeds that broke a sought rule come first."""
         groups: dict[str, list[SeedOutcome]] = {}
         for outcome in sorted(self.outcomes.values(), key=lambda outcome: not self.sought_rules(outcome)):
-            if (rule := _first_rule(outcome)) is not None:
+            if (rule := outcome.first_rule) is not None:
                 groups.setdefault(rule, []).append(outcome)
         return groups
 
@@ -196,10 +193,6 @@ class Campaign:
     def found(self) -> list[SeedOutcome]:
         """Return the kept outcomes that `is_found` accepts."""
         return list(filter(self.is_found, self.outcomes.values()))
-
-
-def _first_rule(outcome: SeedOutcome) -> str | None:
-    return outcome.violations[0]["rule"] if outcome.violations else None
 
 
 def trouble_class(outcome: SeedOutcome) -> str | None:

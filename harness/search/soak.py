@@ -11,24 +11,28 @@ interrupted, or whose line is incomplete, is run again.
 
 import json
 import subprocess
-from collections.abc import Callable, Iterator
-from dataclasses import asdict, dataclass, field
+from collections import Counter
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
 from fencepost import __version__
 from fencepost.harness.runtime.pool import MakePool, Pool
 from fencepost.harness.search import journal
-from fencepost.harness.search.campaign import Progress, run_campaign, run_seed
+from fencepost.harness.search.campaign import Progress, run_campaign
+from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
-from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, MODES, WORKLOADS, RunSpec
+from fencepost.harness.simulation.json_fields import Check, FieldReader, is_a, one_of, whole, whole_numbers
+from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, MODES, WORKLOADS
+from fencepost.histories.durations import duration
 from fencepost.histories.errors import InputError, StoreError
+from fencepost.histories.plurals import count
 
 #: The version of the log's format.
 FORMAT = 1
-#: The number of seeds in a batch, which is the most that an interruption can lose. Workers idle at the end of each
-#: batch, so on a Dask cluster it is larger: this many times the seeds that keep all workers busy.
-BATCH_SEEDS, _BATCH_ROUNDS = 100, 10
+#: The number of seeds in a line of the log, which is the most that an interruption can lose.
+BATCH_SEEDS = 100
+_VERDICTS = ("valid", "invalid", "unknown")
 _LINE_START = '{"commit": "'
 #: Lower seeds are used by other campaigns, the tests and the manual.
 FIRST_SEED = 100_000
@@ -66,9 +70,27 @@ class Total:
     unnoted: the number of seeds whose expected losses the log does not record.
     """
 
-    verdicts: dict[str, int] = field(default_factory=lambda: {"valid": 0, "invalid": 0, "unknown": 0})
-    excused: dict[str, int] = field(default_factory=dict)
+    mode: str
+    commit: str
+    duration_us: int
+    verdicts: Counter[str] = field(default_factory=lambda: Counter(dict.fromkeys(_VERDICTS, 0)))
+    excused: Counter[str] = field(default_factory=Counter)
     unnoted: int = 0
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the object that `--json` prints."""
+        key = {"mode": self.mode, "commit": self.commit, "duration_us": self.duration_us}
+        return {**key, **self.verdicts, "excused": dict(self.excused), "unnoted": self.unnoted}
+
+    def words(self) -> str:
+        """Return the totals as one line."""
+        counts = {**self.verdicts, "expected losses": self.excused.total()}
+        shown = "   ".join(f"{name} {number}" for name, number in counts.items())
+        reasons = ", ".join(f"{number} x {reason}" for reason, number in sorted(self.excused.items()))
+        unrecorded = f"not recorded for {count(self.unnoted, 'seed')}" if self.unnoted else ""
+        notes = "; ".join(filter(None, (reasons, unrecorded)))
+        key = f"{self.mode:<6} {self.commit:<14} {duration(self.duration_us):<6}"
+        return f"{key} {count(self.verdicts.total(), 'seed')}   {shown}" + (f" ({notes})" if notes else "")
 
 
 def read_ledger(path: Path) -> Ledger:
@@ -111,37 +133,25 @@ def _read_batch(line: str, where: str) -> SeedRange:
         raise InputError(f"{where}: this is not a line of a soak log; move the file away to start a new one") from None
     if written != FORMAT:
         raise InputError(f"{where}: format {written!r:.60} cannot be read; this Fencepost reads format {FORMAT}")
-    for name, (is_allowed, allowed) in _ALLOWED.items():
-        value = getattr(batch, name)
-        if not is_allowed(value):
-            raise InputError(f"{where}: {name} is {value!r:.60}; it must be {allowed}")
+    fields = FieldReader(asdict(batch), where, "a line")
+    for name, check in _CHECKS.items():
+        fields.take(name, check)
     return batch
 
 
-def _is_count(value: Any) -> bool:
-    return isinstance(value, int) and not isinstance(value, bool) and value >= 0
+def _counts(value: Any) -> str | None:
+    fine = isinstance(value, dict) and not any(map(whole(0), value.values()))
+    return None if fine else "an object of whole numbers"
 
 
-def _are_counts(value: Any) -> bool:
-    return isinstance(value, dict) and all(map(_is_count, value.values()))
-
-
-def _is_text(value: Any) -> bool:
-    return isinstance(value, str)
-
-
-#: For each field of a line: a test of its value, and a description of the allowed values.
-_ALLOWED: dict[str, tuple[Callable[[Any], bool], str]] = {
-    "commit": (_is_text, "a text"),
-    "mode": (lambda value: value in MODES, " or ".join(MODES)),
-    "first": (_is_count, "a whole number from 0"),
-    "seeds": (_is_count, "a whole number from 0"),
-    "verdicts": (_are_counts, "an object of whole numbers"),
-    "failing": (lambda value: isinstance(value, list) and all(map(_is_count, value)), "a list of seeds"),
-    "digest": (_is_text, "a text"),
-    "excused": (lambda value: value is None or _are_counts(value), "an object of whole numbers"),
-    "duration_us": (_is_count, "a whole number of microseconds"),
-    "workload": (lambda value: value in ("", *WORKLOADS), " or ".join(WORKLOADS)),
+_CHECKS: dict[str, Check] = {
+    **dict.fromkeys(("commit", "digest"), is_a(str, "a text")),
+    **dict.fromkeys(("first", "seeds", "duration_us"), whole(0)),
+    "mode": one_of(MODES),
+    "verdicts": _counts,
+    "failing": whole_numbers,
+    "excused": lambda value: None if value is None else _counts(value),
+    "workload": one_of(("", *WORKLOADS)),
 }
 
 
@@ -151,44 +161,34 @@ def next_seed(ledger: Ledger, mode: str) -> int:
 
 
 def soak(
-    path: Path,
-    mode: str,
-    seeds: int,
-    jobs: int,
-    store: Path,
-    progress: Progress,
-    duration_us: int = DEFAULT_DURATION_US,
-    workload_kind: str = "",
-    make_pool: MakePool = Pool,
-) -> Iterator[tuple[Campaign, SeedRange, bool]]:
-    """Run the next seeds in batches. Yield each campaign, its batch, and whether the batch was written to the log.
+    path: Path, config: CampaignConfig, progress: Progress, make_pool: MakePool = Pool
+) -> tuple[Campaign, SeedRange | None]:
+    """Run the campaign, and append a line to the log for each batch of seeds as soon as it is complete.
 
-    A batch is written before the next one starts. The soak ends on Ctrl-C, or if the log cannot be written (see the
-    campaign's `unstored`). The last batch is then not in the log, and the next soak runs its seeds again.
-    Raises InputError if the log cannot be read.
+    It ends early on Ctrl-C, or if the log cannot be written (see the campaign's `unstored`). The second result is then
+    the seeds that were run and are not in the log; the next soak runs them again.
     """
-    commit = current_commit()
-    first = next_seed(read_ledger(path), mode)
-    begin, pool = first, make_pool(jobs, run_seed)
-    while begin < first + seeds:
-        size = min(max(BATCH_SEEDS, _BATCH_ROUNDS * pool.capacity * pool.is_remote), first + seeds - begin)
-        spec = RunSpec(seed=0, mode=mode, duration_us=duration_us, draws_cluster=True, workload_kind=workload_kind)
-        config = CampaignConfig(spec, begin, size, jobs, store)
-        campaign = run_campaign(config, progress, make_pool=make_pool)
-        if campaign.journal is not None:
-            journal.delete(campaign.journal.path)  # a soak resumes from its log
-        campaign.can_resume, begin = False, begin + size
-        batch = _batch_of(campaign, commit)
-        is_logged = not campaign.interrupted
-        if is_logged:
+    commit, batch, unwritten = current_commit(), Campaign(config), list[str]()
+
+    def log(outcome: SeedOutcome) -> None:
+        nonlocal batch
+        batch.add(outcome)
+        is_last = outcome.seed == config.first + config.seeds - 1
+        if batch.done == BATCH_SEEDS or is_last:
             try:
-                _append(path, batch)
+                _append(path, _batch_of(batch, commit))
+                batch = Campaign(replace(config, first=outcome.seed + 1))
             except StoreError as error:
-                campaign.unwritten.append(str(error))
-                is_logged = False
-        yield campaign, batch, is_logged
-        if not is_logged:
-            return
+                unwritten.append(str(error))
+                if not is_last:
+                    raise
+
+    campaign = run_campaign(config, progress, make_pool=make_pool, counted=log)
+    if campaign.journal is not None:
+        journal.delete(campaign.journal.path)  # a soak resumes from its log
+    campaign.can_resume, campaign.unwritten = False, [*campaign.unwritten, *unwritten]
+    unlogged = Campaign(batch.config, (one for one in campaign.all_outcomes() if one.seed >= batch.config.first))
+    return campaign, _batch_of(unlogged, commit) if unlogged.done else None
 
 
 def _batch_of(campaign: Campaign, commit: str) -> SeedRange:
@@ -198,7 +198,7 @@ def _batch_of(campaign: Campaign, commit: str) -> SeedRange:
         config.spec.mode,
         config.first,
         campaign.done,
-        {verdict: campaign.count(verdict) for verdict in ("valid", "invalid", "unknown")},
+        {verdict: campaign.count(verdict) for verdict in _VERDICTS},
         [outcome.seed for outcome in campaign.all_outcomes() if outcome.verdict != "valid"],
         campaign.digest,
         dict(campaign.expected_losses),
@@ -242,14 +242,13 @@ def _git(folder: Path, *arguments: str) -> str | None:
     return result.stdout.strip()
 
 
-def totals(batches: list[SeedRange]) -> dict[tuple[str, str, int], Total]:
-    """Return the totals by (mode, commit, duration), in the order of the log."""
+def totals(batches: list[SeedRange]) -> list[Total]:
+    """Return the totals of each mode, commit and duration, in the order of the log."""
     sums: dict[tuple[str, str, int], Total] = {}
     for batch in batches:
-        total = sums.setdefault((batch.mode, batch.commit, batch.duration_us), Total())
-        for counts, more in ((total.verdicts, batch.verdicts), (total.excused, batch.excused or {})):
-            for name, count in more.items():
-                counts[name] = counts.get(name, 0) + count
-        if batch.excused is None:
-            total.unnoted += batch.seeds
-    return sums
+        key = batch.mode, batch.commit, batch.duration_us
+        total = sums.setdefault(key, Total(*key))
+        total.verdicts.update(batch.verdicts)
+        total.excused.update(batch.excused or {})
+        total.unnoted += batch.seeds if batch.excused is None else 0
+    return list(sums.values())

@@ -4,14 +4,14 @@ The phases are scheduled in virtual time, so a run can be stopped and inspected 
 """
 
 from dataclasses import replace
+from functools import partial
 from typing import Any, Self
 
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
-from fencepost.harness.simulation.client_settings import generate_client_settings
 from fencepost.harness.simulation.generated_cluster import GENERATED, given_producer_properties, with_generated_cluster
 from fencepost.harness.simulation.group_workload import with_member_lives
-from fencepost.harness.simulation.life_workload import with_life_cycles
-from fencepost.harness.simulation.operations.purposes import purposes_in_header
+from fencepost.harness.simulation.life_workload import generate_client_settings, with_life_cycles
+from fencepost.harness.simulation.operations.reading import purposes_in_header
 from fencepost.harness.simulation.recovered import has_recovered, have_converged
 from fencepost.harness.simulation.spec import (
     ON_ZOOKEEPER,
@@ -23,12 +23,13 @@ from fencepost.harness.simulation.spec import (
     uses_transactions,
     with_required_quorum,
 )
-from fencepost.harness.simulation.spec_groups import reports_rebalances
+from fencepost.harness.simulation.spec_checks import reports_rebalances
 from fencepost.harness.simulation.timing import Phases, phases, physics, recovery_us
 from fencepost.harness.simulation.transactions_workload import with_transactions
 from fencepost.harness.simulation.workload import (
     PARTITIONS,
     TOPICS,
+    Operations,
     brought_forward,
     generate_workload,
     keeping_placement,
@@ -67,44 +68,28 @@ def complete(spec: RunSpec, config: EffectiveConfig, times: Phases) -> RunSpec:
         timing = fault_timing_of(spec, config, times)
         generated = generate_schedule(lambda name: Stream(spec.seed, name), timing, kinds, spec.seed)
         faults = [fault.to_data() for fault in generated]
-    workload = spec.workload
-    if workload is None:
-        factor = min(config.kafka.default_replication_factor, spec.shape.brokers)
-        workload = generate_workload(
-            Stream(spec.seed, "workload"),
-            spec.shape,
-            config.kafka,
-            config.client,
-            times,
-            spec.topic_config,
-            spec.draws_cluster,
-        )
-        if spec.mode == "migration":
-            workload += generate_client_settings(Stream(spec.seed, "client settings"), spec.shape.clients, times)
-            workload.sort(key=lambda operation: operation["at_us"])
-        if spec.faults is None or spec.draws_cluster:  # a stored schedule keeps the workload of its seed
-            workload = with_life_cycles(
-                workload, Stream(spec.seed, "lives"), spec.shape.clients, factor, not config.consumer.is_used, times
-            )
-            if config.client.configures_groups:
-                workload = with_member_lives(
-                    workload, Stream(spec.seed, "members"), spec.shape.clients, config, times, _may_mix(spec, config)
-                )
-        if uses_transactions(spec):
-            workload = with_transactions(
-                workload,
-                Stream(spec.seed, "transactions"),
-                spec.shape.clients,
-                factor,
-                config,
-                times,
-                spec.consumer_properties.get("isolation.level"),
-                2 if spec.workload_kind == TRANSACTIONS else 1,
-            )
-        workload = keeping_placement(workload, spec.shape, spec.assignments)
-        if given_producer_properties(spec):
-            workload = sent_as_configured(workload, config.producer)
+    workload = _generated_workload(spec, config, times) if spec.workload is None else spec.workload
     return replace(spec, faults=faults, workload=workload, draws_cluster=False, workload_kind="")
+
+
+def _generated_workload(spec: RunSpec, config: EffectiveConfig, times: Phases) -> Operations:
+    stream, shape, clients = partial(Stream, spec.seed), spec.shape, spec.shape.clients
+    factor = min(config.kafka.default_replication_factor, shape.brokers)
+    workload = generate_workload(
+        stream("workload"), shape, config.kafka, config.client, times, spec.topic_config, spec.draws_cluster
+    )
+    if spec.mode == "migration":
+        workload += generate_client_settings(stream("client settings"), clients, times)
+        workload.sort(key=lambda operation: operation["at_us"])
+    if spec.faults is None or spec.draws_cluster:  # a stored schedule keeps the workload of its seed
+        workload = with_life_cycles(workload, stream("lives"), clients, factor, not config.consumer.is_used, times)
+        if config.client.configures_groups:
+            workload = with_member_lives(workload, stream("members"), clients, config, times, _may_mix(spec, config))
+    if uses_transactions(spec):
+        level, density = spec.consumer_properties.get("isolation.level"), 2 if spec.workload_kind == TRANSACTIONS else 1
+        workload = with_transactions(workload, stream("transactions"), clients, factor, config, times, level, density)
+    workload = keeping_placement(workload, shape, spec.assignments)
+    return sent_as_configured(workload, config.producer) if given_producer_properties(spec) else workload
 
 
 def _may_mix(spec: RunSpec, config: EffectiveConfig) -> bool:
@@ -257,10 +242,7 @@ class Execution:
     @property
     def is_over(self) -> bool:
         """Whether the run has finished or was stopped."""
-        return self.finished or self._stopped()
-
-    def _stopped(self) -> bool:
-        return self.cluster.simulation.scheduler.stopped
+        return self.finished or self.cluster.simulation.scheduler.stopped
 
     def _fault_stream(self, index: int) -> Stream:
         """Return the random stream of one fault. Each has its own, so removing a fault does not change the others."""

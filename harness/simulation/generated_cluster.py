@@ -6,9 +6,9 @@ the cluster, and never to a setting that an enabled bug needs. The chosen values
 `GENERATED`, so a replay has them.
 """
 
+from collections.abc import Mapping
 from dataclasses import replace
 
-from fencepost.harness.simulation.generated_groups import with_group_settings
 from fencepost.harness.simulation.setting_ranges import (
     COMPACTION_RANGES,
     CONSUMER_RANGES,
@@ -18,13 +18,16 @@ from fencepost.harness.simulation.setting_ranges import (
     PRODUCER_RANGES,
     SERVER_RANGES,
     TRANSACTION_RANGES,
+    Ranges,
     random_settings,
 )
 from fencepost.harness.simulation.spec import ON_ZOOKEEPER, RunSpec, uses_transactions
 from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
+from fencepost.model.configuration.client import CLASSIC_GROUP_PROPERTIES
 from fencepost.model.configuration.known import RELEASE_OF_MODE
 from fencepost.model.configuration.shape import Shape
 from fencepost.model.kernel.randomness import Stream
+from fencepost.model.protocol.consumer_group import CLASSIC, CONSUMER
 
 #: The source of a generated setting. It is stored in `spec.json`.
 GENERATED = "drawn from the seed"
@@ -59,6 +62,18 @@ _COMPACTS_ONE_IN, _VARIES_PRODUCERS_ONE_IN = 3, 4
 _BROKERS = ((3, 6), (4, 2), (5, 1), (6, 1))
 #: The ranges of brokers and replicas, for the terminal output.
 BROKERS_WORDS, REPLICAS_WORDS = "3 to 6 brokers", "2 to 4 replicas"
+
+_PROTOCOL, _STRATEGY, _AUTO_COMMIT = "group.protocol", "partition.assignment.strategy", "enable.auto.commit"
+_CONSUMER_ONE_IN, _CLASSIC_ONE_IN = 4, 5
+_ASSIGNORS = (("CooperativeSticky", 5), ("Range", 2), ("Sticky", 1), ("RoundRobin", 1))
+#: In the times of the campaign profile.
+_COORDINATOR_RANGES: Ranges = {
+    "group.consumer.session.timeout.ms": (1200, 4500),
+    "group.consumer.heartbeat.interval.ms": (150, 500),
+    "group.consumer.assignment.interval.ms": (1, 400),
+}
+#: In Kafka's times, because the profile shortens the settings of clients.
+_MEMBER_RANGES: Ranges = {"max.poll.interval.ms": (15_000, 40_000), "auto.commit.interval.ms": (1000, 20_000)}
 
 
 def release_of(spec: RunSpec) -> str:
@@ -118,7 +133,7 @@ def _with_settings(spec: RunSpec, rng: Stream, needed: dict[str, str]) -> RunSpe
     ensemble = random_settings(rng, ENSEMBLE_RANGES, one_in) if spec.mode in ON_ZOOKEEPER else {}
     if not consumer_config_with(spec.bugs, spec.mode, spec.consumer_config):
         fixed = consumer_properties_with(spec.bugs, spec.mode, spec.consumer_properties)
-        consumers, coordinators = with_group_settings(spec.seed, spec.mode, consumers, fixed)
+        consumers, coordinators = _with_group_settings(spec.seed, spec.mode, consumers, fixed)
         servers |= coordinators
     return replace(
         spec,
@@ -134,3 +149,29 @@ def _transaction_settings(rng: Stream, needed: dict[str, str]) -> dict[str, str]
     """Return random values for half of the settings of transactions. In a quarter of the seeds, idle ids expire."""
     settings = random_settings(rng, TRANSACTION_RANGES, 2, needed)
     return settings | random_settings(rng, ID_EXPIRY_RANGES, 1, needed) if rng.chance(1, 4) else settings
+
+
+def _with_group_settings(
+    seed: int, mode: str, consumers: Mapping[str, str], fixed: Mapping[str, str]
+) -> tuple[dict[str, str], dict[str, str]]:
+    """Return the generated settings of the consumers, and more of those of the brokers.
+
+    A quarter of the KRaft seeds uses the consumer protocol. Of all other seeds, a fifth rebalances eagerly or
+    cooperatively with one of Kafka's assignors. Half of both commit automatically.
+    consumers: the settings that the seed has chosen so far. fixed: those of the user and of the bugs.
+    """
+    rng = Stream(seed, "group settings")
+    is_new = rng.chance(1, _CONSUMER_ONE_IN) and mode == "kraft" and fixed.keys().isdisjoint(CLASSIC_GROUP_PROPERTIES)
+    protocol = fixed.get(_PROTOCOL, CONSUMER if is_new else CLASSIC).lower()
+    chosen, servers = {}, {}
+    if protocol == CONSUMER:
+        chosen = {_PROTOCOL: CONSUMER, **({"group.remote.assignor": "range"} if rng.chance(1, 4) else {})}
+        servers = random_settings(rng, _COORDINATOR_RANGES, 3)
+        consumers = {name: value for name, value in consumers.items() if name not in CLASSIC_GROUP_PROPERTIES}
+    elif rng.chance(1, _CLASSIC_ONE_IN) or _STRATEGY in fixed or fixed.get(_AUTO_COMMIT, "").lower() == "true":
+        chosen = {_STRATEGY: f"org.apache.kafka.clients.consumer.{rng.weighted(_ASSIGNORS)}Assignor"}
+    if chosen:
+        chosen |= random_settings(rng, _MEMBER_RANGES, 2) | ({_AUTO_COMMIT: "true"} if rng.chance(1, 2) else {})
+    if not fixed.keys().isdisjoint(CLASSIC_GROUP_PROPERTIES[:2]):  # these two must fit together
+        consumers = {name: value for name, value in consumers.items() if name not in CLASSIC_GROUP_PROPERTIES}
+    return {name: value for name, value in {**consumers, **chosen}.items() if name not in fixed}, servers

@@ -17,7 +17,15 @@ from typing import Any
 
 from fencepost.harness.simulation.life_workload import thinned
 from fencepost.harness.simulation.timing import Phases
-from fencepost.harness.simulation.workload import EXTRA_TOPICS, GROUPS, PARTITIONS, TOPICS, Operations, membership
+from fencepost.harness.simulation.workload import (
+    EXTRA_TOPICS,
+    GROUPS,
+    PARTITIONS,
+    TOPICS,
+    Operations,
+    membership,
+    operation_at,
+)
 from fencepost.model.client.groups.membership import COOPERATIVE_STICKY, RANGE
 from fencepost.model.configuration.effective import EffectiveConfig
 from fencepost.model.configuration.modelled import assignor_names
@@ -82,7 +90,7 @@ class _MemberLives:
         return sorted(self._rng.sample((*TOPICS, *EXTRA_TOPICS), self._rng.between(1, 4)))
 
     def _member(self, at_us: int, client: int, f: str, **fields: Any) -> dict[str, Any]:
-        return {"at_us": at_us, "client": client, "f": f, **membership(client), **fields}
+        return operation_at(at_us, client, f, **membership(client) | fields)
 
     def _successor(self, at_us: int, client: int, settings: dict[str, str], restart: str) -> dict[str, Any]:
         topics = {"topics": self._topics()} if self._rng.chance(1, 2) else {}
@@ -115,15 +123,7 @@ class _MemberLives:
         ]
 
     def growth(self, at_us: int, client: int) -> Operations:
-        return [
-            {
-                "at_us": at_us,
-                "client": client,
-                "f": "create-partitions",
-                "key": self._rng.choice(EXTRA_TOPICS),
-                "count": PARTITIONS,
-            }
-        ]
+        return [operation_at(at_us, client, "create-partitions", key=self._rng.choice(EXTRA_TOPICS), count=PARTITIONS)]
 
     def roll(self, at_us: int, client: int) -> Operations:
         group = membership(client)["group"]

@@ -4,17 +4,16 @@ Validation can be observed only when a request is invalid. The checker `clients.
 """
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from fencepost.harness.simulation.workload import RandomSource
+from fencepost.model.kernel.randomness import Stream
 
 #: A broker id and a replication factor that stay invalid even if faults add brokers.
 _NO_BROKER, _TOO_MANY = 99_999, 9_999
 
 
 def generate_invalid_requests(
-    rng: "RandomSource", topics: Sequence[str], brokers: Sequence[int], clients: int, begin_us: int, end_us: int
+    rng: Stream, topics: Sequence[str], brokers: Sequence[int], clients: int, begin_us: int, end_us: int
 ) -> list[dict[str, Any]]:
     """Return one to four invalid requests with probability 1/4, and otherwise none."""
     if end_us <= begin_us or not rng.chance(1, 4):

@@ -10,7 +10,7 @@ from functools import partial
 from itertools import count
 from typing import Any
 
-from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS, Operations, partitions_of
+from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS, Operations, new_topic, partitions_of
 from fencepost.model.controller.client_control import QUOTAS
 from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.records import SCRAM_MECHANISMS
@@ -170,13 +170,7 @@ class LifeCycles:
         ]
         records = [self._produce(NAME, rng.below(partitions)) for _ in range(rng.between(1, 2))]
         return [
-            {
-                "f": "create-topic",
-                "key": NAME,
-                "partitions": partitions,
-                "replication_factor": self._factor,
-                "configs": configs,
-            },
+            new_topic(NAME, partitions, self._factor, configs),
             *rng.shuffled([*records, *(write() for write, _ in entries if rng.chance(2, 3))]),
             {"f": "delete-topic", "key": NAME},
         ]

@@ -12,8 +12,10 @@ from typing import Any
 
 from fencepost.harness.simulation.life_cycles import NAME, LifeCycles
 from fencepost.harness.simulation.timing import Phases
-from fencepost.harness.simulation.workload import LATE_TOPIC, TOPICS, Operations, partitions_of
+from fencepost.harness.simulation.workload import LATE_TOPIC, TOPICS, Operations, operation_at, partitions_of
+from fencepost.model.controller.client_control import QUOTAS
 from fencepost.model.kernel.randomness import Stream
+from fencepost.model.metadata.records import SCRAM_MECHANISMS
 
 #: The chance, in percent, that a seed uses each part. "reads" adds concurrent reads to the plain writes.
 WEIGHTS = {
@@ -35,6 +37,15 @@ _READ_DELAYS_US = (500, 2_000, 10_000)
 _READ_ONE_IN = 8
 #: The plain operations that added ones may replace.
 _THINNED = ("produce", "poll", "fetch-offsets", "describe-config", "describe-topics")
+#: (entity, name). ZooKeeper stores a user's quotas and credentials in one znode, and defaults under a special name.
+_CLIENT_SETTINGS = (
+    ("user:alice", QUOTAS[0]),
+    ("user:alice", SCRAM_MECHANISMS[0]),
+    ("user:bob", SCRAM_MECHANISMS[1]),
+    ("user:", QUOTAS[1]),
+    ("client:reports", QUOTAS[1]),
+)
+_CHANGES = 12
 
 
 def with_life_cycles(
@@ -123,15 +134,8 @@ def _reads_of(write: dict[str, Any], rng: Stream) -> Operations:
 
 
 def _offset_reads(write: dict[str, Any]) -> Operations:
-    return [
-        {
-            "f": "fetch-offsets",
-            "group": write.get("group", NAME),
-            "partitions": partitions_of((*TOPICS, NAME)),
-            "require_stable": stable,
-        }
-        for stable in (True, False)
-    ]
+    read = {"f": "fetch-offsets", "group": write.get("group", NAME)}
+    return [{**read, "partitions": partitions_of((*TOPICS, NAME)), "require_stable": one} for one in (True, False)]
 
 
 def _reads_during(write: dict[str, Any], rng: Stream, clients: int) -> Operations:
@@ -161,3 +165,17 @@ def _final_reads(writes: Operations, rng: Stream, times: Phases) -> Operations:
         if read["f"] != "list-offsets" and read.get("require_stable", True)
     }
     return [{**read, "at_us": times.final_us, "quiet": "service"} for read in reads.values()]
+
+
+def generate_client_settings(rng: Stream, clients: int, times: Phases) -> Operations:
+    """Return quotas and credentials for a migration: set before the faults, and some changed or deleted later."""
+    first = [(times.faults_us // 2, *setting, True) for setting in _CLIENT_SETTINGS]
+    later = [
+        (rng.between(times.faults_us, times.heal_us), *rng.choice(_CLIENT_SETTINGS), rng.chance(3, 4))
+        for _ in range(_CHANGES)
+    ]
+    operations = []
+    for place, (at_us, entity, name, is_set) in enumerate([*first, *later]):
+        value = str(1_000_000 + place) if is_set else None
+        operations.append(operation_at(at_us, rng.below(clients), "alter-client", key=entity, name=name, value=value))
+    return operations

@@ -4,14 +4,22 @@ If a spec has no faults or no workload, they are generated from its seed. The st
 can edit it, for example remove one fault, without changing anything else.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from fencepost.harness.simulation.json_fields import (
+    FieldReader,
+    is_a,
+    list_of_texts,
+    one_of,
+    texts,
+    whole,
+    whole_numbers,
+)
 from fencepost.harness.simulation.operations.kinds import TRANSACTIONAL
 from fencepost.harness.simulation.operations.reading import read_operations
-from fencepost.harness.simulation.spec_groups import check_groups
-from fencepost.harness.simulation.spec_placement import RACK_FIELDS, check_assignments, check_racks
+from fencepost.harness.simulation.spec_checks import RACK_FIELDS, check_assignments, check_groups, check_racks
 from fencepost.harness.simulation.timing import phases
 from fencepost.harness.simulation.workload import EXTRA_TOPICS, PARTITIONS, TOPICS
 from fencepost.harness.text.words import shape_words
@@ -19,7 +27,6 @@ from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
-from fencepost.histories.suggestions import did_you_mean
 from fencepost.model.bugs.catalogue import consumer_config_with, consumer_properties_with, kafka_config_with
 from fencepost.model.configuration.checked import (
     read_old_consumer_properties,
@@ -116,27 +123,15 @@ class RunSpec:
 
     def __post_init__(self) -> None:
         if not self.duration_us:
-            is_short = (
-                self.faults is None
-                and self.workload is None
-                and self.mode != "migration"
-                and self.profile in _SHORT_TIMES
-            )
+            is_generated = self.faults is None and self.workload is None
+            is_short = is_generated and self.mode != "migration" and self.profile in _SHORT_TIMES
             object.__setattr__(self, "duration_us", GENERATED_DURATION_US if is_short else DEFAULT_DURATION_US)
 
     def to_data(self) -> dict[str, Any]:
         """Return the spec as `spec.json` stores it."""
         ensemble = {"zookeeper_properties": self.zookeeper_properties} if self.mode in ON_ZOOKEEPER else {}
-        own = {
-            name: given
-            for name, given in (
-                ("sources", self.sources),
-                ("producer_properties", self.producer_properties),
-                ("consumer_properties", self.consumer_properties),
-                ("assignments", self.assignments),
-            )
-            if given
-        }
+        optional = ("sources", "producer_properties", "consumer_properties", "assignments")
+        own = {name: getattr(self, name) for name in optional if getattr(self, name)}
         return {
             "version": VERSION,
             "mode": self.mode,
@@ -158,15 +153,9 @@ class RunSpec:
 
     def _shape_data(self) -> dict[str, Any]:
         shape = self.shape
-        own = {
-            name: list(ids)
-            for name, ids in (
-                ("broker_ids", shape.own_broker_ids),
-                ("controller_ids", shape.own_controller_ids),
-                *((name, getattr(shape, name)) for name in RACK_FIELDS),
-            )
-            if ids
-        }
+        ids = {"broker_ids": shape.own_broker_ids, "controller_ids": shape.own_controller_ids}
+        racks = {name: getattr(shape, name) for name in RACK_FIELDS}
+        own = {name: list(values) for name, values in (ids | racks).items() if values}
         if self.mode == "zk":
             return {"zookeepers": shape.zookeepers, "brokers": shape.brokers, "clients": shape.clients, **own}
         ensemble = {"zookeepers": shape.zookeepers} if self.mode == "migration" else {"combined": shape.combined}
@@ -206,30 +195,30 @@ def spec_from_data(data: Any, where: str) -> RunSpec:
             f"{where}: a run on real servers cannot be replayed, because it is not deterministic; "
             f"`fencepost real {data['target']} --schedule RUN_DIR` injects the same faults again"
         )
-    reader = _Reader(data, where, "a spec")
-    if reader.take("version", _whole(1), VERSION) != VERSION:
+    reader = FieldReader(data, where, "a spec")
+    if reader.take("version", whole(1), VERSION) != VERSION:
         raise InputError(f"{where}: version {data['version']} cannot be read; this Fencepost reads version {VERSION}")
-    mode = reader.take("mode", _one_of(MODES), "kraft")
-    shape = _shape(reader.take("shape", _is(dict, "an object"), {}), mode, where)
+    mode = reader.take("mode", one_of(MODES), "kraft")
+    shape = _shape(reader.take("shape", is_a(dict, "an object"), {}), mode, where)
     spec = RunSpec(
-        seed=reader.take("seed", _whole(0)),
+        seed=reader.take("seed", whole(0)),
         mode=mode,
-        profile=reader.take("profile", _one_of(PROFILES), "campaign"),
+        profile=reader.take("profile", one_of(PROFILES), "campaign"),
         shape=shape,
-        duration_us=reader.take("duration_us", _whole(1), 0),
-        properties=reader.take("properties", _texts, {}),
-        topic_config=reader.take("topic_config", _texts, {}),
-        consumer_config=reader.take("consumer_config", _texts, {}),
-        zookeeper_properties=reader.take("zookeeper_properties", _texts, {}) if mode in ON_ZOOKEEPER else {},
-        bugs=tuple(reader.take("bugs", _list_of_texts, [])),
-        excuses=reader.take("excuses", _is(bool, "true or false"), True),
-        workload=reader.take("workload", _is((list, type(None)), "a list or null"), None),
-        faults=reader.take("faults", _is((list, type(None)), "a list or null"), None),
-        steady=reader.take("steady", _is(bool, "true or false"), False),
-        sources=reader.take("sources", _texts, {}),
-        producer_properties=reader.take("producer_properties", _texts, {}),
-        consumer_properties=reader.take("consumer_properties", _texts, {}),
-        assignments=reader.take("assignments", _is(dict, "an object"), {}),
+        duration_us=reader.take("duration_us", whole(1), 0),
+        properties=reader.take("properties", texts, {}),
+        topic_config=reader.take("topic_config", texts, {}),
+        consumer_config=reader.take("consumer_config", texts, {}),
+        zookeeper_properties=reader.take("zookeeper_properties", texts, {}) if mode in ON_ZOOKEEPER else {},
+        bugs=tuple(reader.take("bugs", list_of_texts, [])),
+        excuses=reader.take("excuses", is_a(bool, "true or false"), True),
+        workload=reader.take("workload", is_a((list, type(None)), "a list or null"), None),
+        faults=reader.take("faults", is_a((list, type(None)), "a list or null"), None),
+        steady=reader.take("steady", is_a(bool, "true or false"), False),
+        sources=reader.take("sources", texts, {}),
+        producer_properties=reader.take("producer_properties", texts, {}),
+        consumer_properties=reader.take("consumer_properties", texts, {}),
+        assignments=reader.take("assignments", is_a(dict, "an object"), {}),
     )
     reader.finish()
     spec = in_stored_form(spec, where)
@@ -358,6 +347,12 @@ def _loses_majority(spec: RunSpec) -> bool:
     return wiped >= 2 and 2 * wiped >= spec.shape.controllers
 
 
+def check_duration(duration_us: int | None, where: str) -> None:
+    """Raise InputError if a fault phase of this length is too short."""
+    if duration_us is not None and duration_us < MIN_DURATION_US:
+        raise InputError(f"{where}: must be at least 1s; a cluster needs that long to start")
+
+
 def check_faults(faults: Any, where: str) -> list[Fault]:
     """Read a schedule. Raises InputError, which names the fault and the field."""
     if not isinstance(faults, list):
@@ -459,87 +454,23 @@ def check_shape(shape: Shape, where: str) -> None:
 
 
 def _shape(data: dict[str, Any], mode: str, where: str) -> Shape:
-    reader = _Reader(data, where, "shape")
+    reader = FieldReader(data, where, "shape")
     default = Shape()
-    brokers = reader.take("brokers", _whole(1), default.brokers)
-    clients = reader.take("clients", _whole(1), default.clients)
-    broker_ids = tuple(reader.take("broker_ids", _ids, []))
+    brokers = reader.take("brokers", whole(1), default.brokers)
+    clients = reader.take("clients", whole(1), default.clients)
+    broker_ids = tuple(reader.take("broker_ids", whole_numbers, []))
     if mode == "zk":
-        zookeepers = reader.take("zookeepers", _whole(1), default.zookeepers)
+        zookeepers = reader.take("zookeepers", whole(1), default.zookeepers)
         shape = Shape(brokers=brokers, clients=clients, zookeepers=zookeepers, own_broker_ids=broker_ids)
     else:
-        controllers = reader.take("controllers", _whole(1), default.controllers)
+        controllers = reader.take("controllers", whole(1), default.controllers)
         combined, zookeepers = default.combined, default.zookeepers
         if mode == "migration":
-            zookeepers = reader.take("zookeepers", _whole(1), zookeepers)
+            zookeepers = reader.take("zookeepers", whole(1), zookeepers)
         else:
-            combined = reader.take("combined", _is(bool, "true or false"), combined)
-        controller_ids = tuple(reader.take("controller_ids", _ids, []))
+            combined = reader.take("combined", is_a(bool, "true or false"), combined)
+        controller_ids = tuple(reader.take("controller_ids", whole_numbers, []))
         shape = Shape(controllers, brokers, clients, combined, zookeepers, broker_ids, controller_ids)
-    racks: dict[str, Any] = {name: tuple(reader.take(name, _is(list, "a list"), [])) for name in RACK_FIELDS}
+    racks: dict[str, Any] = {name: tuple(reader.take(name, is_a(list, "a list"), [])) for name in RACK_FIELDS}
     reader.finish()
     return replace(shape, **racks)
-
-
-#: Returns what the value should have been, or None if it is valid.
-_Check = Callable[[Any], str | None]
-_REQUIRED = object()
-
-
-class _Reader:
-    """Reads the fields of one JSON object, and refuses unknown fields."""
-
-    def __init__(self, data: Any, where: str, what: str) -> None:
-        if not isinstance(data, dict):
-            raise InputError(f"{where}: {what} must be a JSON object, not {type(data).__name__}")
-        self._rest = dict(data)
-        self._known: list[str] = []
-        self._where = where
-        self._what = what
-
-    def take(self, name: str, check: _Check, default: Any = _REQUIRED) -> Any:
-        """Return the field's value or its default. Raises InputError if it is invalid or missing."""
-        self._known.append(name)
-        if name not in self._rest:
-            if default is _REQUIRED:
-                raise InputError(f"{self._where}: {self._what} has no {name}")
-            return default
-        value = self._rest.pop(name)
-        expected = check(value)
-        if expected is not None:
-            raise InputError(f"{self._where}: {name} is {value!r:.60}; it must be {expected}")
-        return value
-
-    def finish(self) -> None:
-        """Raise InputError if the object has a field that was not taken."""
-        for name in self._rest:
-            raise InputError(
-                f"{self._where}: {self._what} has an unknown field {name!r}; {did_you_mean(name, self._known)}"
-            )
-
-
-def _whole(low: int) -> _Check:
-    expected = f"a whole number from {low}"
-    return lambda value: None if isinstance(value, int) and not isinstance(value, bool) and value >= low else expected
-
-
-def _one_of(names: tuple[str, ...]) -> _Check:
-    return lambda value: None if value in names else " or ".join(names)
-
-
-def _is(kind: type | tuple[type, ...], expected: str) -> _Check:
-    return lambda value: None if isinstance(value, kind) else expected
-
-
-def _texts(value: Any) -> str | None:
-    fine = isinstance(value, dict) and all(isinstance(text, str) for text in value.values())
-    return None if fine else "an object of texts"
-
-
-def _ids(value: Any) -> str | None:
-    fine = isinstance(value, list) and all(type(node_id) is int for node_id in value)
-    return None if fine else "a list of whole numbers"
-
-
-def _list_of_texts(value: Any) -> str | None:
-    return None if isinstance(value, list) and all(isinstance(text, str) for text in value) else "a list of texts"

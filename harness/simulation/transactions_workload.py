@@ -29,7 +29,10 @@ from fencepost.harness.simulation.workload import (
     PARTITIONS,
     TOPICS,
     Operations,
+    allow_all,
     membership,
+    one_write,
+    operation_at,
     partitions_of,
     services_us,
     topic_creations,
@@ -171,17 +174,8 @@ class _Generator:
     def beginning(self, at_us: int) -> Operations:
         """Return one transaction of a producer and one of each worker, so that the faults meet working ones."""
         kafka = self._config.kafka
-        allow = {
-            "at_us": self._times.faults_us // 2,
-            "client": 0,
-            "f": "create-acl",
-            "key": "transactional-id:*",
-            "principal": "User:*",
-            "operation": "ALL",
-            "permission": "ALLOW",
-            "retry": True,
-            "repeat_until_us": services_us(self._times),
-        }
+        allow = allow_all(self._times.faults_us // 2, "transactional-id:*")
+        allow["repeat_until_us"] = services_us(self._times)
         is_closed = bool(kafka.authorizer_class_name) and not kafka.allow_everyone_if_no_acl_found
         return [
             *[allow] * is_closed,
@@ -231,15 +225,8 @@ class _Generator:
             timeout_us = max(1000, self._config.producer.transaction_timeout_us // rng.choice((1, 2, 6, 12)))
             self._ids[key] = client % self._clients, timeout_us
         end = end or ("abort" if rng.chance(1, self._aborts_one_in) else "commit")
-        return {
-            "at_us": at_us,
-            "client": client % self._clients,
-            "f": "txn",
-            "key": key,
-            "steps": steps,
-            "end": end,
-            "timeout_us": self._ids[key][1],
-        }
+        timeout_us = self._ids[key][1]
+        return operation_at(at_us, client % self._clients, "txn", key=key, steps=steps, end=end, timeout_us=timeout_us)
 
     def _txn(
         self, at_us: int, steps: list[list[Any]], end: str | None = None, producer: int | None = None, name: str = ""
@@ -282,26 +269,16 @@ class _Generator:
 
     def _input(self, at_us: int, client: int) -> dict[str, Any]:
         """Return a write by another client that gives the pipeline something to do."""
-        return {
-            "at_us": max(at_us - 20_000, 0),
-            "client": (client + 1) % self._clients,
-            "f": "produce",
-            "topic": INPUT,
-            "partition": self._rng.below(PARTITIONS),
-            "count": 1,
-            "acks": -1,
-            "idempotent": True,
-        }
+        return one_write(max(at_us - 20_000, 0), self._other(client), INPUT, self._rng.below(PARTITIONS))
 
     def _offset_read(self, at_us: int, client: int, within_us: int) -> dict[str, Any]:
-        return {
-            "at_us": at_us + self._rng.between(1, within_us),
-            "client": (client + 1) % self._clients,
-            "f": "fetch-offsets",
-            "group": PIPELINE,
-            "partitions": partitions_of((INPUT,)),
-            "require_stable": self._rng.chance(3, 4),
-        }
+        read = operation_at(
+            at_us + self._rng.between(1, within_us), self._other(client), "fetch-offsets", group=PIPELINE
+        )
+        return read | {"partitions": partitions_of((INPUT,)), "require_stable": self._rng.chance(3, 4)}
+
+    def _other(self, client: int) -> int:
+        return (client + 1) % self._clients
 
     # --- episodes -------------------------------------------------------------------------------------------------
 
@@ -329,14 +306,8 @@ class _Generator:
         pause_us = min(slow[0]["timeout_us"] // 2, self._config.producer.request_timeout_us // 4)
         if at_us + 2 * pause_us >= self._times.heal_us:
             return self._burst(at_us)
-        read = {
-            "at_us": at_us + rng.between(1, 2 * pause_us),
-            "client": (producer + 1) % self._clients,
-            "f": "list-offsets",
-            "topic": send[1],
-            "partition": send[2],
-            "isolation_level": self._isolation_level or READ_COMMITTED,
-        }
+        read = operation_at(at_us + rng.between(1, 2 * pause_us), self._other(producer), "list-offsets")
+        read |= {"topic": send[1], "partition": send[2], "isolation_level": self._isolation_level or READ_COMMITTED}
         return [
             read,
             *({**each, "steps": [send, ["pause", pause_us], *rng.choice(([], [self._send()]))]} for each in slow),
@@ -415,20 +386,11 @@ class _Generator:
         rng, pause = self._rng, self._pause()
         place = [INPUT, rng.below(PARTITIONS)]
         own = {**self._txn(at_us, [["offsets", *place, next(self._offsets)], pause]), "group": MANUAL}
-        other = {"client": (own["client"] + 1) % self._clients, "group": MANUAL}
+        other = {"client": self._other(own["client"]), "group": MANUAL}
         if rng.chance(1, 4):  # an earlier offset reaches its retention
             pause[1] = min(own["timeout_us"] // 2, self._config.producer.request_timeout_us // 3)
-            return [
-                {
-                    "at_us": at_us,
-                    "client": own["client"],
-                    "f": "commit-offsets",
-                    "group": MANUAL,
-                    "offsets": [[*place, next(self._offsets)]],
-                    "retention_us": pause[1] // 4 + 1,
-                },
-                own,
-            ]
+            commit = operation_at(at_us, own["client"], "commit-offsets", group=MANUAL)
+            return [commit | {"offsets": [[*place, next(self._offsets)]], "retention_us": pause[1] // 4 + 1}, own]
         write: dict[str, Any] = rng.weighted(
             (
                 ({"f": "commit-offsets", "offsets": [[*place, next(self._offsets)]]}, 4),
@@ -451,10 +413,6 @@ class _Generator:
             return self._plain(at_us)
         self._has_doomed_topic = True
         txn = self._txn(at_us, [self._send(DOOMED_TOPIC), self._send(), ["flush"], ["pause", 100_000]])
-        deletion = {
-            "at_us": at_us + self._rng.between(20_000, 150_000),
-            "client": (txn["client"] + 1) % self._clients,
-            "f": "delete-topic",
-            "key": DOOMED_TOPIC,
-        }
+        deleted_us = at_us + self._rng.between(20_000, 150_000)
+        deletion = operation_at(deleted_us, self._other(txn["client"]), "delete-topic", key=DOOMED_TOPIC)
         return [*topic_creations([DOOMED_TOPIC], self._times.faults_us // 2, self._factor, {}), txn, deletion]

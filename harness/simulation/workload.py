@@ -27,14 +27,16 @@ field `quiet` says whether it is "load" or a "service" test. Its field `pause_us
 """
 
 from collections.abc import Mapping, Sequence
+from functools import partial
 from itertools import chain, pairwise
 from operator import itemgetter
-from typing import Any, Protocol
+from typing import Any
 
 from fencepost.harness.simulation.invalid_requests import generate_invalid_requests
 from fencepost.harness.simulation.timing import Phases
 from fencepost.model.configuration.modelled import ClientConfig, KafkaConfig
 from fencepost.model.configuration.shape import Shape
+from fencepost.model.kernel.randomness import Stream
 from fencepost.model.metadata.records import CLUSTER_NAME
 
 TOPICS = ("orders", "payments", "clicks")
@@ -85,30 +87,30 @@ _time = itemgetter("at_us")
 Operations = list[dict[str, Any]]
 
 
-class RandomSource(Protocol):
-    """A source of random choices."""
+def operation_at(at_us: int, client: int, f: str, **fields: Any) -> dict[str, Any]:
+    """Return an operation as a spec stores it."""
+    return {"at_us": at_us, "client": client, "f": f, **fields}
 
-    def below(self, bound: int) -> int:
-        """Return a uniform integer in [0, bound)."""
 
-    def between(self, low: int, high: int) -> int:
-        """Return a uniform integer in [low, high]."""
+def one_write(at_us: int, client: int, topic: str, partition: int) -> dict[str, Any]:
+    """Return the idempotent write of one record."""
+    return operation_at(at_us, client, "produce", topic=topic, partition=partition, count=1, acks=-1, idempotent=True)
 
-    def chance(self, numerator: int, denominator: int) -> bool:
-        """Return True with probability numerator/denominator."""
 
-    def choice(self, items: Sequence[Any]) -> Any:
-        """Return one of the items."""
+def allow_all(at_us: int, resource: str) -> dict[str, Any]:
+    """Return the operation in which client 0 opens a resource to everyone. It is retried until it succeeds."""
+    acl = {"key": resource, "principal": "User:*", "operation": "ALL", "permission": "ALLOW"}
+    return operation_at(at_us, 0, "create-acl", **acl, retry=True)
 
-    def weighted(self, items: Sequence[tuple[Any, int]]) -> Any:
-        """Return one item from (item, weight) pairs."""
 
-    def sample(self, items: Sequence[Any], count: int) -> list[Any]:
-        """Return `count` different items."""
+def new_topic(topic: str, partitions: int, replication_factor: int, configs: Mapping[str, str]) -> dict[str, Any]:
+    """Return a topic's creation, without a time and a client."""
+    size = {"partitions": partitions, "replication_factor": replication_factor}
+    return {"f": "create-topic", "key": topic, **size, "configs": dict(configs)}
 
 
 def generate_workload(
-    rng: RandomSource,
+    rng: Stream,
     shape: Shape,
     config: KafkaConfig,
     client: ClientConfig,
@@ -179,37 +181,16 @@ def topic_creations(
     topics: Sequence[str], at_us: int, replication_factor: int, topic_config: Mapping[str, str]
 ) -> Operations:
     """Return operations in which client 0 creates the topics. It retries each until the topic exists."""
-    return [
-        {
-            "at_us": at_us + place,
-            "client": 0,
-            "f": "create-topic",
-            "key": topic,
-            "partitions": PARTITIONS,
-            "replication_factor": replication_factor,
-            "configs": dict(topic_config),
-            "retry": True,
-        }
-        for place, topic in enumerate(topics)
-    ]
+    creations = (new_topic(topic, PARTITIONS, replication_factor, topic_config) for topic in topics)
+    return [operation_at(at_us + place, 0, **creation, retry=True) for place, creation in enumerate(creations)]
 
 
 def late_writes(topics: Sequence[str], clients: int, times: Phases) -> Operations:
     """Return one write to every partition, late in the recovery period. A healthy cluster must acknowledge them."""
     at_us = times.heal_us + (times.final_us - times.heal_us) * 3 // 4
     return [
-        {
-            "at_us": at_us,
-            "client": place % clients,
-            "f": "produce",
-            "topic": topic,
-            "partition": index,
-            "count": 1,
-            "acks": -1,
-            "idempotent": True,
-            **_SERVICE,
-        }
-        for place, (topic, index) in enumerate(partitions_of(topics))
+        one_write(at_us, place % clients, *partition) | _SERVICE
+        for place, partition in enumerate(partitions_of(topics))
     ]
 
 
@@ -251,35 +232,9 @@ def late_services(clients: int, config: ClientConfig, times: Phases, unseen_us: 
         ),
         *({"at_us": join_us + 2 * config.heartbeat_interval_us, **poll} for poll in polls),
         *_soon([{"at_us": commit_us + after_us, **poll} for after_us in polled_us for poll in polls], apart_us),
-        {
-            "at_us": join_us,
-            "client": 0,
-            "f": "create-topic",
-            "key": topic,
-            "partitions": 1,
-            "replication_factor": 1,
-            "configs": {},
-            "retry": True,
-        },
-        {
-            "at_us": join_us + 1,
-            "client": 0,
-            "f": "alter-config",
-            "key": topic,
-            "name": "retention.ms",
-            "value": "86400000",
-            "retry": True,
-        },
-        {
-            "at_us": join_us + 2,
-            "client": 0,
-            "f": "create-acl",
-            "key": f"topic:{topic}",
-            "principal": "User:*",
-            "operation": "ALL",
-            "permission": "ALLOW",
-            "retry": True,
-        },
+        operation_at(join_us, 0, **new_topic(topic, 1, 1, {}), retry=True),
+        operation_at(join_us + 1, 0, "alter-config", key=topic, name="retention.ms", value="86400000", retry=True),
+        allow_all(join_us + 2, f"topic:{topic}"),
         *(
             {"at_us": commit_us + polled_us[2] + 1, "client": client, "f": "commit-offsets", **membership(client)}
             for client in members.values()
@@ -335,7 +290,7 @@ def brought_forward(remaining: Sequence[Operations], now_us: int, pause_us: int)
 class _WorkloadGenerator:
     def __init__(
         self,
-        rng: RandomSource,
+        rng: Stream,
         shape: Shape,
         config: KafkaConfig,
         client: ClientConfig,
@@ -369,19 +324,8 @@ class _WorkloadGenerator:
 
     def preparations(self, at_us: int) -> Operations:
         """Return the creation of the topics, then of the ACLs that allow access. Each is retried until it succeeds."""
-        creations = topic_creations(TOPICS, at_us, self._factor, self._topic_config) + [
-            {
-                "at_us": at_us + len(TOPICS) + place,
-                "client": 0,
-                "f": "create-acl",
-                "key": key,
-                "principal": "User:*",
-                "operation": "ALL",
-                "permission": "ALLOW",
-                "retry": True,
-            }
-            for place, key in enumerate(self._opened)
-        ]
+        creations = topic_creations(TOPICS, at_us, self._factor, self._topic_config)
+        creations += [allow_all(at_us + len(TOPICS) + place, key) for place, key in enumerate(self._opened)]
         return [{**creation, "repeat_until_us": services_us(self._times)} for creation in creations]
 
     def denial_deletions(self, at_us: int) -> Operations:
@@ -421,22 +365,14 @@ class _WorkloadGenerator:
         if f in ("poll", "commit-offsets", "subscribe"):
             return {**operation, **membership(client)}
         if f == "fetch-offsets":
-            return {
-                **operation,
-                "group": rng.choice(GROUPS),
-                "partitions": partitions_of(TOPICS),
-                "require_stable": rng.chance(5, 6),
-            }
+            group, is_stable = rng.choice(GROUPS), rng.chance(5, 6)
+            return operation | {"group": group, "partitions": partitions_of(TOPICS), "require_stable": is_stable}
         if f == "describe-config":
             return {**operation, "key": rng.choice(TOPICS)}
         if f == "alter-config":
             self._settings += 1
-            return {
-                **operation,
-                "key": rng.choice(TOPICS),
-                "name": "retention.ms",
-                "value": str(86_400_000 + self._settings),
-            }
+            setting = {"name": "retention.ms", "value": str(86_400_000 + self._settings)}
+            return {**operation, "key": rng.choice(TOPICS), **setting}
         partition = f"{rng.choice(TOPICS)}-{rng.below(PARTITIONS)}"
         if f == "elect-leader":
             return {**operation, "key": partition, "election_type": "preferred"}
@@ -474,13 +410,8 @@ class _WorkloadGenerator:
     def _restart(self, client: int, at_us: int) -> Operations:
         poll = {**self._single("poll", client, at_us), "restart": self._rng.choice(("leave", "crash"))}
         others = [other for other in self._members_of(poll["group"]) if other != client]
-        return [
-            poll,
-            *(
-                self._single("commit-offsets", other, at_us + self._rng.between(1, self._session_us // 5))
-                for other in others
-            ),
-        ]
+        times_us = [at_us + self._rng.between(1, self._session_us // 5) for _ in others]
+        return [poll, *map(partial(self._single, "commit-offsets"), others, times_us)]
 
     def _take_over(self, client: int, at_us: int) -> Operations:
         owners = [other for other in range(self._shape.clients) if membership(other)["instance"] and other != client]
@@ -508,28 +439,12 @@ class _WorkloadGenerator:
                 return operations
             at_us += rng.between(1, 200_000)
         partitions = self._extra[topic] = rng.between(1, PARTITIONS)
-        operations.append(
-            {
-                "at_us": at_us,
-                "client": self._any_client(),
-                "f": "create-topic",
-                "key": topic,
-                "partitions": partitions,
-                "replication_factor": self._factor,
-                "configs": {},
-            }
-        )
+        operations.append(operation_at(at_us, self._any_client(), **new_topic(topic, partitions, self._factor, {})))
         for _ in range(rng.between(1, 3)):
             at_us += rng.between(20_000, 400_000)
             if at_us < self._times.heal_us:
-                operations.append(
-                    {
-                        "at_us": at_us,
-                        "client": self._any_client(),
-                        "f": "produce",
-                        **self._produce(topic, rng.below(partitions)),
-                    }
-                )
+                writer = self._any_client()
+                operations.append(operation_at(at_us, writer, "produce", **self._produce(topic, rng.below(partitions))))
         return operations
 
     def _denial(self, client: int, at_us: int) -> Operations:
@@ -556,7 +471,7 @@ class _WorkloadGenerator:
         return [denial, {**denied, "at_us": at_us + rng.between(1, 20_000)}]
 
 
-def _pipelined(rng: RandomSource, operation: dict[str, Any], client: ClientConfig, times: Phases) -> dict[str, Any]:
+def _pipelined(rng: Stream, operation: dict[str, Any], client: ClientConfig, times: Phases) -> dict[str, Any]:
     """Return the operation. Half of the idempotent produces before the heal get several batches in flight."""
     if not operation.get("idempotent") or operation["at_us"] >= times.heal_us or rng.chance(1, 2):
         return operation

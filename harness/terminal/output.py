@@ -20,6 +20,7 @@ from fencepost.histories.store import REPORT
 from fencepost.histories.streamed_json import json_chunks
 
 if TYPE_CHECKING:
+    from fencepost.harness.runs.cluster_under_test import ClusterUnderTest
     from fencepost.harness.runs.run import RunResult
 
 COLOURS = {"valid": "green", "invalid": "bold red", "unknown": "yellow", "not-applicable": "dim"}
@@ -32,9 +33,9 @@ def print_json(data: Any) -> None:
     sys.stdout.writelines(json_chunks(data, 2))
 
 
-def warn_unstored(lines: Iterable[str]) -> None:
-    """Print on stderr which files could not be stored and why. This does not fail the command."""
-    for line in lines:
+def warn_unstored(lines: Iterable[str | None]) -> None:
+    """Print on stderr which files could not be stored and why, each once. This does not fail the command."""
+    for line in dict.fromkeys(filter(None, lines)):
         say(f"fencepost: {line}", err=True)
 
 
@@ -75,30 +76,15 @@ def print_run_details(result: "RunResult", data: dict[str, Any], verbose: bool) 
     """Print the size of the run, its coverage, its downtime, and the faults that were skipped."""
     page = Printer()
     spec, coverage = result.spec, data["coverage"]
+    times = f"{duration(spec.duration_us)} of faults, {duration(result.end_us)} in all"
     print_detail(
-        page,
-        "run",
-        [
-            f"{spec.mode}, seed {spec.seed}, {spec.nodes}; {duration(spec.duration_us)} of faults, "
-            f"{duration(result.end_us)} in all; {count(data['events'], 'event')}"
-        ],
+        page, "run", [f"{spec.mode}, seed {spec.seed}, {spec.nodes}; {times}; {count(data['events'], 'event')}"]
     )
-    changes = (
-        ""
-        if spec.mode == ENSEMBLE
-        else (
-            f"{count(coverage['controller_fail_overs'], 'controller failover')}, "
-            f"{count(coverage['isr_changes'], 'ISR change')}, "
-        )
-    )
-    print_detail(
-        page,
-        "coverage",
-        [
-            f"{count(sum(coverage['faults'].values()), 'fault')} ({', '.join(coverage['faults']) or 'none'}), {changes}"
-            f"{count(len(coverage['errors']), 'error code')}"
-        ],
-    )
+    covered = [f"{count(sum(coverage['faults'].values()), 'fault')} ({', '.join(coverage['faults']) or 'none'})"]
+    if spec.mode != ENSEMBLE:
+        covered.append(count(coverage["controller_fail_overs"], "controller failover"))
+        covered.append(count(coverage["isr_changes"], "ISR change"))
+    print_detail(page, "coverage", [", ".join([*covered, count(len(coverage["errors"]), "error code")])])
     print_detail(page, "migration", coverage.get("migrations", ()))
     for label, lines in data.get("figures", {}).items():
         print_detail(page, label, lines)
@@ -112,6 +98,14 @@ def print_run_details(result: "RunResult", data: dict[str, Any], verbose: bool) 
 def print_detail(page: Printer, label: str, lines: Iterable[str], style: str = "") -> None:
     """Print labelled lines, aligned with the other details of a run or a campaign."""
     page.listed(f"{label:<9}", lines, style=style)
+
+
+def print_cluster(cluster: "ClusterUnderTest", warnings: Iterable[str] = ()) -> None:
+    """Print the configuration, its unexpected effects, and warnings about it."""
+    page = Printer()
+    print_detail(page, "config", cluster.lines())
+    print_detail(page, "note", cluster.surprises, "yellow")
+    print_detail(page, "warning", warnings, "yellow")
 
 
 def shortened(lines: list[str], what: str, verbose: bool) -> list[str]:
@@ -150,15 +144,9 @@ def print_verdict(page: Printer, data: dict[str, Any], verbose: bool = False, la
 def print_evidence(page: Printer, data: dict[str, Any], verbose: bool) -> None:
     """Print why a run is unknown and what its workload did not test; with `verbose`, what was not checked."""
     # Results that an earlier version stored have no `evidence`.
-    evidence = data.get("evidence") or {
-        "left_out": {},
-        "gaps": [
-            f"{checker['checker']}: {note}"
-            for checker in data["checkers"]
-            if checker["verdict"] == "unknown"
-            for note in checker["notes"]
-        ],
-    }
+    undecided = [checker for checker in data.get("checkers", ()) if checker["verdict"] == "unknown"]
+    gaps = [f"{checker['checker']}: {note}" for checker in undecided for note in checker["notes"]]
+    evidence = data.get("evidence") or {"left_out": {}, "gaps": gaps}
     page.listed("unknown", evidence["gaps"], 2)
     page.listed("note", notes_of(data), 2)
     if verbose and evidence["left_out"]:
@@ -198,26 +186,14 @@ def print_explanation(page: Printer, violation: dict[str, Any]) -> None:
         for remark in step["remarks"]:
             page.line(f"{'':<16}{remark}", hang=18, style="yellow" if step["kind"] == "contrary" else "dim")
     for label, outcome in (("passes ", "passes"), ("fails  ", "fails"), ("differs", "fails otherwise")):
-        page.listed(
-            label,
-            [
-                one["change"] + (f": breaks {joined(one['rules'])}" if label == "differs" else "")
-                for one in violation.get("experiments", ())
-                if one["outcome"] == outcome
-            ],
-            4,
-        )
-    parting = violation.get("parting")
-    if parting:
-        page.listed(
-            "parts  ",
-            [
-                f"at {seconds(parting['time_us'])} from the run {parting['run']}",
-                *(f"only here: {line}" for line in parting["failing"][:1]),
-                *(f"only there: {line}" for line in parting["passing"][:1]),
-            ],
-            4,
-        )
+        for_label = [one for one in violation.get("experiments", ()) if one["outcome"] == outcome]
+        breaks = [f": breaks {joined(one['rules'])}" if label == "differs" else "" for one in for_label]
+        page.listed(label, [one["change"] + rules for one, rules in zip(for_label, breaks, strict=True)], 4)
+    if parting := violation.get("parting"):
+        lines = [f"at {seconds(parting['time_us'])} from the run {parting['run']}"]
+        lines += [f"only here: {line}" for line in parting["failing"][:1]]
+        lines += [f"only there: {line}" for line in parting["passing"][:1]]
+        page.listed("parts  ", lines, 4)
 
 
 def print_replay_lines(page: Printer, replay: str, explains: bool, indent: int = 2) -> None:

@@ -100,18 +100,9 @@ def print_moment(moment: "Moment") -> None:
         for part, state in (("quorum", node.get("raft")), ("controller", node.get("controller")), ("broker", broker)):
             if state:
                 page.line(f"  {part:<14}{facts(state)}", hang=16)
-        rows += [
-            # Only a leader maintains an ISR.
-            (
-                partition,
-                name,
-                *(
-                    plain(None if fact == "isr" and state.get("role") != "leader" else state.get(fact))
-                    for fact in _PARTITION_FACTS
-                ),
-            )
-            for partition, state in partitions.items()
-        ]
+        for partition, state in partitions.items():
+            shown = state if state.get("role") == "leader" else {**state, "isr": None}  # only a leader maintains an ISR
+            rows.append((partition, name, *(plain(shown.get(fact)) for fact in _PARTITION_FACTS)))
     if rows:
         page.line()
         page.table(("partition", "node", *(fact.replace("_", " ") for fact in _PARTITION_FACTS)), sorted(rows))

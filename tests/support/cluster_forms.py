@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from command_line import spec_of
 
-from fencepost.harness.cli.options import RunOptions
+from fencepost.harness.cli.run_spec import RunOptions
 from fencepost.histories.errors import InputError
 
 SECRET = "hunter2"

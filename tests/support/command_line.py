@@ -8,7 +8,8 @@ import click
 import pytest
 
 from fencepost.harness.cli import entry
-from fencepost.harness.cli.options import RunOptions, build_spec, live_options, spec_options
+from fencepost.harness.cli.options import BOOTSTRAP_SERVER, COMMAND_CONFIG, SIMULATED_RUN, declared
+from fencepost.harness.cli.run_spec import RunOptions, build_spec
 from fencepost.harness.terminal import progress
 
 #: Takes arguments; gives the exit code, stdout and stderr.
@@ -33,8 +34,7 @@ def spec_of(*arguments: object, each_topic: bool = False, has_seed: bool = True)
     """Parse the options of `run`, `campaign` and `advise` without running anything."""
 
     @click.command()
-    @live_options
-    @spec_options
+    @declared(BOOTSTRAP_SERVER, COMMAND_CONFIG, *SIMULATED_RUN)
     def command(**options: object) -> RunOptions:
         return build_spec(1, options, has_seed, each_topic)
 

@@ -2,16 +2,20 @@
 
 import contextlib
 import textwrap
-from collections.abc import Callable
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from fencepost.harness.advice.rows import ROWS
-from fencepost.harness.cli.ci_options import dask_option, junit_option, pools
-from fencepost.harness.cli.options import build_spec, live_options, spec_options
-from fencepost.harness.cli.values import TIME, Choice, IntRange, Name
+from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.options import (
+    Option,
+    declared,
+    pools,
+    refuse,
+)
+from fencepost.harness.cli.values import FLAG, Choice, IntRange, Name, Text
 from fencepost.histories.errors import EXIT_CODES, InputError
 
 if TYPE_CHECKING:
@@ -26,117 +30,32 @@ _FIXED: dict[str, Any] = {
     "transaction_version": None,
     "has_own_workload": True,
 }
-#: Shared options that `advise` redefines or removes.
-_OWN = ("duration", "faults", "verbose", "as_json")
 #: An enumerated failure is small already, so a few runs remove most of what is not needed.
 _SHRINK_SECONDS, _SHRINK_RUNS = 20, 16
 
 
-def _without(*names: str) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
-    """Return a decorator that removes some of the shared options."""
-
-    def take(command: Callable[..., Any]) -> Callable[..., Any]:
-        options = command.__click_params__  # type: ignore[attr-defined]
-        options[:] = [option for option in options if option.name not in names]
-        return command
-
-    return take
-
-
-_ROW_NAMES = Name("rows", lambda _: ROWS, "broker,disk", many=True)
+_ROWS = Name("row,...", lambda _: ROWS, "broker,disk", many=True)
 _ROW_LIST = "\b\nRows:\n" + "\n".join(
     textwrap.wrap(", ".join(ROWS), 76, initial_indent="  ", subsequent_indent="  ", break_on_hyphens=False)
 )
 
 
 @click.command(short_help="Answer whether your cluster can lose data, and what to change.", epilog=_ROW_LIST)
-@click.option(
-    "--must-survive",
-    type=_ROW_NAMES,
-    multiple=True,
-    metavar="ROW,...",
-    help="For CI: exit with 1 only if one of these rows loses data.",
-)
-@click.option(
-    "--must-stay-writable",
-    type=_ROW_NAMES,
-    multiple=True,
-    metavar="ROW,...",
-    help="For CI: exit with 1 only if writes do not resume without a repair in one of these rows.",
-)
-@click.option(
-    "--kafka-version",
-    metavar="X.Y",
-    help="Your release of Apache Kafka.  [default: as your files say, else 4.0, or 3.9 with ZooKeeper]",
-)
-@click.option(
-    "--migration",
-    is_flag=True,
-    help="Assess a migration from ZooKeeper to KRaft instead: the duration of each step, the worst single "
-    "crash, and the rollback.",
-)
-@click.option("--partitions", type=IntRange(1, 1000), help="With --migration: number of partitions.  [default: 1000]")
-@click.option(
-    "--topics", type=IntRange(1, 100), help="With --migration: number of topics.  [default: a tenth of the partitions]"
-)
-@click.option(
-    "--seeds",
-    type=IntRange(1, 30),
-    default=12,
-    show_default=True,
-    help="Number of runs with random faults, in addition to the enumerated failures.",
-)
-@click.option("--first", type=IntRange(0, 100), default=0, show_default=True, help="The first seed.")
-@click.option(
-    "--duration",
-    type=TIME,
-    default="15s",
-    show_default=True,
-    help="Virtual time during which random faults are injected.",
-)
-@click.option(
-    "--faults",
-    default="core",
-    show_default=True,
-    metavar="all|core|KIND,...",
-    help="The kinds of random faults (see `fencepost faults`).",
-)
-@click.option(
-    "--budget",
-    type=TIME,
-    help="Wall-clock limit for shrinking the mildest loss; 0 skips it.  "
-    f"[default: {_SHRINK_SECONDS}s, and at most {_SHRINK_RUNS} runs]",
-)
-@click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
-@click.option(
-    "--format",
-    "form",
-    type=Choice(["text", "markdown", "json"]),
-    default="text",
-    show_default=True,
-    help="Text, Markdown for a ticket, or one JSON object.",
-)
-@click.option("--json", "as_json", is_flag=True, help="The same as --format json.")
-@click.option(
-    "--verbose",
-    is_flag=True,
-    help="Print every row of every group of topics, the costs of changes, all assumptions, consumers' "
-    "stalls and known flaws.",
-)
-@dask_option
-@junit_option
-@live_options
-@_without(*_FIXED, *_OWN)
-@spec_options
-def advise(
-    migration: bool,
-    partitions: int | None,
-    topics: int | None,
-    jobs: int | None,
-    form: str,
-    as_json: bool,
-    **options: Any,
-) -> int:
+@Option("--must-survive", _ROWS, "For CI: exit with 1 only if one of these rows loses data.", multiple=True)
+@Option("--must-stay-writable", _ROWS, "For CI: likewise if writes do not resume without a repair.", multiple=True)
+@Option("--kafka-version", Text("X.Y"), "Your release of Kafka.", "as your files say, else 4.0, or 3.9 with ZooKeeper")
+@Option("--migration", FLAG, "Assess a migration to KRaft instead: each step's time, worst crash and rollback.")
+@Option("--partitions", IntRange(1, 1000), "With --migration: number of partitions.", "1000")
+@Option("--topics", IntRange(1, 100), "With --migration: number of topics.", "a tenth of the partitions")
+@shared.SEEDS.here("They have random faults, and follow the enumerated failures.", default=12)
+@declared(shared.FIRST, shared.DURATION.here(default="15s"), shared.FAULTS.here(default="core"))
+@shared.BUDGET.here("0 skips it.", f"{_SHRINK_SECONDS}s, and at most {_SHRINK_RUNS} runs", default=None)
+@Option("--format form", Choice(["text", "markdown", "json"]), "Markdown is for a ticket.", default="text")
+@Option("--verbose", FLAG, "Print all rows and groups of topics, the costs of changes, assumptions, stalls and flaws.")
+@shared.BOOTSTRAP_SERVER.here("Its brokers, racks, quorum, settings and topics are read; nothing is changed.")
+@declared(shared.COMMAND_CONFIG, *shared.SIMULATED_CLUSTER)
+@declared(shared.JOBS, shared.DASK, shared.STORE, shared.JUNIT, shared.JSON)
+def advise(migration: bool, partitions: int | None, topics: int | None, jobs: int, **options: Any) -> int:
     """Find out which failures lose data or stop your cluster, and which changes help.
 
     \b
@@ -150,15 +69,15 @@ def advise(
     --must-stay-writable names the rows that count.
     """
     from fencepost.harness.cli.commands import migration_advice
-    from fencepost.harness.search.campaign import available_cpus
+    from fencepost.harness.cli.run_spec import build_spec
 
-    form, jobs = "json" if as_json else form, jobs or available_cpus()
+    form = "json" if options["as_json"] else options["form"]
     if not migration:
-        migration_advice.refuse_without_migration(partitions, topics)
+        refuse(("partitions", "topics"), "use it with --migration")
         return _advise_failures({**options, **_FIXED}, jobs, form)
-    for name in ("must_survive", "must_stay_writable", "kafka_version"):
-        if options[name]:
-            raise InputError(f"--{name.replace('_', '-')}: cannot be used with --migration, which has no table")
+    refuse(
+        ("must_survive", "must_stay_writable", "kafka_version"), "cannot be used with --migration, which has no table"
+    )
     counts = migration_advice.numbers(partitions, topics)
     migration_advice.check_files(options)
     own = {"mode": "migration", "profile": options["profile"] or "kafka-defaults"}
@@ -171,8 +90,9 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
     from fencepost.harness.advice.stalls import measure_stalls
     from fencepost.harness.advice.table import on_ephemeral_storage
     from fencepost.harness.cli.commands import advise_output, shrink_output
+    from fencepost.harness.cli.run_spec import build_spec
     from fencepost.harness.runs.cluster_under_test import cluster_under_test
-    from fencepost.harness.search.campaign import check_store
+    from fencepost.harness.runs.store import check_store
     from fencepost.harness.terminal import output
     from fencepost.harness.terminal.junit import remove_junit, write_junit
     from fencepost.harness.terminal.progress import Progress
@@ -210,7 +130,7 @@ def _advise_failures(options: dict[str, Any], jobs: int, form: str) -> int:
         advise_output.print_screen(answer)
     else:
         (advise_output.print_markdown if form == "markdown" else advise_output.print_text)(answer)
-    output.warn_unstored(filter(None, (advice.lost, advice.shrunk.unstored if advice.shrunk else None)))
+    output.warn_unstored([advice.lost, advice.shrunk.unstored if advice.shrunk else None])
     write_junit(options["junit"], "advise", lambda: advise_output.junit_cases(answer))
     return EXIT_CODES[advice.gate_verdict or advice.verdict]
 

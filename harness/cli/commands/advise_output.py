@@ -17,9 +17,10 @@ from fencepost.harness.advice.stalls import Stalls
 from fencepost.harness.advice.summary import Summary, summary_of
 from fencepost.harness.advice.table import verdict_of
 from fencepost.harness.advice.words import Section
-from fencepost.harness.cli import config_output
-from fencepost.harness.cli.options import RunOptions
-from fencepost.harness.cli.typed import typed_command
+from fencepost.harness.cli.options import (
+    typed_command,
+)
+from fencepost.harness.cli.run_spec import RunOptions
 from fencepost.harness.cluster_files.placement import weak_lines
 from fencepost.harness.runs.cluster_under_test import ClusterUnderTest
 from fencepost.harness.terminal import output
@@ -79,19 +80,13 @@ class Answer:
         partitions = Section(
             "Partitions that are less safe than their topic's settings suggest", lines=[("", line) for line in weak]
         )
-        return [
-            *(section for group in advice.groups for section in words.group_sections(group, self.times, advice)),
-            *([partitions] if weak else []),
-            Section(
-                "When a consumer group loses its position", lines=consumer_lines(advice, self.asked.auto_offset_reset)
-            ),
-            *(
-                [Section("How long consumers stall", lines=stall_lines(self.stalls, advice.release))]
-                if self.stalls is not None
-                else []
-            ),
-            words.flaws_section(advice),
-        ]
+        sections = [section for group in advice.groups for section in words.group_sections(group, self.times, advice)]
+        sections += [partitions] if weak else []
+        consumers = consumer_lines(advice, self.asked.auto_offset_reset)
+        sections.append(Section("When a consumer group loses its position", lines=consumers))
+        if self.stalls is not None:
+            sections.append(Section("How long consumers stall", lines=stall_lines(self.stalls, advice.release)))
+        return [*sections, words.flaws_section(advice)]
 
     def minimal_failure(self) -> str | None:
         """Describe the shrunk run in one sentence."""
@@ -127,11 +122,7 @@ def print_screen(answer: Answer) -> None:
     """Print the default answer. It is wrapped in a pipe too, because its table is."""
     page, cluster, advice = Printer(), as_shown(answer.cluster, answer.asked), answer.advice
     told = [*answer.without_effect, *answer.ephemeral]
-    warnings = [
-        line
-        for line in config_output.unmodelled_warnings(answer.asked)
-        if UNMODELLED[line.partition(":")[0]].reach is Reach.NOTHING
-    ]
+    warnings = [line for line in answer.asked.warnings if UNMODELLED[line.partition(":")[0]].reach is Reach.NOTHING]
     notes = [
         line
         for line in (*cluster.surprises, *warnings, *answer.asked.notes)
@@ -152,7 +143,7 @@ def print_text(answer: Answer) -> None:
     page = Printer()
     _print_sections(page, answer.first_sections(), is_first=True)
     page.line()
-    config_output.print_config(as_shown(answer.cluster, answer.asked), answer.asked, names=False)
+    output.print_cluster(as_shown(answer.cluster, answer.asked), answer.asked.warnings)
     output.print_detail(page, "assumed", words.assumptions(answer.advice))
     _print_sections(page, answer.sections())
     minimal = answer.minimal_failure()
@@ -187,7 +178,7 @@ def print_markdown(answer: Answer) -> None:
     given = [
         *cluster.lines(),
         *cluster.surprises,
-        *config_output.unmodelled_warnings(asked),
+        *asked.warnings,
         *asked.notes,
         *(f"assumed: {line}" for line in words.assumptions(answer.advice)),
     ]
@@ -265,24 +256,13 @@ def junit_cases(answer: Answer) -> Iterator[Case]:
     """Yield a case for each row that decides the exit code: those of the gates, or else all."""
     advice, plan = answer.advice, answer.advice.plan
     table, again = advice.table, f"replay: {typed_command()}"
-    minimal = (
-        ()
-        if answer.directory is None
-        else (f"minimal failure of the mildest loss: {output.replay_line(str(answer.directory))}",)
-    )
+    replay = answer.directory and output.replay_line(str(answer.directory))
+    minimal = [f"minimal failure of the mildest loss: {replay}"] if replay else []
     for name in plan.must_survive if plan.gated else table:
-        reasons = table[name].evidence.reasons
-        message = (
-            f"{name}: acknowledged records or committed offsets are lost"
-            if table[name].loss
-            else (next(iter(reasons), ""))
-        )
+        lost = f"{name}: acknowledged records or committed offsets are lost"
+        message = lost if table[name].loss else next(iter(table[name].evidence.reasons), "")
         yield Case(f"survives {name}", verdict_of(table, [name]), message, (message, again, *minimal))
     for name in plan.must_stay_writable:
-        verdict = verdict_of(table, (), [name])
-        message = (
-            f"{name}: writes do not resume without a repair"
-            if verdict == "invalid"
-            else (next(iter(table[name].evidence.reasons), ""))
-        )
+        verdict, stopped = verdict_of(table, (), [name]), f"{name}: writes do not resume without a repair"
+        message = stopped if verdict == "invalid" else next(iter(table[name].evidence.reasons), "")
         yield Case(f"stays writable in {name}", verdict, message, (message, again))

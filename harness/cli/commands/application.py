@@ -5,129 +5,63 @@ import shutil
 import sys
 import textwrap
 import time
-from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
 from fencepost.harness.application.scenarios import SCENARIOS, Schedule
 from fencepost.harness.cli import completion
-from fencepost.harness.cli.ci_options import junit_option
-from fencepost.harness.cli.options import path_type
-from fencepost.harness.cli.values import TIME, Choice, IntRange, Name
+from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.options import (
+    Option,
+    declared,
+    remark,
+)
+from fencepost.harness.cli.values import FLAG, TIME, Choice, IntRange, Name, Text
 from fencepost.harness.text.plain import say
 from fencepost.histories.errors import EXIT_CODES, InputError
 
-if TYPE_CHECKING:
-    from fencepost.harness.application.live_cluster import LiveCluster
-
-_OPTIONS = (
-    click.option(
-        "--topic",
-        "topics",
+_CLUSTER = (
+    Option("--topic topics", Text("NAME[:PARTITIONS[:REPLICAS]]"), "Create this topic first.", multiple=True),
+    shared.SCHEDULE.here(
+        "Or one of the scenarios below.",
+        type=Name("name", lambda context: [*SCENARIOS, "all", *completion.schedules(context)], "lost-ack"),
         multiple=True,
-        metavar="NAME[:PARTITIONS[:REPLICAS]]",
-        help="Create this topic first. Others are created on first use.",
+        metavar="SCENARIO|FILE|EXAMPLE|RUN_DIR",
     ),
-    click.option(
-        "--schedule",
-        "schedules",
-        type=Name("name", lambda _: [*SCENARIOS, "all"], "lost-ack"),
+    Option(
+        "--pipeline pipelines",
+        Text("INPUT:OUTPUT"),
+        "Check that each record of INPUT has exactly one in OUTPUT with the same id. A side may have several topics, "
+        "with commas. It is empty for --input-ids or --output-ids.",
         multiple=True,
-        metavar="SCENARIO|FILE",
-        help="A scenario, or a JSON file with faults.",
     ),
-    click.option(
-        "--pipeline",
-        "pipelines",
-        multiple=True,
-        metavar="INPUT:OUTPUT",
-        help="Check that each record of INPUT has exactly one in OUTPUT with the same id. A side may have "
-        "several topics, with commas. It is empty for --input-ids or --output-ids.",
-    ),
-    click.option(
-        "--key",
-        metavar="key|value|header:NAME|json:FIELD",
-        help="With --pipeline: where both records have that id.  [default: key]",
-    ),
-    click.option(
-        "--allow",
-        multiple=True,
-        metavar="losses|duplicates|reordering|skips[:TOPIC]",
-        help="Accept these, in all topics or in one.",
-    ),
-    click.option(
-        "--recover-within",
-        type=TIME,
-        help="The application must make progress within this time after the faults.  [default: from its "
-        "clients' timeouts]",
-    ),
-    click.option(
-        "--instances",
-        type=IntRange(1, 2),
-        default=1,
-        show_default=True,
-        help="Number of application instances. Some scenarios need 2, and get them.",
-    ),
-    click.option("--seed", type=IntRange(0, 7), default=1, show_default=True, help="The cluster's seed."),
-    click.option(
-        "--mode", type=Choice(["kraft", "zk"]), default="kraft", show_default=True, help="Where the metadata is stored."
-    ),
-    click.option("--brokers", type=IntRange(1, 3), default=3, show_default=True, help="Number of brokers."),
-    click.option(
-        "--broker-property", "properties", multiple=True, metavar="NAME=VALUE", help="Set a property of all brokers."
-    ),
-    click.option(
-        "--server-properties", type=path_type(), metavar="FILE", help="Take the brokers' properties from this file."
-    ),
-    click.option(
-        "--topic-config",
-        type=Name("name=value", completion.topic_properties, "min.insync.replicas=2"),
-        multiple=True,
-        help="Set a property of the topics of --topic.",
-    ),
-    click.option(
-        "--bug",
-        "bugs",
-        type=Name("id", completion.bug_ids, "KAFKA-1211"),
-        multiple=True,
-        help="Switch on a known bug of the cluster.",
-    ),
-    click.option(
-        "--host",
-        default="127.0.0.1",
-        show_default=True,
-        help="The address to listen on. The cluster has no authentication.",
-    ),
-    click.option("--advertised-host", help="The address that clients are given.  [default: --host]"),
-    click.option(
-        "--port",
-        type=IntRange(0, 9092),
-        default=0,
-        help="The first of consecutive ports, one for each broker and instance.  [default: free ones]",
-    ),
-    click.option("--store", type=path_type(), default="store", show_default=True, help="Directory for stored runs."),
-    click.option(
-        "--records/--no-records",
-        default=True,
-        show_default=True,
-        help="Store what the clients sent, with their records. `replay` and `debug` need it.",
-    ),
-    junit_option,
-    click.option("--verbose", is_flag=True, help="Print every violation, with the events that led to it."),
-    click.option("--json", "as_json", is_flag=True, help="Print JSON instead of text."),
+    Option("--key", Text("key|value|header:NAME|json:FIELD"), "With --pipeline: where records have that id.", "key"),
+    Option("--allow", Text("losses|duplicates|reordering|skips[:TOPIC]"), "Accept these.", multiple=True),
+    Option("--recover-within", TIME, "The time for progress after the faults.", "from the clients' timeouts"),
+    Option("--instances", IntRange(1, 2), "Number of application instances. Some scenarios get 2.", default=1),
+    shared.SEED.here(default=1),
+    shared.STEADY_MODE,
+    *shared.QUORUM,
+    shared.BROKERS,
+    *shared.BROKER_SETTINGS,
+    shared.BUG,
+    Option("--host", Text("HOST"), "The address to listen on. The cluster has no authentication.", default="127.0.0.1"),
+    Option("--advertised-host", Text("HOST"), "The address that clients are given.", "--host"),
+    Option("--port", IntRange(0, 9092), "The first of the brokers' ports, for all instances.", "free ones", default=0),
+    Option("--records/--no-records", FLAG, "Store what the clients sent, for `replay` and `debug`.", default=True),
+    *shared.VERDICT,
+)
+#: The options that `LiveCluster` takes as they are.
+_AS_GIVEN = (
+    *("topics", "seed", "bugs", "pipelines", "allow", "store", "records", "host", "port", "advertised_host"),
+    *("expect", "verify", "input_ids", "output_ids"),
 )
 _SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
     textwrap.fill(f"{name:<22}{scenario.description}", 76, initial_indent="  ", subsequent_indent=" " * 24)
     for name, scenario in SCENARIOS.items()
 )
-
-
-def _cluster_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    for option in reversed(_OPTIONS):
-        command = option(command)
-    return command
 
 
 @click.command(
@@ -137,61 +71,23 @@ def _cluster_options(command: Callable[..., Any]) -> Callable[..., Any]:
     context_settings={"allow_interspersed_args": False},
 )
 @click.argument("words", metavar="-- COMMAND...", nargs=-1, required=True, type=click.UNPROCESSED)
-@_cluster_options
-@click.option(
-    "--setup",
-    metavar="COMMAND",
-    help="Run this shell command before each run and without faults, for example to write the input.",
-)
-@click.option(
+@declared(*_CLUSTER)
+@Option("--setup", Text("COMMAND"), "Run this shell command before each run, without faults, such as to write input.")
+@Option(
     "--expect",
-    type=Choice(["each", "baseline", "final"]),
+    Choice(["each", "baseline", "final"]),
+    "With --pipeline: one output for each input; the same outputs as without faults; or the same last value for each "
+    "key as without faults.",
     default="each",
-    show_default=True,
-    help="With --pipeline: one output for each input; the same outputs as without faults; or the same last "
-    "value for each key as without faults.",
 )
-@click.option(
-    "--output-ids",
-    metavar="COMMAND",
-    help="With --pipeline INPUT: this prints the ids that were processed, one a line.",
-)
-@click.option(
-    "--input-ids", metavar="COMMAND", help="With --pipeline :OUTPUT this prints the ids that must be sent, one a line."
-)
-@click.option(
-    "--verify",
-    metavar="COMMAND",
-    help="Run this after recovery, with the cluster still up. If it fails, the run is INVALID.",
-)
-@click.option(
-    "--until-caught-up",
-    is_flag=True,
-    help="Stop the command with SIGTERM when the faults have ended and its work is done. For services.",
-)
-@click.option("--duration", type=TIME, help="Stop the command with SIGTERM after this time.")
-@click.option(
-    "--timeout",
-    type=TIME,
-    default="10m",
-    show_default=True,
-    help="A command fails if it runs for longer. --duration replaces it for the application.",
-)
-@click.option(
-    "--restarts",
-    type=IntRange(0, 3),
-    default=0,
-    show_default=True,
-    help="Start an instance that fails again this many times, as a supervisor would.",
-)
-def exec_command(
-    words: tuple[str, ...],
-    setup: str | None,
-    duration: int | None,
-    until_caught_up: bool,
-    restarts: int,
-    **options: Any,
-) -> int:
+@Option("--output-ids", Text("COMMAND"), "With --pipeline INPUT: this prints the ids that were processed, one a line.")
+@Option("--input-ids", Text("COMMAND"), "With --pipeline :OUTPUT this prints the ids that must be sent, one a line.")
+@Option("--verify", Text("COMMAND"), "Run this after recovery, with the cluster up. If it fails, the run is INVALID.")
+@Option("--until-caught-up", FLAG, "For services: send SIGTERM when the faults have ended and the work is done.")
+@shared.DURATION.here("The command then gets SIGTERM.", "until the command ends")
+@Option("--timeout", TIME, "A command fails if it runs for longer, unless --duration stops it.", default="10m")
+@Option("--restarts", IntRange(0, 3), "Start an instance that fails again so often, as a supervisor would.", default=0)
+def exec_command(words: tuple[str, ...], setup: str | None, duration: int | None, **options: Any) -> int:
     """Start a cluster, run a command against it, inject faults, and check what the command wrote.
 
     \b
@@ -202,6 +98,7 @@ def exec_command(
     replaced. It runs once for each --schedule; `all` stands for every scenario that applies to it.
     """
     from fencepost.harness.application.instances import Command
+    from fencepost.harness.application.live_cluster import LiveCluster
     from fencepost.harness.application.output_tail import STDERR, STDOUT
     from fencepost.harness.application.series import Plan, run_series
     from fencepost.harness.cli.commands import application_output
@@ -214,17 +111,18 @@ def exec_command(
     # A setup may yet build the program.
     if setup is None and "{instance}" not in words[0] and shutil.which(words[0]) is None:
         raise InputError(f"{words[0]}: the command cannot be started: there is no such executable program")
-    schedules = _schedules(options["schedules"]) or [Schedule("no-faults", [])]
+    schedules, arguments = _read(options)
+    schedules = schedules or [Schedule("no-faults", [])]
     output = STDERR if options["as_json"] or len(schedules) > 1 else STDOUT
     plan = Plan(
-        Command(words, output, restarts),
+        Command(words, output, options["restarts"]),
         None if setup is None else Command(ShellCommand("--setup", setup), output),
         duration,
         options["timeout"],
-        until_caught_up,
+        options["until_caught_up"],
         options["instances"],
         options["expect"] != "each",
-        lambda instances, baseline: _cluster({**options, "instances": instances, "baseline": baseline}),
+        lambda instances, baseline: LiveCluster(**arguments, instances=instances, baseline=baseline),
         lambda: remove_junit(options["junit"]),
     )
     with interruptible():
@@ -235,7 +133,7 @@ def exec_command(
 
 
 @click.command(short_help="Run a cluster for your clients, and type faults into it.", epilog=_SCENARIO_LIST)
-@_cluster_options
+@declared(*_CLUSTER)
 def cluster(**options: Any) -> int:
     """Keep a cluster running, show its leaders and ISRs, and take faults as you type them.
 
@@ -249,6 +147,7 @@ def cluster(**options: Any) -> int:
     import json
 
     from fencepost.harness.application.console import converse, refuse_crash
+    from fencepost.harness.application.live_cluster import LiveCluster
     from fencepost.harness.application.series import Outcome
     from fencepost.harness.cli.commands import application_output
     from fencepost.harness.real.system.signals import interruptible
@@ -256,14 +155,14 @@ def cluster(**options: Any) -> int:
     from fencepost.harness.terminal.progress import Progress
     from fencepost.harness.text.printer import Printer
 
-    schedules, as_json = _schedules(options["schedules"]), options["as_json"]
-    if "all" in options["schedules"]:
+    (schedules, arguments), as_json = _read(options), options["as_json"]
+    if "all" in options["schedule"]:
         schedules = [one for one in schedules if not (one.is_optional and SCENARIOS[one.name].kills)]
     instances = max([options["instances"], *(schedule.instances for schedule in schedules)])
     for schedule in schedules:
         refuse_crash(schedule.name)
     began = time.monotonic()
-    with _cluster({**options, "instances": instances}) as live, interruptible(), contextlib.suppress(KeyboardInterrupt):
+    with LiveCluster(**arguments, instances=instances) as live, interruptible(), contextlib.suppress(KeyboardInterrupt):
         live.inject(*(fault for schedule in schedules for fault in schedule.faults))
         remove_junit(options["junit"])
         servers = list(map(live.servers_of, range(instances)))
@@ -280,79 +179,54 @@ def cluster(**options: Any) -> int:
     return EXIT_CODES[verdict]
 
 
-def _cluster(options: dict[str, Any]) -> "LiveCluster":
-    from fencepost.harness.application.live_cluster import LiveCluster
-    from fencepost.harness.search.campaign import check_store
+def _read(options: dict[str, Any]) -> tuple[list[Schedule], dict[str, Any]]:
+    """Return the schedules that the options name, and the arguments of `LiveCluster`. Raises InputError."""
+    from fencepost.harness.application.arguments import used_settings
+    from fencepost.harness.cli.configuration_files import describe_cluster, mode_of, named, read_configuration, shape_of
+    from fencepost.harness.runs.store import check_store
 
     if options["key"] is not None and not options["pipelines"]:
         raise InputError("--key: use it with --pipeline")
     if options["topic_config"] and not options["topics"]:
         raise InputError("--topic-config: it applies to the topics of --topic; give one, or use --broker-property")
     check_store(options["store"])
-    same = (
-        "topics",
-        "seed",
-        "mode",
-        "brokers",
-        "bugs",
-        "instances",
-        "pipelines",
-        "allow",
-        "store",
-        "records",
-        "host",
-        "port",
-        "advertised_host",
-        "server_properties",
-        "expect",
-        "baseline",
-        "verify",
-        "input_ids",
-        "output_ids",
-    )
-    seconds = {
-        name: options[name] / 1_000_000 for name in ("recover_within", "timeout") if options.get(name) is not None
+    description, schedules = describe_cluster(options), list[Schedule]()
+    for text in options["schedule"]:
+        more, options["mode"] = _schedules(text, options["mode"])
+        schedules += more
+    mode = options["mode"] = mode_of(options, description, None)
+    given = read_configuration({**options, "broker_property": ()}, description, mode)
+    shape, properties = shape_of(options, given, 1), dict[str, str]()
+    if description.topics:
+        raise InputError(f"{description.topics[0].origin}: topics are not taken from files; give them with --topic")
+    if description.nodes:
+        properties, remarks = used_settings(given.cluster.given, given.source)
+        remark(*remarks)
+    return schedules, {
+        **{name: options[name] for name in _AS_GIVEN if name in options},
+        **{name: options[name] / 1_000_000 for name in ("recover_within", "timeout") if options.get(name) is not None},
+        **{name: getattr(shape, name) for name in ("brokers", "controllers", "zookeepers", "combined")},
+        "mode": mode,
+        "strict": options["no_excuses"],
+        "key": "key" if options["key"] is None else options["key"],
+        "properties": properties | {item.name: item.value for item in named(options, "broker_property")},
+        "topic_config": {item.name: item.value for item in named(options, "topic_config")},
     }
-    live = LiveCluster(
-        **{name: options[name] for name in same if name in options},
-        **seconds,
-        key="key" if options["key"] is None else options["key"],
-        properties=_pairs("--broker-property", options["properties"]),
-        topic_config=_pairs("--topic-config", options["topic_config"]),
-    )
-    for remark in live.remarks:
-        say(f"fencepost: {remark}", err=True)
-    return live
 
 
-def _pairs(option: str, texts: tuple[str, ...]) -> dict[str, str]:
-    if not all("=" in text for text in texts):
-        raise InputError(f"{option}: write NAME=VALUE")
-    return {name.strip(): value.strip() for name, _, value in (text.partition("=") for text in texts)}
-
-
-def _schedules(given: tuple[str, ...]) -> list[Schedule]:
-    """Return the schedules that the options name. Raises InputError."""
-    from fencepost.harness.schedules.schedule_file import own_fields, read_schedule
-    from fencepost.harness.simulation.spec import check_faults
-    from fencepost.histories.store import read_json
+def _schedules(text: str, mode: str | None) -> tuple[list[Schedule], str | None]:
+    """Return the schedules of one `--schedule`, and the mode, which a file may fix. Raises InputError."""
+    from fencepost.harness.schedules.schedule_file import examples, given_schedule, mode_for, own_mode
     from fencepost.histories.suggestions import did_you_mean
 
-    schedules: list[Schedule] = []
-    for text in given:
-        names = list(SCENARIOS) if text == "all" else text.split(",")
-        if all(name in SCENARIOS for name in names):
-            schedules += [Schedule(name, [name], is_optional=text == "all") for name in names]
-            continue
-        if not Path(text).is_file():
-            unknown = next(name for name in names if name not in SCENARIOS)
-            raise InputError(
-                f"--schedule {text}: there is no such scenario or file; "
-                f"{did_you_mean(unknown, SCENARIOS, listed_by='fencepost exec --help')}"
-            )
-        data = read_json(Path(text))
-        if own_fields(data):
-            raise InputError(f"{text}: the application is the workload; take out {' and '.join(own_fields(data))}")
-        check_faults(faults := read_schedule(data, text), text)
-        schedules.append(Schedule(f"file-{Path(text).stem[:40]}", faults))
-    return schedules
+    names = list(SCENARIOS) if text == "all" else text.split(",")
+    unknown = [name for name in names if name not in SCENARIOS]
+    if not unknown:
+        return [Schedule(name, [name], is_optional=text == "all") for name in names], mode
+    if not Path(text).exists() and text not in examples():
+        hint = did_you_mean(unknown[0], [*SCENARIOS, *examples()], listed_by="fencepost exec --help")
+        raise InputError(f"--schedule {text}: there is no such scenario or file; {hint}")
+    given = given_schedule(Path(text))
+    given.refuse_own(("workload", "duration"), "the application is the workload")
+    mode = mode_for(given.data, mode, given.source) if own_mode(given.data) else mode
+    return [Schedule(f"file-{Path(text).stem[:40]}", given.faults)], mode

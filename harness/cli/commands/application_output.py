@@ -28,7 +28,7 @@ def print_results(outcomes: Sequence[Outcome], is_table: bool, as_json: bool, ve
                     page.line()
         if is_table:
             _print_table(page, outcomes, verdict)
-    output.warn_unstored(dict.fromkeys(run["unstored"] for run in runs if run["unstored"]))
+    output.warn_unstored(run["unstored"] for run in runs)
     return verdict
 
 
@@ -55,18 +55,12 @@ def _print_table(page: Printer, outcomes: Sequence[Outcome], verdict: str) -> No
 
 def _data(outcome: Outcome) -> dict[str, Any]:
     """A scenario that was not run has the fields that programs read of every run."""
+    about = {"scenarios": [outcome.name], "faults": [], "failures": [], "notes": []}
+    empty = {"violations": [], "gaps": [], "evidence": {"gaps": []}, "application": about}
     data = (
-        outcome.result.data
-        if outcome.result is not None
-        else {
-            "violations": [],
-            "gaps": [],
-            "evidence": {"gaps": []},
-            "run_directory": None,
-            "replay": None,
-            "unstored": None,
-            "application": {"scenarios": [outcome.name], "faults": [], "failures": [], "notes": []},
-        }
+        empty | dict.fromkeys(("run_directory", "replay", "unstored"))
+        if outcome.result is None
+        else outcome.result.data
     )
     return {"schedule": outcome.name, **data, "verdict": outcome.verdict, "not_applicable": outcome.not_applicable}
 
@@ -81,13 +75,9 @@ def _why(outcome: Outcome) -> str:
         return "the command failed"
     if data["application"]["missed_scenarios"]:
         return _NOT_TRIGGERED
-    return (
-        "see above"
-        if data["gaps"]
-        else "with allowed damage"
-        if any(note.startswith("allowed") for note in data["application"]["notes"])
-        else ""
-    )
+    if data["gaps"]:
+        return "see above"
+    return "with allowed damage" if any(note.startswith("allowed") for note in data["application"]["notes"]) else ""
 
 
 def junit_cases(outcomes: Sequence[Outcome]) -> Iterator[junit.Case]:

@@ -1,31 +1,29 @@
-"""The output of `fencepost bugs` and `fencepost bugs show`."""
+"""The output of `fencepost bugs`, and of its commands `show` and `hunt`."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import asdict
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.harness.schedules.bug_reproductions import BugReproduction
+from fencepost.harness.search.campaign import Progress
+from fencepost.harness.search.hunt import Hunted, medians
 from fencepost.harness.terminal.output import print_json
 from fencepost.harness.text.printer import Printer
-from fencepost.harness.text.words import joined
+from fencepost.harness.text.words import joined, workers_words
+from fencepost.histories.plurals import count
 from fencepost.model.bugs.registry import KnownBug, guards_of
 
-if TYPE_CHECKING:
-    from fencepost.harness.schedules.bug_reproductions import BugReproduction
+#: The text for a bug that was not found, indexed by whether the search was interrupted.
+_NOT_FOUND = ("not found", "interrupted")
+_COLUMNS = ("bug", "mode", "rule", "runs to find", "CPU s")
+_SIZES = ("faults", "operations", "nodes")
 
 
 def print_bugs(bugs: Iterable[KnownBug], as_json: bool) -> None:
     """Print the list of known bugs."""
     if as_json:
-        print_json(
-            [
-                {
-                    **{name: value for name, value in asdict(bug).items() if name != "patches"},
-                    "consumer_config": dict(bug.consumer_config),
-                    "kafka_config": dict(bug.kafka_config),
-                }
-                for bug in bugs
-            ]
-        )
+        print_json(list(map(_listed, bugs)))
         return
     page = Printer()
     for bug in bugs:
@@ -35,7 +33,12 @@ def print_bugs(bugs: Iterable[KnownBug], as_json: bool) -> None:
         page.line(f"    {bug.source}", style="dim")
 
 
-def bug_data(bug: KnownBug, reproduction: "BugReproduction") -> dict[str, Any]:
+def _listed(bug: KnownBug) -> dict[str, Any]:
+    data = {name: value for name, value in asdict(bug).items() if name != "patches"}
+    return data | {"consumer_config": dict(bug.consumer_config), "kafka_config": dict(bug.kafka_config)}
+
+
+def bug_data(bug: KnownBug, reproduction: BugReproduction) -> dict[str, Any]:
     """Return the JSON of `bugs show`."""
     return {
         "bug_id": bug.bug_id,
@@ -71,3 +74,54 @@ def print_bug(data: dict[str, Any]) -> None:
     page.listed("source   ", [data["source"]], 2)
     page.command("reproduce", data["replay"], 2)
     page.command("fixed    ", f"{data['replay']} --without", 2)
+
+
+def progress_callback(
+    watch: ProgressListener, bugs: Sequence[KnownBug], budget_s: float
+) -> Callable[[KnownBug], Progress]:
+    """Return the function to call when the search for a bug begins. It returns the campaign's progress callback."""
+    places = {bug.bug_id: place for place, bug in enumerate(bugs, 1)}
+
+    def searching(bug: KnownBug) -> Progress:
+        watch.begin(f"{places[bug.bug_id]}/{len(bugs)} {bug.bug_id}", "runs", limit_s=budget_s)
+        return lambda campaign: watch.at(campaign.done, workers_words(campaign.workers))
+
+    return searching
+
+
+def print_hunted(hunted: Sequence[Hunted], ordered: int, interrupted: bool, as_json: bool) -> None:
+    """Print the table, or one JSON object. ordered: the number of bugs that were requested."""
+    middle = medians(hunted)
+    if as_json:
+        print_json({"bugs": [one.to_data() for one in hunted], "medians": middle, "interrupted": interrupted})
+        return
+    are_several = any(len(one.searches) > 1 for one in hunted)
+    sizes = _SIZES if any(one.shrunk is not None for one in hunted) else ()
+    rows = []
+    for one in hunted:
+        row = [
+            one.bug.bug_id,
+            one.mode,
+            one.rule or _NOT_FOUND[one.interrupted],
+            str(one.runs),
+            f"{one.cpu_seconds:.0f}",
+        ]
+        row += [" ".join(str(runs or "-") for runs in one.searches)] if are_several else []
+        for size in sizes:
+            row.append(f"{getattr(one.shrunk.before, size)} to {getattr(one.shrunk.after, size)}" if one.shrunk else "")
+        rows.append(row)
+    page = Printer()
+    page.table((*_COLUMNS, *(["each search"] if are_several else []), *sizes), rows)
+    for one in hunted:
+        if one.bug.needs:
+            page.line(f"{one.bug.bug_id}: added to the default campaign: {', '.join(one.bug.needs)}", hang=4)
+    if middle is not None:
+        page.line(f"found {sum(one.rule is not None for one in hunted)} of {count(len(hunted), 'bug')}")
+        shrunk = (
+            f", {middle['faults']:g} faults and {middle['operations']:g} operations after shrinking"
+            if (sizes)
+            else f", in {middle['cpu_seconds']:.1f} s of CPU time"
+        )
+        page.line(f"median: {middle['runs']:g} runs to find{shrunk}")
+    if interrupted:
+        page.line(f"ended early: interrupted at {len(hunted)} of {count(ordered, 'bug')}", style="yellow")

@@ -2,14 +2,18 @@
 
 import contextlib
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from fencepost.harness.cli import completion
-from fencepost.harness.cli.ci_options import dask_option, pools
-from fencepost.harness.cli.options import path_type, workload_option
-from fencepost.harness.cli.values import TIME, Choice, IntRange, Name
+from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.options import (
+    Option,
+    declared,
+    pools,
+)
+from fencepost.harness.cli.values import FLAG, TIME, IntRange, Name, Text
 from fencepost.histories.errors import EXIT_UNKNOWN, EXIT_VALID, InputError
 
 if TYPE_CHECKING:
@@ -19,8 +23,8 @@ _bug_id = click.argument("bug_id", type=Name("id", completion.bug_ids, "KAFKA-12
 
 
 @click.group(invoke_without_command=True)
-@click.option("--mode", help="List only the bugs of this mode.")
-@click.option("--json", "as_json", is_flag=True, help="Print a JSON array instead of text.")
+@Option("--mode", Text("MODE"), "List only the bugs of this mode.")
+@shared.JSON
 @click.pass_context
 def bugs(context: click.Context, mode: str | None, as_json: bool) -> int:
     """List the known bugs that --bug can switch on."""
@@ -40,7 +44,7 @@ def bugs(context: click.Context, mode: str | None, as_json: bool) -> int:
 
 @bugs.command(short_help="Describe one bug, and how to reproduce it.")
 @_bug_id
-@click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
+@shared.JSON
 def show(bug_id: str, as_json: bool) -> int:
     """Describe a known bug: what went wrong, the affected versions, the trigger, the fix, the code of the model that it
     replaces, the rules that catch it, and the command that reproduces it.
@@ -57,17 +61,15 @@ def show(bug_id: str, as_json: bool) -> int:
 
 @bugs.command(name="replay", short_help="Run the minimal reproduction of one bug.")
 @_bug_id
-@click.option("--without", is_flag=True, help="Run the same faults and operations with the bug switched off.")
-@click.option("--store", type=path_type(), default="store", show_default=True, help="Directory for stored runs.")
-@click.option("--verbose", is_flag=True, help="Print more details, as `run --verbose` does.")
-@click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
+@Option("--without", FLAG, "Run the same faults and operations with the bug switched off.")
+@declared(shared.STORE, shared.VERBOSE, shared.JSON)
 def replay_bug(bug_id: str, without: bool, store: Path, verbose: bool, as_json: bool) -> int:
     """Run the minimal reproduction of a known bug, with the bug switched on.
 
     The run is checked and stored like any other, so `report` and `debug` can open it.
     """
-    from fencepost.harness.cli.commands.one_run import run_and_print
-    from fencepost.harness.cli.options import RunOptions
+    from fencepost.harness.cli.commands.runs import run_and_print
+    from fencepost.harness.cli.run_spec import RunOptions
     from fencepost.harness.schedules.bug_reproductions import bug_reproduction
 
     reproduction = bug_reproduction(_known(bug_id).bug_id)
@@ -88,53 +90,16 @@ def _known(bug_id: str) -> "KnownBug":
 
 @bugs.command(short_help="Measure how many runs it takes to find each bug.")
 @click.argument("ids", type=Name("id", completion.bug_ids, "KAFKA-1211"), metavar="[ID]...", nargs=-1)
-@click.option(
-    "--mode",
-    type=Choice(["kraft", "zk", "migration"]),
-    help="Search only for the bugs of this mode. Bugs that exist in every mode are searched for in this "
-    "mode (by default in kraft).",
-)
-@workload_option
-@click.option(
-    "--budget",
-    type=TIME,
-    default="5m",
-    show_default=True,
-    help="Wall-clock limit for each bug and first seed, including shrinking.",
-)
-@click.option("--runs", type=IntRange(1, 300), help="Give up a search after this many runs.  [default: no limit]")
-@click.option(
-    "--first",
-    "first_seeds",
-    type=IntRange(0, 10000),
-    multiple=True,
-    help="The first seed. Repeat the option to search several times and report the median.  [default: 0]",
-)
-@click.option("--shrink/--no-shrink", default=True, show_default=True, help="Shrink the failure that was found.")
-@click.option("--guide", type=Choice(["coverage"]), help="Use coverage-guided search, as `campaign --guide` does.")
-@click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
-@dask_option
-@click.option("--store", type=path_type(), default="store", show_default=True, help="Directory for stored runs.")
-@click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of a table.")
-def hunt(
-    ids: tuple[str, ...],
-    mode: str | None,
-    budget: int,
-    guide: str | None,
-    jobs: int | None,
-    store: Path,
-    as_json: bool,
-    runs: int | None,
-    first_seeds: tuple[int, ...],
-    shrink: bool,
-    workload_kind: str | None,
-    dask: str | None,
-) -> int:
+@shared.MODE.here("Only the bugs of this mode, and those of every mode, are searched for.", "each bug's, or kraft")
+@Option("--budget", TIME, "Wall-clock limit for each bug and first seed, including shrinking.", default="5m")
+@Option("--runs", IntRange(1, 300), "Give up a search after this many runs.", "no limit")
+@shared.FIRST.here("Repeat the option to search several times and report the median.", multiple=True, default=[0])
+@declared(shared.WORKLOAD, shared.SHRINK, shared.GUIDE, shared.JOBS, shared.DASK, shared.STORE, shared.JSON)
+def hunt(ids: tuple[str, ...], mode: str | None, budget: int, jobs: int, store: Path, **options: Any) -> int:
     """Run the default campaign against each bug until it is found, then shrink the failure."""
-    from fencepost.harness.cli.commands import hunt_output, shrink_output
-    from fencepost.harness.search.campaign import available_cpus, check_store
-    from fencepost.harness.search.hunt import Hunted
-    from fencepost.harness.search.hunt import hunt as hunts
+    from fencepost.harness.cli.commands import bug_output, shrink_output
+    from fencepost.harness.runs.store import check_store
+    from fencepost.harness.search import hunt as hunts
     from fencepost.harness.terminal import output
     from fencepost.harness.terminal.progress import Progress
     from fencepost.model.bugs.catalogue import all_bugs, find_bug
@@ -145,26 +110,25 @@ def hunt(
     if not hunted:
         raise InputError(f"--mode {mode}: none of these bugs is of that mode")
     check_store(store)
-    done: list[Hunted] = []
-    jobs = jobs or available_cpus()
-    with contextlib.suppress(KeyboardInterrupt), pools(dask, jobs) as make_pool, Progress() as watch:
-        for one in hunts(
+    done: list[hunts.Hunted] = []
+    with contextlib.suppress(KeyboardInterrupt), pools(options["dask"], jobs) as make_pool, Progress() as watch:
+        for one in hunts.hunt(
             hunted,
             jobs,
             store,
             budget / 1_000_000,
-            hunt_output.progress_callback(watch, hunted, budget / 1_000_000),
+            bug_output.progress_callback(watch, hunted, budget / 1_000_000),
             shrink_output.progress_callback(watch),
-            guided=guide is not None,
+            guided=options["guide"] is not None,
             mode=mode or "kraft",
-            first_seeds=first_seeds or (0,),
-            most_runs=runs,
-            shrinks=shrink,
-            workload_kind=workload_kind or "",
+            first_seeds=options["first"],
+            most_runs=options["runs"],
+            shrinks=options["shrinks"],
+            workload_kind=options["workload_kind"] or "",
             make_pool=make_pool,
         ):
             done.append(one)
     interrupted = len(done) < len(hunted) or any(one.interrupted for one in done)
-    hunt_output.print_hunted(done, len(hunted), interrupted, as_json)
-    output.warn_unstored(dict.fromkeys(line for one in done for line in one.unstored))
+    bug_output.print_hunted(done, len(hunted), interrupted, options["as_json"])
+    output.warn_unstored(line for one in done for line in one.unstored)
     return EXIT_UNKNOWN if interrupted or any(one.rule is None for one in done) else EXIT_VALID

@@ -1,18 +1,26 @@
-"""The output of `fencepost campaign`: progress, the verdict, the failures by rule, and what to try next."""
+"""The output of `campaign` and `soak`: progress, the verdict, the failures by rule, and what to try next."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import asdict
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import Any
 
 from fencepost.harness.analysis.coverage import coverage_words, never_reached
 from fencepost.harness.analysis.outages.totals import outage_lines
 from fencepost.harness.analysis.skips import skip_counts
+from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.commands.shrink_output import print_shrunk
 from fencepost.harness.cli.option_effects import missing_faults, with_missing_faults
-from fencepost.harness.cli.typed import typed_command, typed_options
+from fencepost.harness.cli.options import (
+    typed_command,
+    typed_options,
+)
 from fencepost.harness.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, trouble_class
+from fencepost.harness.search.results import TIME_IS_UP, UNLIMITED, Campaign, CampaignConfig, trouble_class
+from fencepost.harness.search.shrinking.shrinker import Shrunk
+from fencepost.harness.search.soak import SeedRange, Total
 from fencepost.harness.simulation.generated_cluster import BROKERS_WORDS
 from fencepost.harness.simulation.spec import TRANSACTIONS
 from fencepost.harness.terminal import junit, output
@@ -23,33 +31,10 @@ from fencepost.histories.plurals import count
 from fencepost.histories.streamed_json import StreamedArray, StreamedObject
 from fencepost.nemesis.generators.selection import ALL, selected_kinds
 
-if TYPE_CHECKING:
-    from fencepost.harness.search.shrinking.shrinker import Shrunk
-
 #: The options to repeat in the command that reruns a seed. Mode, bugs and faults come from the spec.
 _RUN_OPTIONS = (
-    "controllers",
-    "zookeepers",
-    "brokers",
-    "clients",
-    "combined",
-    "duration",
-    "profile",
-    "schedule",
-    "server_properties",
-    "env_file",
-    "zookeeper_properties",
-    "producer_properties",
-    "consumer_properties",
-    "cluster_file",
-    "client_library",
-    "spring_profile",
-    "topic_config",
-    "consumer_property",
-    "no_excuses",
-    "producer_property",
-    "workload_kind",
-    "transaction_version",
+    *(option.name for option in shared.SIMULATED_CLUSTER if option.name != "mode"),
+    *("duration", "schedule", "no_excuses", "workload_kind", "transaction_version"),
 )
 #: How many failing seeds are listed for each rule.
 MAX_SEEDS = 10
@@ -63,19 +48,13 @@ _EXAMPLES = {
 }
 
 
-def progress_callback(
-    watch: ProgressListener, what: str, first: int, seeds: int, limit_s: float | None = None
-) -> Callable[[Campaign], None]:
-    """Return the function to call after every run. It can serve several campaigns over the given seeds."""
-    watch.begin(what, "runs", seeds if limit_s is None else None, limit_s)
+def progress_callback(watch: ProgressListener, what: str, config: CampaignConfig) -> Callable[[Campaign], None]:
+    """Return the function to call after every run."""
+    watch.begin(what, "runs", config.seeds if config.time_limit_s is None else None, config.time_limit_s)
 
     def show(campaign: Campaign) -> None:
         words = [f"{verdict} {number}" for verdict in ("invalid", "unknown") if (number := campaign.count(verdict))]
-        watch.at(
-            campaign.config.first - first + campaign.done,
-            "   ".join(filter(None, (workers_words(campaign.workers), *words))),
-            campaign.resumed,
-        )
+        watch.at(campaign.done, "   ".join(filter(None, (workers_words(campaign.workers), *words))), campaign.resumed)
 
     return show
 
@@ -108,28 +87,16 @@ def _print_details(page: Printer, campaign: Campaign, verbose: bool) -> None:
     where = "" if campaign.workers is None else f" on {workers_words(campaign.workers)}"
     resumed = f" ({campaign.resumed} of them resumed)" if campaign.resumed else ""
     seeds = count(campaign.done, "seed") if config.seeds == UNLIMITED else f"{campaign.done}/{config.seeds} seeds"
-    detail(
-        "runs",
-        [
-            f"{seeds}{resumed} in {clock(campaign.ended - campaign.started)}{where}; "
-            f"{spec.mode}, {shape}, {duration(spec.duration_us)} each{bugs}"
-        ],
-    )
+    each = f"{spec.mode}, {shape}, {duration(spec.duration_us)} each{bugs}"
+    detail("runs", [f"{seeds}{resumed} in {clock(campaign.ended - campaign.started)}{where}; {each}"])
     covered = coverage_words(coverage.to_data(), *_known(campaign))
     detail("coverage", covered if verbose else covered[:1])
     ends = sorted(coverage.migrations.items())
     detail("migration", [", ".join(f"{runs:,} {end}" for end, runs in ends)] if ends else [])
     detail("downtime", outage_lines(campaign.away.to_data(), verbose, cluster_under_test(spec).times_divided_by))
     if verbose:
-        output.print_excused(
-            page,
-            (
-                {**excuse, "message": f"seed {outcome.seed}: {excuse['message']}"}
-                for outcome in campaign.all_outcomes()
-                for excuse in outcome.excused
-            ),
-            verbose,
-        )
+        losses = ((outcome.seed, loss) for outcome in campaign.all_outcomes() for loss in outcome.excused)
+        output.print_excused(page, ({**one, "message": f"seed {seed}: {one['message']}"} for seed, one in losses), True)
     else:
         output.print_excused_counts(page, campaign.expected_losses)
     if verbose or spec.faults is not None:
@@ -180,9 +147,12 @@ def _print_unknown(page: Printer, campaign: Campaign) -> None:
         output.print_replay_lines(page, replay_of(campaign, first), False, 4)
 
 
-def print_end(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> None:
-    """Print what to try next. After failures, repeat the verdict first, because it has scrolled away."""
+def print_end(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
+    """Print the shrunk failures and what to try next. After failures, repeat the verdict, which has scrolled away."""
     page = Printer()
+    for one in shrunk.values():
+        page.line()
+        print_shrunk(one)
     page.line()
     if campaign.count("invalid"):
         _print_verdict(page, campaign)
@@ -215,7 +185,7 @@ def verdict_words(campaign: Campaign) -> str:
     return f"{words}: {joined(spec.bugs)} was not caught." if spec.bugs else f"{words}."
 
 
-def _next(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> tuple[str, str, str]:
+def _next(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> tuple[str, str, str]:
     """Return the next step: its description, its command, and the page to read."""
     config = campaign.config
     failures = campaign.found() or [
@@ -226,33 +196,24 @@ def _next(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> tuple[str, str,
         *(outcome.run_directory for outcome in failures if outcome.violations and outcome.run_directory is not None),
     ]
     if stored:
-        return (
-            "Next, find the cause in the debugger (type `why`)",
-            (output.debug_line(output.replay_line(stored[0]))),
-            "docs/how-to/read-a-failure.md",
-        )
+        debug = output.debug_line(output.replay_line(stored[0]))
+        return "Next, find the cause in the debugger (type `why`)", debug, "docs/how-to/read-a-failure.md"
     if failures:
         return (
             "Next, run the first failing seed again",
             replay_of(campaign, failures[0]),
-            ("docs/how-to/read-a-failure.md"),
+            "docs/how-to/read-a-failure.md",
         )
-    if config.spec.bugs:
-        wanted = " ".join(f"--bug {bug}" for bug in config.spec.bugs)
-        kinds = with_missing_faults(config.spec)
-        wanted += f" --faults {kinds}" if kinds != ALL else ""
-        return (
-            "Next, add the faults that the bug needs" if missing_faults(config.spec) else "Next, try more seeds",
-            (
-                f"fencepost campaign --mode {config.spec.mode} {wanted} --first {config.first + campaign.seeds}"
-                f" --seeds 300 --until-failure{typed_options(_RUN_OPTIONS)}"
-            ),
-            "docs/explanation/what-it-takes-to-find-a-bug.md",
-        )
+    if not config.spec.bugs:
+        command = f"fencepost campaign {_EXAMPLES[config.spec.mode]} --until-failure"
+        return "Next, catch a bug that Kafka really had", command, "docs/tutorial/first-failure.md"
+    wanted, kinds = " ".join(f"--bug {bug}" for bug in config.spec.bugs), with_missing_faults(config.spec)
+    wanted += f" --faults {kinds}" if kinds != ALL else ""
     return (
-        "Next, catch a bug that Kafka really had",
-        (f"fencepost campaign {_EXAMPLES[config.spec.mode]} --until-failure"),
-        "docs/tutorial/first-failure.md",
+        "Next, add the faults that the bug needs" if missing_faults(config.spec) else "Next, try more seeds",
+        f"fencepost campaign --mode {config.spec.mode} {wanted} --first {config.first + campaign.seeds}"
+        f" --seeds 300 --until-failure{typed_options(_RUN_OPTIONS)}",
+        "docs/explanation/what-it-takes-to-find-a-bug.md",
     )
 
 
@@ -278,10 +239,15 @@ def _known(campaign: Campaign) -> tuple[Sequence[str], Sequence[str], Sequence[s
     return selected_kinds(spec.draw_from, spec.mode), codes, branches_of(spec.mode)
 
 
-def print_json(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> None:
+def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
     """Print the campaign as one JSON object. shrunk: the shrunk failure of each rule."""
     outcomes, reached = campaign.all_outcomes, campaign.coverage.to_data()
     failures = outcomes if campaign.count("invalid") else tuple[SeedOutcome, ...]
+
+    def violations(outcome: SeedOutcome) -> Iterator[dict[str, Any]]:
+        where = {"seed": outcome.seed, "run_directory": outcome.run_directory, "replay": replay_of(campaign, outcome)}
+        return (where | violation for violation in outcome.violations)
+
     output.print_json(
         {
             "verdict": campaign.verdict,
@@ -291,18 +257,7 @@ def print_json(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> None:
             "seeds": campaign.seeds,
             "done": campaign.done,
             "counts": {verdict: campaign.count(verdict) for verdict in ("valid", "invalid", "unknown")},
-            "violations": StreamedArray(
-                lambda: (
-                    {
-                        "seed": outcome.seed,
-                        "run_directory": outcome.run_directory,
-                        "replay": replay_of(campaign, outcome),
-                        **violation,
-                    }
-                    for outcome in failures()
-                    for violation in outcome.violations
-                )
-            ),
+            "violations": StreamedArray(lambda: (one for outcome in failures() for one in violations(outcome))),
             "excused": StreamedArray(
                 lambda: ({"seed": outcome.seed, **excuse} for outcome in outcomes() for excuse in outcome.excused)
             ),
@@ -342,16 +297,10 @@ def print_json(campaign: Campaign, shrunk: "Mapping[str, Shrunk]") -> None:
 def _failing_seeds(campaign: Campaign, rule: str, kept: list[SeedOutcome]) -> list[int]:
     if len(kept) == campaign.failing[rule]:
         return [outcome.seed for outcome in kept]
-    return StreamedArray(
-        lambda: (
-            outcome.seed
-            for outcome in campaign.all_outcomes()
-            if outcome.violations[:1] and outcome.violations[0]["rule"] == rule
-        )
-    )
+    return StreamedArray(lambda: (outcome.seed for outcome in campaign.all_outcomes() if outcome.first_rule == rule))
 
 
-def junit_cases(campaign: Campaign, shrunk: "Mapping[str, Shrunk]", notes: Sequence[str] = ()) -> Iterator[junit.Case]:
+def junit_cases(campaign: Campaign, shrunk: Mapping[str, Shrunk], notes: Sequence[str] = ()) -> Iterator[junit.Case]:
     """Yield a case for each seed, and one for the whole campaign if no seed explains why it is not valid.
 
     The seeds that were asked for, but that the time limit left out, are one skipped case. notes: those of every seed.
@@ -361,26 +310,20 @@ def junit_cases(campaign: Campaign, shrunk: "Mapping[str, Shrunk]", notes: Seque
         valid += outcome.verdict == "valid"
         if outcome.verdict == "valid" and valid > _MOST_VALID_CASES:
             continue
+        is_left_out = outcome.verdict == "unknown" and campaign.config.is_left_out(outcome.trouble)
         results = {
-            "verdict": junit.SKIPPED
-            if outcome.verdict == "unknown" and campaign.config.is_left_out(outcome.trouble)
-            else outcome.verdict,
+            "verdict": junit.SKIPPED if is_left_out else outcome.verdict,
             "violations": outcome.violations,
             "evidence": {"gaps": [outcome.trouble or ""]},
             "excused": outcome.excused,
             "notes": [*notes, *outcome.notes],
         }
-        case = junit.case_of(
-            f"{campaign.config.spec.mode} seed {outcome.seed}",
-            results,
-            replay_of(campaign, outcome),
-            outcome.cpu_seconds,
-        )
+        name = f"{campaign.config.spec.mode} seed {outcome.seed}"
+        case = junit.case_of(name, results, replay_of(campaign, outcome), outcome.cpu_seconds)
         minimal = [
             f"minimal failure of {rule}: {output.replay_line(str(one.result.run_directory))}"
             for rule, one in shrunk.items()
-            if one.result.run_directory is not None
-            and any(violation["rule"] == rule for violation in outcome.violations)
+            if one.result.run_directory is not None and rule in output.rules(outcome.violations)
         ]
         yield case._replace(details=(*case.details, *minimal))
     if valid > _MOST_VALID_CASES:
@@ -393,3 +336,21 @@ def junit_cases(campaign: Campaign, shrunk: "Mapping[str, Shrunk]", notes: Seque
         yield junit.Case(
             f"{count(campaign.seeds - campaign.done, 'seed')} not run", junit.SKIPPED, why, (why,), notes=(why,)
         )
+
+
+def print_soak(campaign: Campaign, unlogged: SeedRange | None, totals: Sequence[Total], as_json: bool) -> None:
+    """Print the campaign unless all is well, then the totals of the log. unlogged: the seeds that the log lacks."""
+    config, page = campaign.config, Printer()
+    logged = campaign.done - (0 if unlogged is None else unlogged.seeds)
+    if as_json:
+        ended = {"done": logged, "interrupted": unlogged and asdict(unlogged), "unstored": campaign.unstored}
+        ledger = [total.to_data() for total in totals]
+        output.print_json({"mode": config.spec.mode, "first": config.first, **ended, "ledger": ledger})
+        return
+    if campaign.done and (unlogged is not None or campaign.verdict != "valid"):
+        print_campaign(campaign)
+    for total in totals:
+        page.line(total.words(), hang=7)
+    if logged < config.seeds:
+        why = "ended early" if campaign.unstored else "interrupted"
+        page.line(f"{why}: {logged} of {config.seeds} seeds are in the log; the next soak continues from there")

@@ -7,72 +7,40 @@ from typing import Any
 import click
 
 from fencepost.harness.cli import completion
-from fencepost.harness.cli.ci_options import junit_option
-from fencepost.harness.cli.history_options import memory_error_as_input_error, name_options
-from fencepost.harness.cli.options import path_type
-from fencepost.harness.cli.run_argument import chosen_run, store_to_look_in
-from fencepost.harness.cli.typed import typed_command
-from fencepost.harness.cli.values import SIZE, TIME, Choice, FileOrName, Name
+from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.options import (
+    Option,
+    chosen_run,
+    declared,
+    memory_error_as_input_error,
+    refuse,
+    typed_command,
+)
+from fencepost.harness.cli.values import FLAG, PATH, SIZE, TIME, Choice, FileOrName, Name, Text
 from fencepost.harness.text.plain import say
 from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
 from fencepost.histories.foreign.names import NameMapping, mapping_of
 
+_MODEL_OPTION = Name("name=value", completion.contract_options, "x=yes")
+
 
 @click.command()
 @click.argument("history", metavar="[RUN_DIR|HISTORY|-]", type=FileOrName(completion.run_directories), required=False)
-@store_to_look_in
-@click.option(
-    "--model",
-    type=Name("name", completion.contracts, "register"),
-    help="Check the history against this model (see --models).",
-)
-@click.option("--models", is_flag=True, help="List the models.")
-@click.option(
-    "--format",
-    "format_",
-    type=Name("name", completion.formats, "edn"),
-    help="The history's format.  [default: detected]",
-)
-@click.option(
-    "--per-key/--whole",
-    "per_key",
-    default=None,
-    help="Read values as [key value] and check each key separately, or check all keys as one object.",
-)
-@click.option("--initial", metavar="JSON", help="The object's initial value, such as 0 or '{\"x\": 0}'.")
-@click.option("--only", metavar="F,F", help="Keep only these functions.")
-@name_options
-@click.option("--timeout", type=TIME, help="Time limit; beyond it the verdict is unknown.  [default: 60s]")
-@click.option("--memory", type=SIZE, help="Memory limit; beyond it the verdict is unknown.  [default: 2GiB]")
-@click.option(
-    "--option",
-    "options_",
-    type=Name("name=value", completion.contract_options, "x=yes"),
-    multiple=True,
-    help="An option of an anomaly model, such as consistency_models=serializable.",
-)
-@click.option("--engine", type=Choice(["auto", "pure", "compiled"]), help="The search engine.  [default: auto]")
-@click.option("--explain", is_flag=True, help="Print the full counterexample.")
-@click.option("--report", type=path_type(), help="Write an HTML page that shows the history and its violations.")
-@click.option(
-    "--strict",
-    "--no-excuses",
-    "no_excuses",
-    is_flag=True,
-    help="For a stored run: report expected losses as violations.",
-)
-@junit_option
-@click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
-def check(
-    history: Path | None,
-    store: Path,
-    models: bool,
-    report: Path | None,
-    no_excuses: bool,
-    as_json: bool,
-    junit: Path | None,
-    **options: Any,
-) -> int:
+@shared.STORE_OF_RUN
+@Option("--model", Name("name", completion.contracts, "register"), "Check against this model (see --models).")
+@Option("--models", FLAG, "List the models.")
+@Option("--per-key/--whole per_key", FLAG, "Read values as [key value] and check each key, or not.", default=None)
+@Option("--initial", Text("JSON"), "The object's initial value, such as 0 or '{\"x\": 0}'.")
+@Option("--only", Text("F,F"), "Keep only these functions.")
+@declared(*shared.HISTORY_FORMAT)
+@Option("--timeout", TIME, "Time limit; beyond it the verdict is unknown.", "60s")
+@Option("--memory", SIZE, "Memory limit; beyond it the verdict is unknown.", "2GiB")
+@Option("--option", _MODEL_OPTION, "For an anomaly model, such as consistency_models=serializable.", multiple=True)
+@Option("--engine", Choice(["auto", "pure", "compiled"]), "The search engine.", "auto")
+@Option("--explain", FLAG, "Print the full counterexample.")
+@Option("--report", PATH, "Write an HTML page that shows the history and its violations.")
+@declared(shared.STRICT.here("For a stored run."), shared.JUNIT, shared.JSON)
+def check(history: Path | None, report: Path | None, as_json: bool, junit: Path | None, **options: Any) -> int:
     """Check a stored run again, or check any history against a model.
 
     \b
@@ -83,9 +51,7 @@ def check(
     Without --model, all of Fencepost's checkers check a stored run (by default the latest). With --model, the history
     may be EDN, JSON Lines, Porcupine's JSON, a Jepsen log, or a file of Plume, PolySI, dbcop or S2. It may be gzipped.
     """
-    options["format"] = options.pop("format_")
-    options["option"] = options.pop("options_") or None
-    options["field"], options["function"] = options["field"] or None, options["function"] or None
+    store, models, no_excuses = options.pop("store"), options.pop("models"), options.pop("no_excuses")
     if models:
         if junit is not None:
             raise InputError("--junit: cannot be used with --models, which checks nothing")
@@ -101,9 +67,7 @@ def check(
             raise InputError("--strict (--no-excuses): cannot be used with --model; it is for runs of Fencepost")
         with memory_error_as_input_error(history):
             return _check_against_model(history, options, report, as_json, junit)
-    for name, value in options.items():
-        if value is not None and not (name == "explain" and not value):
-            raise InputError(f"--{name.replace('_', '-')}: use it with --model")
+    refuse(options, "use it with --model")
     return _recheck(chosen_run(history, store), no_excuses, report, as_json, junit)
 
 
@@ -144,7 +108,7 @@ def _check_against_model(
 
     if report is not None and str(history) == "-":
         raise InputError("--report: standard input is read only once; save the history in a file first")
-    fields, functions = (mapping_of(f"--{name}", options[name] or ()) for name in ("field", "function"))
+    fields, functions = (mapping_of(f"--{name}", options[name]) for name in ("field", "function"))
     timeout_s = history_check.TIMEOUT_S if options["timeout"] is None else options["timeout"] / 1_000_000
     with Progress(limit_s=timeout_s, on_start=lambda: remove_junit(junit)) as watch:
         data = history_check.check_history(
@@ -156,7 +120,7 @@ def _check_against_model(
             only=[f for f in (options["only"] or "").split(",") if f],
             fields=fields,
             functions=functions,
-            options=options["option"] or (),
+            options=options["option"],
             engine=options["engine"] or "auto",
             timeout_s=timeout_s,
             explain=options["explain"],

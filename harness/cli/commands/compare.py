@@ -1,16 +1,22 @@
 """`fencepost compare`: benchmark the same cluster with ZooKeeper and with KRaft."""
 
 from pathlib import Path
+from typing import Any
 
 import click
 
-from fencepost.harness.cli.options import path_type
-from fencepost.harness.cli.values import IntRange, Name
+from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.options import (
+    Option,
+    declared,
+)
+from fencepost.harness.cli.values import PATH, Name, Text
 from fencepost.histories.errors import EXIT_VALID, InputError, StoreError
 from fencepost.histories.suggestions import did_you_mean
 
 #: The measurements, in the order in which they are printed (see `fencepost.harness.compare.measurements`).
 WHAT = ("failover", "topic-create", "broker-crash", "controlled-shutdown", "migration")
+_NAMES = Name("name,...", lambda _: WHAT, WHAT[0], many=True)
 MOST_PARTITIONS = 1_000_000
 
 
@@ -37,45 +43,21 @@ def _what(context: click.Context, parameter: click.Parameter, value: str) -> tup
 
 
 @click.command(short_help="Compare the failover times of ZooKeeper and KRaft.")
-@click.option(
-    "--partitions",
-    metavar="N,...",
-    callback=_partitions,
-    default="10,100,1000,10000",
-    show_default=True,
-    help="The cluster sizes to measure, in partitions.",
-)
-@click.option(
-    "--what",
-    type=Name("name,...", lambda _: WHAT, WHAT[0], many=True),
-    callback=_what,
-    default=",".join(WHAT),
-    show_default=True,
-    help="The measurements to make.",
-)
-@click.option("--seed", type=IntRange(0, 7), default=0, show_default=True, help="The simulation's random seed.")
-@click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
-@click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
-@click.option("--plot", type=path_type(), help="Plot the results to a .png or .svg file.")
-def compare(
-    partitions: tuple[int, ...],
-    what: tuple[str, ...],
-    seed: int,
-    jobs: int | None,
-    as_json: bool,
-    plot: Path | None,
-) -> int:
+@Option("--partitions", Text("N,..."), "The cluster sizes.", default="10,100,1000,10000", callback=_partitions)
+@Option("--what", _NAMES, "The measurements to make.", default=",".join(WHAT), callback=_what)
+@declared(shared.SEED.here(default=0), shared.JOBS, shared.JSON)
+@Option("--plot", PATH, "Plot the results to a .png or .svg file.")
+def compare(partitions: tuple[int, ...], what: tuple[str, ...], plot: Path | None, **options: Any) -> int:
     """Compare the failover, shutdown and admin times of ZooKeeper and KRaft on the same cluster, in virtual time."""
     from fencepost.harness.cli.commands import compare_output
     from fencepost.harness.compare import comparison as comparisons
     from fencepost.harness.compare import plot as plots
-    from fencepost.harness.search.campaign import available_cpus
     from fencepost.harness.terminal import output
     from fencepost.harness.terminal.progress import Progress
 
     if plot is not None:
         plots.check_plot(plot)
-    config = comparisons.ComparisonConfig(partitions, what, seed, jobs or available_cpus())
+    config = comparisons.ComparisonConfig(partitions, what, options["seed"], options["jobs"])
     with Progress() as watch:
         done = comparisons.compare(config, compare_output.progress_callback(watch, config))
     unstored = []
@@ -84,6 +66,9 @@ def compare(
             plots.draw(done, plot)
         except (InputError, StoreError) as error:
             plot, unstored = None, [str(error)]
-    compare_output.print_json(done) if as_json else compare_output.print_comparison(done, plot)
+    if options["as_json"]:
+        output.print_json(compare_output.comparison_data(done))
+    else:
+        compare_output.print_comparison(done, plot)
     output.warn_unstored(unstored)
     return EXIT_VALID

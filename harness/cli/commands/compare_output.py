@@ -11,7 +11,6 @@ from fencepost.harness.compare.comparison import Comparison, ComparisonConfig
 from fencepost.harness.compare.published import CLAIMS, growth_us
 from fencepost.harness.compare.tables import MODE_NAMES, TABLES, growth_lines
 from fencepost.harness.runtime.progress_listener import ProgressListener
-from fencepost.harness.terminal import output
 from fencepost.harness.text.printer import Printer
 from fencepost.histories.durations import clock, measured_duration
 
@@ -130,7 +129,3 @@ def comparison_data(comparison: Comparison) -> dict[str, Any]:
         ],
         "wall_seconds": round(comparison.ended - comparison.started, 3),
     }
-
-
-def print_json(comparison: Comparison) -> None:
-    output.print_json(comparison_data(comparison))

@@ -1,28 +1,22 @@
 """`fencepost conform`: compare a run on real Kafka with the model."""
 
-from importlib.util import find_spec
 from pathlib import Path
 
 import click
 
-from fencepost.harness.cli.run_argument import chosen_run, run_argument, store_to_look_in
-from fencepost.harness.cli.values import IntRange
-from fencepost.histories.errors import EXIT_CODES, InputError
+from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.commands.real import require_packages
+from fencepost.harness.cli.options import chosen_run
+from fencepost.histories.errors import EXIT_CODES
 
 
 @click.command(short_help="Compare a run on real Kafka with the model.")
-@run_argument
-@store_to_look_in
-@click.option(
-    "--seeds",
-    type=IntRange(1, 20),
-    default=20,
-    show_default=True,
-    help="How many simulations to run. Their latencies differ.",
-)
-@click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
-@click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
-def conform(run_dir: Path | None, store: Path, seeds: int, jobs: int | None, as_json: bool) -> int:
+@shared.RUN_DIR
+@shared.STORE_OF_RUN
+@shared.SEEDS.here("Their latencies differ.", default=20)
+@shared.JOBS
+@shared.JSON
+def conform(run_dir: Path | None, store: Path, seeds: int, jobs: int, as_json: bool) -> int:
     """Compare a stored run of `fencepost real kafka` with the model.
 
     The model repeats the run with the same nodes, settings, operations and faults. Errors, leader changes and recovery
@@ -30,22 +24,19 @@ def conform(run_dir: Path | None, store: Path, seeds: int, jobs: int | None, as_
 
     Exit codes: 0 the run matches the model, 1 it differs, 2 too little can be compared.
     """
-    for package, module in (("kafka-python", "kafka"), ("kazoo", "kazoo")):
-        if find_spec(module) is None:
-            raise InputError(f"this command needs {package}, which is not installed; pip install 'fencepost[real]'")
+    require_packages("kafka-python", "kazoo")
     from fencepost.harness.cli.commands import conform_output
     from fencepost.harness.conform.comparison import compare
     from fencepost.harness.conform.facts import facts
     from fencepost.harness.conform.real_run import read_real_run
     from fencepost.harness.conform.simulation import simulate
-    from fencepost.harness.search.campaign import available_cpus
     from fencepost.harness.terminal import output
     from fencepost.harness.terminal.progress import Progress
 
     run_dir = chosen_run(run_dir, store)
     real = read_real_run(run_dir)
     with Progress() as watch:
-        simulated = simulate(real.spec, seeds, jobs or available_cpus(), watch)
+        simulated = simulate(real.spec, seeds, jobs, watch)
     comparison = compare(real, facts(real.events, real.faults), simulated)
     if as_json:
         output.print_json(conform_output.comparison_data(run_dir, real, comparison))

@@ -48,26 +48,13 @@ def print_comparison(run_directory: Path, real: RealRun, comparison: Comparison)
             page.line()
             page.table([head, "real", "model", "see"], rows)
     page.line()
-    page.listed(
-        "run",
-        [
-            f"{run_directory}: Kafka {real.header.get('release')}, "
-            f"{shape_words(real.spec.mode, real.spec.shape)}, {count(len(real.faults), 'fault')}"
-        ],
-    )
-    page.listed(
-        "model",
-        [
-            f"{count(comparison.seeds, 'seed')}; recovery times may differ by "
-            f"{comparison.tolerance_us / 1_000_000:.1f} s, because of polling and this machine's load"
-        ],
-    )
-    page.listed(
-        "agrees", [f"{_HEADS[kind]}: {number:,}" for kind, number in comparison.agreed.items() if number], style="green"
-    )
+    nodes, faults = shape_words(real.spec.mode, real.spec.shape), count(len(real.faults), "fault")
+    page.listed("run", [f"{run_directory}: Kafka {real.header.get('release')}, {nodes}, {faults}"])
+    tolerance = f"{comparison.tolerance_us / 1_000_000:.1f} s, because of polling and this machine's load"
+    page.listed("model", [f"{count(comparison.seeds, 'seed')}; recovery times may differ by {tolerance}"])
+    agreed = [f"{_HEADS[kind]}: {number:,}" for kind, number in comparison.agreed.items() if number]
+    page.listed("agrees", agreed, style="green")
     page.listed("unknown", comparison.not_compared, style="yellow")
     if comparison.verdict == INVALID:
-        page.listed(
-            "see",
-            [f"the events in {run_directory / 'history.jsonl'}, and the servers' logs in {run_directory / 'logs'}"],
-        )
+        history, logs = run_directory / "history.jsonl", run_directory / "logs"
+        page.listed("see", [f"the events in {history}, and the servers' logs in {logs}"])

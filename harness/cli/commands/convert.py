@@ -2,16 +2,20 @@
 
 import io
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, TypeVar
+from typing import IO, TYPE_CHECKING, Any, TypeVar
 
 import click
 
 from fencepost.harness.cli import completion
-from fencepost.harness.cli.history_options import memory_error_as_input_error, name_options
-from fencepost.harness.cli.options import path_type
-from fencepost.harness.cli.values import Choice, FileOrName, Name
+from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.options import (
+    Option,
+    declared,
+    memory_error_as_input_error,
+)
+from fencepost.harness.cli.values import PATH, Choice, FileOrName
 from fencepost.harness.runtime.output_files import OutputKind, check_output, output_file, require_directory
 from fencepost.harness.text.plain import say
 from fencepost.histories.errors import InputError
@@ -32,19 +36,11 @@ _CONVERTED = OutputKind("a converted history", None)
 
 @click.command()
 @click.argument("history", metavar="RUN_DIR|HISTORY|-", type=FileOrName(completion.run_directories))
-@click.option("--to", type=Choice((*WRITTEN, *VIEWERS)), required=True, help="The format to write.")
-@click.option(
-    "--format",
-    "format_",
-    type=Name("name", completion.formats, "edn"),
-    help="The history's format.  [default: detected]",
-)
-@click.option(
-    "--output", "-o", type=path_type(), help="The file to write; it must not exist.  [default: standard output]"
-)
-@name_options
+@Option("--to", Choice((*WRITTEN, *VIEWERS)), "The format to write.", required=True)
+@Option("--output -o", PATH, "The file to write; it must not exist.", "standard output")
+@declared(*shared.HISTORY_FORMAT)
 def convert(
-    history: Path, to: str, format_: str | None, output: Path | None, field: tuple[str, ...], function: tuple[str, ...]
+    history: Path, to: str, output: Path | None, field: Sequence[str], function: Sequence[str], **options: Any
 ) -> int:
     """Write a history as EDN or JSON Lines, or a run for another viewer.
 
@@ -76,7 +72,7 @@ def convert(
         def ordered() -> Iterator["HistoryOp"]:
             """Read the operations lazily, after the output is open."""
             watch.begin("reading", "lines")
-            operations = in_order(watch.each(read_operations(history, format_, reading=reading)))
+            operations = in_order(watch.each(read_operations(history, options["format"], reading=reading)))
             watch.begin("writing", "lines", len(operations))
             if has_only_session_order(operations):
                 notes.append(

@@ -6,6 +6,7 @@ from typing import Any
 
 import click
 
+from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.values import Choice
 from fencepost.histories.errors import EXIT_VALID
 from fencepost.nemesis.core.cluster import supports_mode
@@ -15,8 +16,8 @@ WHAT = ("kinds", "targets", "points", "examples")
 
 @click.command(short_help="List the kinds of fault, targets, points and examples.")
 @click.argument("what", type=Choice(WHAT), default="kinds")
-@click.option("--mode", type=Choice(["kraft", "zk", "migration"]), help="List only what this mode supports.")
-@click.option("--json", "as_json", is_flag=True, help="Print a JSON array instead of text.")
+@shared.MODE.here("Only what this mode supports is listed.")
+@shared.JSON
 def faults(what: str, mode: str | None, as_json: bool) -> int:
     """List the names that a schedule can use: kinds of fault, targets, points (failpoints in the protocol at which a
     fault can be injected) or example schedules.
@@ -85,25 +86,18 @@ def _points() -> list[dict[str, Any]]:
     from fencepost.nemesis.core.failpoints import POINTS
 
     in_mode = {mode: general_points(mode) for mode in ("kraft", "zk")}
+    rows = [("points", point.name, point.modes, point.meaning) for point in POINTS.values()]
+    for name in general_points("migration"):
+        rows.append(
+            ("general points", name, tuple(mode for mode in in_mode if name in in_mode[mode]), meaning_of(name))
+        )
     return [
-        *(
-            {"name": point.name, "heading": "points", "modes": point.modes, "meaning": point.meaning}
-            for point in POINTS.values()
-        ),
-        *(
-            {
-                "name": name,
-                "heading": "general points",
-                "modes": [mode for mode in in_mode if name in in_mode[mode]],
-                "meaning": meaning_of(name),
-            }
-            for name in general_points("migration")
-        ),
+        {"name": name, "heading": heading, "modes": modes, "meaning": meaning} for heading, name, modes, meaning in rows
     ]
 
 
 def _examples() -> list[dict[str, Any]]:
-    from fencepost.harness.schedules.example_schedules import examples
+    from fencepost.harness.schedules.schedule_file import examples
     from fencepost.histories.store import read_json
 
     found = {name: read_json(path) for name, path in examples().items()}

@@ -4,31 +4,35 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from fencepost.harness.cli.ci_options import pools
-from fencepost.harness.cli.options import RunOptions
-from fencepost.harness.cli.typed import typed_command
+from fencepost.harness.advice import migration, migration_words
+from fencepost.harness.advice.migration_words import WORDS, basis, sizes, totals, worst
+from fencepost.harness.cli.commands.advise_output import escaped
+from fencepost.harness.cli.configuration_files import describe_cluster, mode_of_nodes
+from fencepost.harness.cli.options import (
+    pools,
+    typed_command,
+)
+from fencepost.harness.cli.run_spec import RunOptions
+from fencepost.harness.runs.cluster_under_test import cluster_under_test
+from fencepost.harness.terminal import output
+from fencepost.harness.terminal.junit import Case, remove_junit, write_junit
+from fencepost.harness.terminal.progress import Progress
 from fencepost.harness.text.plain import say
+from fencepost.harness.text.printer import Printer
+from fencepost.histories.durations import measured_duration
 from fencepost.histories.errors import EXIT_INVALID, EXIT_VALID, InputError
+from fencepost.model.configuration.migration import PROTOCOL_VERSION
 
 MOST_PARTITIONS = 100_000
 _PARTITIONS_PER_TOPIC = 10
 _NOT_READY = "NOT READY: Kafka refuses to migrate this configuration"
 
 
-def refuse_without_migration(partitions: int | None, topics: int | None) -> None:
-    """Raise InputError if an option was given that needs --migration."""
-    for name, value in (("partitions", partitions), ("topics", topics)):
-        if value is not None:
-            raise InputError(f"--{name}: use it with --migration")
-
-
 def check_files(options: dict[str, Any]) -> None:
     """Raise InputError for a cluster that is in KRaft mode already."""
     if options["mode"] not in (None, "migration"):
         raise InputError(f"--mode {options['mode']}: leave it out with --migration, which is a mode of its own")
-    from fencepost.harness.cli.configuration_files import mode_of_nodes, node_files
-
-    nodes = node_files(options)
+    nodes = describe_cluster(options).nodes
     if mode_of_nodes(nodes) == "kraft":
         raise InputError(
             f"{nodes[0][0]}: process.roles is for KRaft, so there is nothing to migrate; give the file "
@@ -50,14 +54,6 @@ def advise_migration(
     asked: RunOptions, partitions: int, topics: int, jobs: int, form: str, dask: str | None, junit: Path | None
 ) -> int:
     """Print the answer in the given format. The exit code is 1 if a setting blocks the migration."""
-    from fencepost.harness.advice import migration, migration_words
-    from fencepost.harness.cli import config_output
-    from fencepost.harness.runs.cluster_under_test import cluster_under_test
-    from fencepost.harness.terminal import output
-    from fencepost.harness.terminal.junit import Case, remove_junit, write_junit
-    from fencepost.harness.terminal.progress import Progress
-    from fencepost.model.configuration.migration import PROTOCOL_VERSION
-
     spec = replace(asked.spec, draws_cluster=False)
     cluster = cluster_under_test(spec)
     is_blocked = any(each.blocks for each in asked.preconditions)
@@ -65,22 +61,15 @@ def advise_migration(
     benchmark = migration.benchmark_cluster(replace(spec, properties=upgraded), partitions, topics)
     remove_junit(junit)
     if form == "text":
-        config_output.print_config(cluster, asked, names=False)
+        output.print_cluster(cluster, asked.warnings)
     with pools(dask, jobs) as make_pool, Progress() as watch:
         advice = migration.advise_migration(benchmark, jobs, watch, make_pool)
     if form == "json":
-        output.print_json(
-            {
-                "judged": cluster.to_data(),
-                **migration_words.to_data(advice),
-                "may_decide": asked.may_decide,
-                "ready": not is_blocked,
-                "preconditions": [each._asdict() for each in asked.preconditions],
-            }
-        )
+        readiness = {"ready": not is_blocked, "preconditions": [each._asdict() for each in asked.preconditions]}
+        data = {"judged": cluster.to_data(), **migration_words.to_data(advice), "may_decide": asked.may_decide}
+        output.print_json(data | readiness)
     elif form == "markdown":
-        warnings = config_output.unmodelled_warnings(asked)
-        _print_markdown(advice, [*cluster.lines(), *cluster.surprises, *warnings], asked)
+        _print_markdown(advice, [*cluster.lines(), *cluster.surprises, *asked.warnings], asked)
     else:
         _print_text(advice, asked)
     details = (*_preconditions(asked, True), f"replay: {typed_command()}")
@@ -92,11 +81,7 @@ def _preconditions(asked: RunOptions, blocks: bool) -> list[str]:
     return [f"{each.setting}: {each.problem}; {each.remedy}" for each in asked.preconditions if each.blocks == blocks]
 
 
-def _print_text(advice: Any, asked: RunOptions) -> None:
-    from fencepost.harness.advice.migration_words import WORDS, basis, sizes, totals, worst
-    from fencepost.harness.text.printer import Printer
-    from fencepost.histories.durations import measured_duration
-
+def _print_text(advice: migration.MigrationAdvice, asked: RunOptions) -> None:
     page = Printer()
     page.line()
     if blocking := _preconditions(asked, True):
@@ -117,11 +102,7 @@ def _print_text(advice: Any, asked: RunOptions) -> None:
     page.line(f"  Times are {basis(advice)}; your own pauses come on top.", hang=2, style="dim")
 
 
-def _print_markdown(advice: Any, cluster: list[str], asked: RunOptions) -> None:
-    from fencepost.harness.advice.migration_words import WORDS, basis, sizes, totals, worst
-    from fencepost.harness.cli.commands.advise_output import escaped
-    from fencepost.histories.durations import measured_duration
-
+def _print_markdown(advice: migration.MigrationAdvice, cluster: list[str], asked: RunOptions) -> None:
     blocking, notes = ([f"- {escaped(line)}" for line in _preconditions(asked, blocks)] for blocks in (True, False))
     lines = [
         *(f"> {escaped(line)}  " for line in cluster),

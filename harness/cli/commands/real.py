@@ -1,61 +1,43 @@
 """`fencepost real`: start real servers on this machine, inject faults, and check the history."""
 
+import shlex
 import sys
-from collections.abc import Callable
+import time
+from collections.abc import Iterable
+from functools import partial
 from importlib.util import find_spec
+from itertools import pairwise
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
-from fencepost.harness.cli import completion
-from fencepost.harness.cli.options import path_type
-from fencepost.harness.cli.values import TIME, FileOrName, IntRange, Name
-from fencepost.histories.errors import InputError
+from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.options import (
+    Option,
+    declared,
+    typed_parameters,
+)
+from fencepost.harness.cli.values import PATH, IntRange, Text
+from fencepost.histories.errors import EXIT_CODES, InputError
+
+if TYPE_CHECKING:
+    from fencepost.harness.real.run.cluster import RealCluster
+    from fencepost.harness.real.run.course import Target
+    from fencepost.harness.real.run.spec import RealRunSpec
 
 #: The options that hold the user's commands. These may hold tokens, so stored runs have the placeholder instead.
 COMMANDS = ("kill", "stop", "start", "pause", "resume")
-COMMAND_PLACEHOLDER = "YOUR_COMMAND"
-
-_SHARED_OPTIONS = (
-    click.option(
-        "--duration",
-        type=TIME,
-        help="How long faults are injected. Startup and recovery take extra time.  "
-        "[default: as long as the schedule, or 30s]",
-    ),
-    click.option(
-        "--seed",
-        type=IntRange(0, 7),
-        help="Seed of the faults and the workload. Real servers never behave exactly the same twice.  "
-        "[default: that of the stored run, or 1]",
-    ),
-    click.option(
-        "--faults",
-        type=Name("kinds", completion.fault_kinds, "kill,pause", many=True),
-        default="all",
-        show_default=True,
-        metavar="all|core|KIND,...",
-        help="The kinds of fault in the random schedule (see `fencepost faults`).",
-    ),
-    click.option(
-        "--schedule",
-        type=FileOrName(completion.schedules),
-        metavar="FILE|EXAMPLE|RUN_DIR",
-        help="A JSON file with the faults, the name of an example (see `fencepost faults examples`), or a "
-        "stored run whose faults are injected again.",
-    ),
-    click.option("--store", type=path_type(), default="store", show_default=True, help="The folder for stored runs."),
-    click.option("--verbose", is_flag=True, help="Also print each skipped fault and the digest."),
-    click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text."),
+_PLACEHOLDER = "YOUR_COMMAND"
+_NO_COMPILER = "for network faults, install a C compiler and reinstall Fencepost"
+#: The options of all `real` commands.
+REAL_RUN = (
+    shared.DURATION.here(unset="as long as the schedule, or 30s"),
+    shared.SEED.here("Real servers never behave exactly the same twice.", "that of the stored run, or 1"),
+    shared.FAULTS,
+    shared.SCHEDULE,
+    *shared.VERDICT,
 )
-
-
-def real_run_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add the options that all `real` subcommands share."""
-    for option in reversed(_SHARED_OPTIONS):
-        command = option(command)
-    return command
 
 
 @click.group(short_help="Test real servers under faults.", invoke_without_command=True)
@@ -70,26 +52,13 @@ def real(context: click.Context) -> None:
 
 
 @real.command(short_help="Test a ZooKeeper ensemble.")
-@click.option("--nodes", type=IntRange(1, 3), default=3, show_default=True, help="How many servers, 1 to 7.")
-@click.option("--clients", type=IntRange(1, 5), default=5, show_default=True, help="How many clients.")
-@click.option("--zookeeper-version", metavar="VERSION", help="The release, from Maven Central.  [default: 3.9.4]")
-@click.option(
-    "--zookeeper-home",
-    type=path_type(),
-    help="Use this unpacked distribution instead of fetching one.  [default: ZOOKEEPER_HOME]",
-)
-@click.option(
-    "--zookeeper-properties", type=path_type(), help="Your own zoo.cfg. Fencepost sets the servers, ports and folders."
-)
-@real_run_options
-def zookeeper(
-    nodes: int,
-    clients: int,
-    zookeeper_version: str | None,
-    zookeeper_home: Path | None,
-    zookeeper_properties: Path | None,
-    **options: Any,
-) -> int:
+@Option("--nodes --zookeepers nodes", IntRange(1, 3), "Number of servers, 1 to 7.", default=3)
+@shared.CLIENTS.here(default=5)
+@Option("--zookeeper-version", Text("VERSION"), "The release, from Maven Central.", "3.9.4")
+@Option("--zookeeper-home", PATH, "Use this unpacked distribution instead of fetching one.", "ZOOKEEPER_HOME")
+@shared.ZOOKEEPER_PROPERTIES.here("Fencepost sets the servers, ports and folders.")
+@declared(*REAL_RUN)
+def zookeeper(nodes: int, clients: int, zookeeper_properties: Path | None, **options: Any) -> int:
     """Test a real ZooKeeper ensemble under faults.
 
     \b
@@ -99,55 +68,97 @@ def zookeeper(
     Updates must be linearizable, a session must never see older state than before, and locks must be exclusive. Plain
     reads may be stale.
     """
-    from fencepost.harness.cli.commands.one_real_run import run_and_report
+    from fencepost.harness.cli.configuration_files import properties_of
+    from fencepost.harness.cluster_files.forms import Form
     from fencepost.harness.real.java.distributions import zookeeper_class_path
     from fencepost.harness.simulation.spec import MAX_CLIENTS, MAX_ZOOKEEPERS
+    from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
 
     if sys.platform != "linux":
         raise InputError("ZooKeeper servers can be started only on Linux")
     for name, number, most in (("nodes", nodes, MAX_ZOOKEEPERS), ("clients", clients, MAX_CLIENTS)):
         if number > most:
             raise InputError(f"--{name} {number}: must be at most {most}")
-    if find_spec("kazoo") is None:
-        raise InputError("ZooKeeper's clients need kazoo, which is not installed; pip install 'fencepost[real]'")
-    if None not in (zookeeper_version, zookeeper_home):
+    require_packages("kazoo")
+    if None not in (options["zookeeper_version"], options["zookeeper_home"]):
         raise InputError("--zookeeper-version: cannot be used with --zookeeper-home, which fixes the version")
-    own = {} if zookeeper_properties is None else _own_settings(zookeeper_properties)
-    class_path = zookeeper_class_path(zookeeper_home, zookeeper_version)
+    properties = [] if zookeeper_properties is None else properties_of(zookeeper_properties, Form.ZOOKEEPER)
+    read_zookeeper_properties(properties, str(zookeeper_properties))
+    class_path = zookeeper_class_path(options["zookeeper_home"], options["zookeeper_version"])
     from fencepost.harness.real.zookeeper.target import ZooKeeperTarget
 
-    given = {
-        "nodes": nodes,
-        "clients": clients,
-        "zookeeper_version": zookeeper_version,
-        "zookeeper_home": zookeeper_home,
-        "zookeeper_properties": zookeeper_properties,
-    }
-    return run_and_report(ZooKeeperTarget(nodes, clients, class_path, own, changed_options(given)), options)
+    own = {item.name: item.value for item in properties}
+    return run_and_report(ZooKeeperTarget(nodes, clients, class_path, own, stored_setup()), options)
 
 
-def changed_options(given: dict[str, Any]) -> dict[str, Any]:
-    """Return the command's options that differ from their defaults, as plain data."""
-    command = click.get_current_context().command
-    defaults = {option.name: option.default for option in command.params}
-    return {
-        name: COMMAND_PLACEHOLDER if name in COMMANDS else _plain(value)
-        for name, value in given.items()
-        if value is not False and value not in (None, (), defaults[name])
-    }
+def require_packages(*packages: str) -> None:
+    """Raise InputError if one of these packages of the extra `real` is not installed."""
+    for package in packages:
+        if find_spec(package.removesuffix("-python")) is None:
+            raise InputError(f"this command needs {package}, which is not installed; pip install 'fencepost[real]'")
 
 
-def _plain(value: Any) -> Any:
-    """Convert a value for JSON. A repeatable option becomes a list."""
-    return [str(one) for one in value] if isinstance(value, tuple) else value if isinstance(value, int) else str(value)
+def run_and_report(target: "Target", options: dict[str, Any]) -> int:
+    """Run the test, store it and print the verdict. Return the exit code. options: those of `REAL_RUN`."""
+    from fencepost.harness.real.run.course import real_run, requested
+    from fencepost.harness.runs.store import check_store
+    from fencepost.harness.schedules.schedule_file import given_schedule
+    from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.junit import case_of, remove_junit, write_junit
+
+    check_store(options["store"])
+    if options["schedule"] is not None and options["faults"] != "all":
+        raise InputError("--faults: cannot be used with --schedule, which lists all faults; use one of them")
+    schedule = options["schedule"] and given_schedule(options["schedule"])
+    request = requested(schedule, options["seed"], options["duration"])
+    request = request._replace(selection=options["faults"], excuses=not options["no_excuses"])
+    remove_junit(options["junit"])
+    announce, began = (lambda *_: None) if options["as_json"] else partial(_print_setup, target), time.monotonic()
+    with real_run(target, request, options["store"], announce) as (result, data):
+        data.setdefault("replay", shlex.join(["fencepost", *_without_secrets(sys.argv[1:])]))
+        output.print_json(data) if options["as_json"] else output.print_run(result, data, options["verbose"])
+    case = case_of(result.spec.name, data, data["replay"], time.monotonic() - began)
+    write_junit(options["junit"], "real", lambda: [case])
+    return EXIT_CODES[data["verdict"]]
 
 
-def _own_settings(path: Path) -> dict[str, str]:
-    """Read the user's zoo.cfg. Raises InputError, in one line, for settings that ZooKeeper would refuse."""
-    from fencepost.harness.cli.configuration_files import properties_of
-    from fencepost.harness.cluster_files.forms import Form
-    from fencepost.model.configuration.checked_zookeeper import read_zookeeper_properties
+def stored_setup() -> dict[str, Any]:
+    """Return the options that describe the target and differ from their defaults, by their flags' names."""
+    context, setup = click.get_current_context(), dict[str, Any]()
+    of_run = {option.name for option in REAL_RUN} - {shared.STRICT.name}
+    for option in typed_parameters(context.params.keys() - of_run):
+        name, value = option.opts[0].removeprefix("--").replace("-", "_"), context.params[str(option.name)]
+        if isinstance(value, tuple):
+            setup[name] = _without_secrets(map(str, value))
+        elif value != option.default:
+            setup[name] = _PLACEHOLDER if name in COMMANDS else value if isinstance(value, int) else str(value)
+    return setup
 
-    properties = properties_of(path, Form.ZOOKEEPER)
-    read_zookeeper_properties(properties, str(path))
-    return {item.name: item.value for item in properties}
+
+def _without_secrets(arguments: Iterable[str]) -> list[str]:
+    """Return the arguments with a placeholder for each of the user's commands, and without secret properties."""
+    from fencepost.harness.real.run.redaction import redacted, secrets_in
+
+    flags = [f"--{name}" for name in COMMANDS]
+    words = [word for one in arguments for word in (one.split("=", 1) if one.startswith("--") else [one])]
+    secrets = secrets_in(dict(word.partition("=")[::2] for word in words))
+    return [_PLACEHOLDER if before in flags else redacted(word, secrets) for before, word in pairwise(["", *words])]
+
+
+def _print_setup(target: "Target", cluster: "RealCluster", spec: "RealRunSpec") -> None:
+    """Print the cluster and, unless a scenario chooses them, the faults that it does not support."""
+    from fencepost.harness.real.network.proxies import LIMITS
+    from fencepost.harness.text.printer import Printer
+    from fencepost.nemesis.schedule.reading import kinds_of
+
+    reasons: dict[str, list[str]] = {}
+    for kind in () if spec.is_scenario else kinds_of(target.kinds_mode):
+        why = cluster.cannot(kind, (*cluster.brokers, *cluster.zookeepers)[0])
+        if why is not None and why != cluster.NOT_APPLICABLE:
+            reasons.setdefault(why, []).append(kind)
+    page = Printer()
+    page.listed("real", [f"{target.name}, {target.nodes}, {target.place}"])
+    if cluster.sandbox.why_no_network is not None:
+        limits = LIMITS if cluster.sandbox.link_control else _NO_COMPILER
+        page.listed("note", [f"hosts are loopback addresses: {cluster.sandbox.why_no_network}", limits], style="yellow")
+    page.listed("omitted", [f"{', '.join(kinds)}: {why}" for why, kinds in reasons.items()], style="dim")

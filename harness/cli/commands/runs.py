@@ -1,174 +1,89 @@
-"""The commands `run`, `campaign`, `replay` and `shrink`. Each imports its code when called, so `--help` is fast."""
+"""The commands `run`, `replay`, `debug`, `report`, `serve` and `shrink`. Each imports its code late, for `--help`."""
 
+import shlex
+import time
+from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from fencepost.harness.cli import completion
-from fencepost.harness.cli.ci_options import dask_option, junit_option, pools
-from fencepost.harness.cli.commands.debug import open_session
-from fencepost.harness.cli.commands.one_run import run_and_print
-from fencepost.harness.cli.options import build_spec, path_type, spec_options
-from fencepost.harness.cli.run_argument import DEFAULT_STORE, chosen_run, run_argument, store_to_look_in
-from fencepost.harness.cli.values import TIME, Choice, IntRange, Name
+from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.options import (
+    Option,
+    chosen_run,
+    declared,
+    typed_command,
+)
+from fencepost.harness.cli.values import FLAG, PATH, IntRange, Name, Text
 from fencepost.harness.text.plain import say
 from fencepost.histories.durations import read_duration
-from fencepost.histories.errors import EXIT_CODES, EXIT_VALID, InputError
+from fencepost.histories.errors import EXIT_CODES, EXIT_CRASH, EXIT_VALID, InputError, StoreError
 
-_SEEDS = 60
+if TYPE_CHECKING:
+    from fencepost.harness.cli.run_spec import RunOptions
 
 
 @click.command(short_help="Simulate one cluster under one schedule of faults.")
-@click.option(
-    "--seed",
-    type=IntRange(0, 7),
-    help="The seed of all random choices: the same seed gives the same run.  [default: 1, or the seed of a stored run]",
-)
-@junit_option
-@spec_options
-def run(seed: int | None, junit: Path | None, as_json: bool, verbose: bool, **options: Any) -> int:
-    """Simulate one cluster under one schedule of faults, and check the history."""
+@declared(shared.SEED, *shared.SIMULATED_RUN)
+def run(seed: int | None, **options: Any) -> int:
+    """Simulate one cluster under one schedule of faults, and check the history. The same seed gives the same run."""
+    from fencepost.harness.cli.run_spec import build_spec
+
     asked = build_spec(1 if seed is None else seed, options, has_seed=seed is not None)
-    return run_and_print(asked, options["store"], as_json, verbose, junit)
+    return run_and_print(asked, options["store"], options["as_json"], options["verbose"], options["junit"])
 
 
-@click.command(short_help="Run many seeds in parallel; group failures by rule.")
-@click.option(
-    "--seeds", type=IntRange(1, 60), help=f"Number of seeds.  [default: {_SEEDS}; with --time-limit, as many as fit]"
-)
-@click.option("--first", type=IntRange(0, 100), default=0, show_default=True, help="The first seed.")
-@click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
-@click.option(
-    "--until-failure",
-    is_flag=True,
-    help="Stop at the first failing seed. With --bug, stop at the first seed that catches that bug.",
-)
-@click.option(
-    "--guide", type=Choice(["coverage"]), help="Coverage-guided search: also mutate schedules that reached rare states."
-)
-@click.option(
-    "--keep", type=Choice(["failures", "all"]), default="failures", show_default=True, help="Which runs to store."
-)
-@click.option(
-    "--shrink/--no-shrink",
-    "shrinks",
-    default=True,
-    show_default=True,
-    help="Shrink the first failure of each rule. With --bug, shrink only the failure that caught it.",
-)
-@click.option(
-    "--budget", type=TIME, default="1m", show_default=True, help="Wall-clock limit for shrinking one failure."
-)
-@click.option(
-    "--time-limit",
-    type=TIME,
-    help="Start no seed after this much wall-clock time, such as 10m. Shrinking comes on top.",
-)
-@click.option("--resume", is_flag=True, help="Continue the interrupted campaign with these options in the store.")
-@dask_option
-@junit_option
-@spec_options
-def campaign(
-    seeds: int | None,
-    first: int,
-    jobs: int | None,
-    until_failure: bool,
-    guide: str | None,
-    keep: str,
-    shrinks: bool,
-    budget: int,
-    time_limit: int | None,
-    resume: bool,
-    dask: str | None,
-    junit: Path | None,
-    as_json: bool,
-    verbose: bool,
-    **options: Any,
-) -> int:
-    """Run many seeds in parallel, and group the failures by the rule that they broke."""
-    asked = build_spec(first, options)
-    spec = asked.spec
-    if guide is not None and spec.faults is not None:
-        raise InputError(f"--guide {guide}: cannot be used with --schedule; guided search generates its own schedules")
-    if time_limit == 0:
-        raise InputError("--time-limit 0: no seed fits; give a time such as 10m")
-    from fencepost.harness.cli import config_output
-    from fencepost.harness.cli.commands import campaign_output, shrink_output
+def run_and_print(asked: "RunOptions", store: Path, as_json: bool, verbose: bool, junit: Path | None = None) -> int:
+    """Run and store the spec, print the verdict, and return the exit code. Raises InputError if it cannot be run."""
+    from fencepost.harness.report.writing import report_failure
+    from fencepost.harness.runs import run as runs
     from fencepost.harness.runs.cluster_under_test import cluster_under_test
-    from fencepost.harness.search import campaign as campaigns
-    from fencepost.harness.search.results import UNLIMITED, CampaignConfig
-    from fencepost.harness.search.shrinking import shrink_failures
+    from fencepost.harness.runs.explanation import explain
+    from fencepost.harness.runs.store import check_store
+    from fencepost.harness.simulation.generated_cluster import with_generated_cluster
     from fencepost.harness.terminal import output
-    from fencepost.harness.terminal.junit import remove_junit, write_junit
+    from fencepost.harness.terminal.junit import case_of, remove_junit, write_junit
     from fencepost.harness.terminal.progress import Progress
-    from fencepost.model.bugs.catalogue import all_bugs
 
-    sought = tuple(dict.fromkeys(rule for bug in spec.bugs for rule in all_bugs()[bug].rules))
-    limit_s = None if time_limit is None else time_limit / 1_000_000
-    seeds = seeds or (_SEEDS if limit_s is None else UNLIMITED)
-    config = CampaignConfig(
-        spec,
-        first,
-        seeds,
-        jobs or campaigns.available_cpus(),
-        options["store"],
-        until_failure,
-        keep,
-        tuple(asked.not_modelled),
-        sought,
-        guide is not None,
-        asked.may_decide,
-        time_limit_s=limit_s,
-    )
-    campaigns.check_store(config.store)
-    cluster = cluster_under_test(spec)
-    if not as_json:
-        config_output.print_cluster(cluster)
-    with pools(dask, config.jobs) as make_pool, Progress() as watch:
-        remove_junit(junit)
-        show = campaign_output.progress_callback(watch, "campaign", first, seeds, limit_s)
-        done = campaigns.run_campaign(config, show, make_pool=make_pool, resume=resume)
-    campaigns.raise_if_nothing(done)
-    if resume and not done.resumed:
-        say(
-            f"fencepost: --resume: {config.store} had no interrupted campaign with these options and this version of "
-            "Fencepost, so all seeds were run",
-            err=True,
-        )
-    if not as_json:
-        campaign_output.print_campaign(done, verbose, config_output.caveats(asked))
-    shrunk = {}
-    if shrinks and not done.interrupted:
-        with Progress() as watch:
-            shrunk = shrink_failures(done, budget / 1_000_000, shrink_output.progress_callback(watch), config.jobs)
+    spec, not_modelled = asked.spec, asked.not_modelled
+    check_store(store)
+    remove_junit(junit)
+    started = time.monotonic()
+    with Progress() as watch:
+        result = runs.run(spec, watch=watch)
+        explain(result, watch=watch)
+    data = runs.report(result, not_modelled) | {"may_decide": asked.may_decide, "run_directory": None, "unstored": None}
+    try:
+        data["run_directory"] = str(runs.store_run(result, store, not_modelled))
+        data["replay"] = output.replay_line(data["run_directory"])
+        data["unstored"] = report_failure(result, data)
+    except StoreError as error:
+        data["unstored"], data["replay"] = str(error), typed_command()
+    cluster = cluster_under_test(replace(with_generated_cluster(spec), draws_cluster=False))
     if as_json:
-        campaign_output.print_json(done, shrunk)
+        output.print_json(data)
     else:
-        for one in shrunk.values():
-            say()
-            shrink_output.print_shrunk(one)
-    output.warn_unstored(
-        dict.fromkeys([*done.unstored, *(one.unstored for one in shrunk.values() if one.unstored is not None)])
+        output.print_run_verdict(data, verbose, asked.caveats)
+        output.print_cluster(cluster)
+        output.print_run_details(result, data, verbose)
+    output.warn_unstored([data["unstored"]])
+    notes = asked.all_notes(cluster)
+    write_junit(
+        junit, "run", lambda: [case_of(spec.name, {**data, "notes": notes}, data["replay"], time.monotonic() - started)]
     )
-    if not as_json:
-        campaign_output.print_end(done, shrunk)
-    notes = config_output.all_notes(cluster, asked)
-    write_junit(junit, "campaign", lambda: campaign_output.junit_cases(done, shrunk, notes))
-    return EXIT_CODES[done.verdict]
+    return EXIT_CRASH if result.crash is not None and data["verdict"] != "invalid" else EXIT_CODES[data["verdict"]]
 
 
 @click.command(short_help="Run a stored run again, and compare event by event.")
-@run_argument
-@store_to_look_in
-@click.option(
-    "--at",
-    type=Name("time", lambda _: ["violation"], "12.5s"),
-    metavar="TIME|violation",
-    help="Instead of comparing, show the state of every node at this time (such as 12.5s).",
+@shared.RUN_DIR
+@shared.STORE_OF_RUN
+@Option(
+    "--at", Name("time", lambda _: ["violation"], "12.5s"), "Instead, show every node at this time, or `violation`."
 )
-@click.option("--interactive", is_flag=True, help="Step through the run, as `fencepost debug` does.")
-@click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
+@Option("--interactive", FLAG, "Step through the run, as `fencepost debug` does.")
+@shared.JSON
 def replay(run_dir: Path | None, store: Path, at: str | None, interactive: bool, as_json: bool) -> int:
     """Run a stored run again and compare it event by event. The default is the latest run."""
     if interactive and (at is not None or as_json):
@@ -191,44 +106,113 @@ def replay(run_dir: Path | None, store: Path, at: str | None, interactive: bool,
     return EXIT_CODES[result.verdict]
 
 
+@click.command(short_help="Step through a stored run, forwards and back.")
+@shared.RUN_DIR
+@shared.STORE_OF_RUN
+def debug(run_dir: Path | None, store: Path) -> int:
+    """Step forwards and back through a stored run (default: the latest).
+
+    Commands are read from the terminal or from a pipe: `echo why | fencepost debug`. The command `help` lists them.
+    """
+    return open_session(chosen_run(run_dir, store))
+
+
+def open_session(run_dir: Path) -> int:
+    """Open the debugger on a stored run. Return the exit code."""
+    from fencepost.harness.debugger.session import Session
+    from fencepost.harness.debugger.stored_run import open_run
+    from fencepost.harness.debugger.terminal import run_session
+    from fencepost.harness.terminal.progress import Progress
+    from fencepost.harness.text.printer import Printer
+
+    with Progress() as watch:
+        run = open_run(run_dir, watch)
+    session = Session(run, Printer(), Progress)
+    session.begin()
+    return run_session(session)
+
+
+@click.command(short_help="Write an HTML report of a run: the violation and its causes.")
+@shared.RUN_DIR
+@shared.STORE_OF_RUN
+@Option("--output -o", PATH, "Where to write the page.", "report.html in RUN_DIR")
+def report(run_dir: Path | None, store: Path, output: Path | None) -> int:
+    """Write one HTML file that shows a stored run (default: the latest).
+
+    \b
+    fencepost report store/kraft-7
+    fencepost report -o failure.html
+
+    It shows the rule, the violation, what led to it, and a timeline of nodes, partitions, clients and faults. The file
+    needs no network, so you can share it.
+    """
+    run_dir = chosen_run(run_dir, store)
+    from fencepost.harness.report.writing import check_report, stored_run, write_report
+    from fencepost.harness.terminal.progress import Progress
+
+    if output is not None:
+        check_report(output, "--output")
+    with Progress() as watch:
+        watch.begin(f"writing the report of {run_dir}")
+        path = write_report(stored_run(run_dir), output)
+    say(f"report   {shlex.quote(str(path))}")
+    return EXIT_VALID
+
+
 @click.command(short_help="Find the smallest run that still breaks the rule.")
-@run_argument
-@click.option(
-    "--rule",
-    type=Name("rule", completion.broken_rules, "WeakIsr"),
-    help="The rule that the smaller run must still break.  [default: the first that was broken]",
-)
-@click.option(
-    "--budget",
-    type=TIME,
-    default="2m",
-    show_default=True,
-    help="Wall-clock limit. When it is reached, the result is the smallest run so far.",
-)
-@click.option("--jobs", type=IntRange(1, 4), help="Number of processes.  [default: one for each CPU]")
-@click.option(
-    "--store",
-    type=path_type(),
-    help="Where to store the result, and to look for the latest run.  [default: beside the run]",
-)
-@click.option("--json", "as_json", is_flag=True, help="Print one JSON object instead of text.")
-def shrink(
-    run_dir: Path | None, rule: str | None, budget: int, jobs: int | None, store: Path | None, as_json: bool
-) -> int:
+@shared.RUN_DIR
+@Option("--rule", Name("rule", completion.broken_rules, "WeakIsr"), "The rule to keep broken.", "the first that was")
+@shared.BUDGET.here("When it is reached, the result is the smallest run so far.", default="2m")
+@shared.JOBS
+@shared.STORE_OF_RUN.here(unset="beside the run", default=None)
+@shared.JSON
+def shrink(run_dir: Path | None, rule: str | None, budget: int, jobs: int, store: Path | None, as_json: bool) -> int:
     """Find the smallest run that still breaks the rule: fewer faults, operations, nodes, less time."""
     from fencepost.harness.cli.commands import shrink_output
-    from fencepost.harness.search.campaign import available_cpus, check_store
+    from fencepost.harness.runs.store import check_store
     from fencepost.harness.search.shrinking import shrink_run
     from fencepost.harness.terminal import output
     from fencepost.harness.terminal.progress import Progress
 
-    run_dir = chosen_run(run_dir, store or DEFAULT_STORE)
+    run_dir = chosen_run(run_dir, store or shared.DEFAULT_STORE)
     store = store or run_dir.resolve().parent
     check_store(store)
     with Progress() as watch:
-        shrunk = shrink_run(
-            run_dir, store, rule, budget / 1_000_000, shrink_output.progress_callback(watch), jobs or available_cpus()
-        )
+        shrunk = shrink_run(run_dir, store, rule, budget / 1_000_000, shrink_output.progress_callback(watch), jobs)
     output.print_json(shrunk.to_data()) if as_json else shrink_output.print_shrunk(shrunk)
-    output.warn_unstored([shrunk.unstored] if shrunk.unstored else [])
+    output.warn_unstored([shrunk.unstored])
+    return EXIT_VALID
+
+
+@click.command(short_help="Show a store in the browser: runs, verdicts, reports.")
+@click.argument("store", metavar="[STORE]", type=PATH, default=shared.DEFAULT_STORE)
+@Option("--host", Text("HOST"), "The address to listen on. Whoever reaches it can read the store.", default="127.0.0.1")
+@Option("--port", IntRange(0, 8484), "The port; 0 picks a free one.", default=8484)
+def serve(store: Path, host: str, port: int) -> int:
+    """Show the runs of a store in the browser: the verdict, rules, faults and report of each.
+
+    \b
+    fencepost serve
+    fencepost serve /mnt/nightly/store --port 9000
+
+    The server writes nothing and reads nothing outside the store. Ctrl-C stops it.
+    """
+    if not store.is_dir():
+        raise InputError(f"{store}: there is no such store; create one with `fencepost run`, or name another")
+    from fencepost.harness.report.store_server import StoreServer
+
+    try:
+        server = StoreServer(store, host, port)
+    except (OSError, OverflowError) as error:
+        reason = getattr(error, "strerror", None) or error
+        raise InputError(
+            f"--host {host} --port {port}: cannot listen there: {reason}; --port 0 takes any free port"
+        ) from None
+    with server:
+        shown = f"[{host}]" if ":" in host else host
+        say(f"{store} is at http://{shown}:{server.server_address[1]}/ (Ctrl-C stops it)")
+        try:
+            server.serve_forever()
+        except KeyboardInterrupt:
+            say()
     return EXIT_VALID

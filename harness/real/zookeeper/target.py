@@ -32,7 +32,7 @@ _ROLES = {
 
 
 class ZooKeeperTarget:
-    """Implements `one_real_run.Target`. own: the settings of the user's zoo.cfg."""
+    """Implements `course.Target`. own: the settings of the user's zoo.cfg."""
 
     name = mode = "zookeeper"
     place = "on this machine"

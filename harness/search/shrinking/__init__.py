@@ -11,9 +11,8 @@ from fencepost.harness.runs.explanation import explain
 from fencepost.harness.runs.replay import SAME, SINCE, model_of, stored_results, stored_spec
 from fencepost.harness.runs.run import report, run, store_run
 from fencepost.harness.search.results import Campaign
-from fencepost.harness.search.shrinking.candidates import CandidateRunner
 from fencepost.harness.search.shrinking.passes import shrink
-from fencepost.harness.search.shrinking.shrinker import Shrinker, Shrunk, begin
+from fencepost.harness.search.shrinking.shrinker import CandidateRunner, Shrinker, Shrunk, begin
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import FencepostError, InputError, StoreError
 
@@ -86,17 +85,8 @@ def shrink_spec(
         unstored = report_failure(whole, {**report(whole), "shrunk_from": digest})
     except StoreError as error:
         unstored = str(error)
-    return Shrunk(
-        shrinker.rule,
-        whole,
-        shrinker.before,
-        shrinker.size,
-        shrinker.runs,
-        time.monotonic() - shrinker.began,
-        finished,
-        interrupted,
-        unstored,
-    )
+    before, after, elapsed_s = shrinker.before, shrinker.size, time.monotonic() - shrinker.began
+    return Shrunk(shrinker.rule, whole, before, after, shrinker.runs, elapsed_s, finished, interrupted, unstored)
 
 
 def shrink_failures(

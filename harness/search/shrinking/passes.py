@@ -9,7 +9,7 @@ from fencepost.harness.search.shrinking.minimise import minimise
 from fencepost.harness.search.shrinking.shrinker import Shrinker
 from fencepost.harness.simulation.generated_cluster import GENERATED
 from fencepost.harness.simulation.spec import config_of
-from fencepost.harness.simulation.spec_groups import reports_rebalances
+from fencepost.harness.simulation.spec_checks import reports_rebalances
 from fencepost.model.client.groups.membership import SETTING_FIELDS
 from fencepost.nemesis.core.events import FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.fields import FIELDS
@@ -38,21 +38,7 @@ def shrink(shrinker: Shrinker) -> None:
         before = None
         while before != shrinker.spec and shrinker.seconds_left:
             before = shrinker.spec
-            for one in (
-                drop_after_violation,
-                fix_times,
-                drop_the_beginning,
-                make_steady,
-                drop_generated_settings,
-                drop_faults,
-                drop_operations,
-                close_gaps,
-                drop_nodes,
-                simplify_faults,
-                simplify_transactions,
-                simplify_operations,
-                simplify_members,
-            ):
+            for one in _PASSES:
                 one(shrinker)
 
 
@@ -328,3 +314,10 @@ def _rounded(time_us: int) -> int:
     while step > 1 and time_us < step:
         step //= 10
     return time_us // step * step
+
+
+_PASSES = (
+    *(drop_after_violation, fix_times, drop_the_beginning, make_steady, drop_generated_settings),
+    *(drop_faults, drop_operations, close_gaps, drop_nodes),
+    *(simplify_faults, simplify_transactions, simplify_operations, simplify_members),
+)

@@ -10,15 +10,65 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-from fencepost.harness.runs.run import RunResult
-from fencepost.harness.search.shrinking.candidates import Candidate, CandidateRunner, Failure, attempt
-from fencepost.harness.simulation.spec import RunSpec
-from fencepost.histories.errors import FencepostError
+from fencepost.harness.runs.run import RunResult, run_until_broken
+from fencepost.harness.runtime.workers import Workers
+from fencepost.harness.simulation.spec import RunSpec, check_spec
+from fencepost.histories.errors import FencepostError, InputError
+from fencepost.histories.event import FAULT
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.schedule.reading import fault_from_data, without_dangling
 
 #: If the rule is detected during the run, a candidate gets this much extra time to break it.
 _LATER_US = 2_000_000
+
+
+@dataclass(frozen=True, slots=True)
+class Candidate:
+    """A spec to run until it breaks the rule. until_us: the virtual time at which to give up; None means the end."""
+
+    spec: RunSpec
+    rule: str
+    until_us: int | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """A run that broke the rule.
+
+    spec: the complete spec. end_us: when the run ended. detected_early: it was stopped at the violation.
+    injected: the time and the node of each fault that was injected, by its position in the schedule.
+    """
+
+    spec: RunSpec
+    end_us: int
+    detected_early: bool
+    injected: dict[int, tuple[int, int | None]]
+
+
+def attempt(candidate: Candidate) -> Failure | None:
+    """Run a candidate. Return None if it does not break the rule or cannot be run."""
+    try:
+        check_spec(candidate.spec, candidate.spec.name)
+        result = run_until_broken(candidate.spec, candidate.rule, candidate.until_us)
+    except InputError:
+        return None
+    return None if result is None else _failure(result)
+
+
+def _failure(result: RunResult) -> Failure:
+    injected = {
+        event.value["fault"]: (event.time_us, event.node)
+        for event in result.events
+        if event.type == FAULT and event.error is None and isinstance(event.value, dict) and "fault" in event.value
+    }
+    return Failure(result.spec, result.end_us, result.stopped_at is not None, injected)
+
+
+class CandidateRunner(Workers[Candidate, Failure | None]):
+    """Runs candidates in order, so the number of processes does not matter. A candidate whose worker died passes."""
+
+    def __init__(self, jobs: int = 1) -> None:
+        super().__init__(attempt, jobs)
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,12 +1,14 @@
 """Read operations against their declaration. Every workload passes through here before a client gets it."""
 
-from collections.abc import Iterable, Mapping
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from fencepost.harness.simulation.operations.kinds import ASKED, COMMON, KINDS, REPETITION, Field, OperationKind
 from fencepost.harness.simulation.operations.values import WrongValueError
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean, nearest
+from fencepost.histories.vocabulary.operations import COMMIT, PIPELINE, POLL, PRODUCE, SEND
 from fencepost.nemesis.core.spellings import stored_times
 
 MAX_OPERATIONS = 1_000_000
@@ -119,3 +121,29 @@ def _read(field: Field, value: Any, where: str) -> Any:
         elif isinstance(value, str) and value.isdecimal() and "whole number" in allowed:
             allowed += ", without quotes"
         raise InputError(f"{where}: {field.name} is {value!r:.60}; it must be {allowed}") from None
+
+
+def purposes_in_header(workload: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
+    """Return the header fields about the operations that are `asked`. Empty fields are left out.
+
+    `asked_operations`, `service_operations`: see `checkers.kafka.run.asked_operations`.
+    `asked_acks`: the values other than -1 with which they produce. `optional_writes`: every produce may fail.
+    """
+    asked = [operation for operation in workload if operation.get("asked")]
+    added = Counter(purpose for one in workload if one.get("quiet") == "service" for purpose in _purposes(one))
+    fields = {
+        "asked_operations": sorted({purpose for one in asked for purpose in _purposes(one)}),
+        "service_operations": dict(added) if asked else {},
+        "optional_writes": {one.get("asked") for one in workload if one["f"] == "produce"} == {False},
+        "asked_acks": sorted({one["acks"] for one in asked if one.get("acks", -1) != -1}),
+    }
+    return {name: value for name, value in fields.items() if value}
+
+
+def _purposes(operation: Mapping[str, Any]) -> list[str]:
+    if operation["f"] != "txn":
+        return [purpose for purpose in (PRODUCE, POLL) if purpose == operation["f"]]
+    if "output" in operation:
+        return [PIPELINE]
+    sends = any(step[0] == "send" for step in operation.get("steps", ()))
+    return [*[SEND] * sends, *[COMMIT] * (operation.get("end", "commit") == "commit")]

@@ -13,8 +13,8 @@ from locations import ROOT
 from plugged_pytest import run_pytest
 
 from fencepost.harness.application import live_cluster as live_clusters
+from fencepost.harness.application.arguments import typed_fault
 from fencepost.harness.application.live_cluster import LiveCluster
-from fencepost.harness.application.typed_faults import typed_fault
 from fencepost.histories.errors import InputError
 
 confluent_kafka = pytest.importorskip("confluent_kafka")

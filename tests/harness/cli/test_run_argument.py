@@ -9,9 +9,8 @@ from click.shell_completion import ShellComplete
 from command_line import Command, in_process
 
 from fencepost.harness.cli.entry import cli
-from fencepost.harness.runs.latest_run import latest_run, stored_runs
-from fencepost.harness.schedules.example_schedules import examples, schedule_file
-from fencepost.harness.schedules.schedule_file import mode_for
+from fencepost.harness.runs.store import latest_run, stored_runs
+from fencepost.harness.schedules.schedule_file import examples, given_schedule, mode_for
 from fencepost.histories.errors import InputError
 from fencepost.histories.store import read_json
 
@@ -66,9 +65,9 @@ def test_neither_a_seed_nor_the_run_need_be_named(fencepost: Command) -> None:
 def test_examples_are_found_by_name_and_a_file_comes_first(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.chdir(tmp_path)
     name = Path("zombie-controller")
-    assert schedule_file(name) == examples()["zombie-controller"]
+    assert given_schedule(name).source == str(examples()["zombie-controller"])
     name.write_text("[]")
-    assert schedule_file(name) == name
+    assert given_schedule(name).source == str(name)
 
 
 def test_every_example_says_what_it_is_about() -> None:

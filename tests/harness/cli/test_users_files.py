@@ -47,6 +47,8 @@ COMMAND_LINES = {
 WORDS = {"words"}
 #: Each command that has an output -> arguments that it accepts.
 ARGUMENTS = {
+    "real kafka": (),
+    "real zookeeper": (),
     "run": ("--duration", "1s"),
     "campaign": ("--seeds", "1", "--duration", "1s", "--jobs", "1"),
     "exec": ("--", "true"),
@@ -134,7 +136,7 @@ def test_earlier_results_stay_if_an_argument_is_refused(command: Command, name: 
     Path("junit.xml").write_text(earlier)
     refused_later = {"check": ("--model", "nope"), "advise": ("--server-properties", "nope")}
     for wrong in (("--no-such-option",), refused_later.get(name, ("--bug", "nope"))):
-        assert command(name, option, "junit.xml", *wrong, *ARGUMENTS[name])[0] == 254
+        assert command(*name.split(), option, "junit.xml", *wrong, *ARGUMENTS[name])[0] == 254
         assert Path("junit.xml").read_text() == earlier
 
 

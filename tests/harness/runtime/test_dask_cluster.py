@@ -234,7 +234,7 @@ def test_a_malformed_address_is_refused(address):
 
 def test_dask_is_not_imported_without_the_option():
     program = (
-        "import sys; from fencepost.harness.cli import ci_options, entry; import fencepost.harness.search.soak\n"
-        "with ci_options.pools(None, 1): sys.exit(bool({'dask', 'distributed'} & sys.modules.keys()))"
+        "import sys; from fencepost.harness.cli import entry, options; import fencepost.harness.search.soak\n"
+        "with options.pools(None, 1): sys.exit(bool({'dask', 'distributed'} & sys.modules.keys()))"
     )
     assert subprocess.run([sys.executable, "-c", program], check=False).returncode == 0

@@ -8,7 +8,7 @@ import pytest
 from command_line import Command, in_process
 
 from fencepost.harness.cli.commands.runs import run
-from fencepost.harness.cli.options import build_spec
+from fencepost.harness.cli.run_spec import build_spec
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import GENERATED_DURATION_US
 

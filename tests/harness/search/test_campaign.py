@@ -9,7 +9,7 @@ import pytest
 from locations import ROOT
 
 from fencepost.harness.cli.commands import campaign_output
-from fencepost.harness.cli.commands import runs as commands
+from fencepost.harness.cli.commands import campaigns as commands
 from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.search import campaign as campaigns
 from fencepost.harness.search.campaign import run_campaign
@@ -269,7 +269,7 @@ def test_progress_shows_how_many_runs_are_done_and_failed(config):
             self.said = (*self.said[:3], *said)
 
     watch = Listener()
-    show = campaign_output.progress_callback(watch, "campaign", config.first, config.seeds)
+    show = campaign_output.progress_callback(watch, "campaign", config)
     show(Campaign(config, [SeedOutcome(1, "valid"), SeedOutcome(2, "unknown")]))
     assert watch.said == ("campaign", "runs", 4, 2, "unknown 1", 0)
 

@@ -7,7 +7,7 @@ import pool_tasks
 import pytest
 from command_line import in_process
 
-from fencepost.harness.cli.commands import hunt_output
+from fencepost.harness.cli.commands import bug_output
 from fencepost.harness.search import hunt as hunts
 from fencepost.harness.search.campaign import run_campaign
 from fencepost.harness.search.outcome import SeedOutcome
@@ -129,7 +129,7 @@ def test_ctrl_c_while_shrinking_ends_the_hunt(hunt):
 def test_an_interrupted_search_is_not_reported_as_not_found(capsys):
     bug = all_bugs()["KAFKA-15489"]
     hunted = hunts.Hunted(bug, "kraft", 7, 1.0, None, None, interrupted=True)
-    hunt_output.print_hunted([hunted], 3, True, as_json=False)
+    bug_output.print_hunted([hunted], 3, True, as_json=False)
     out = capsys.readouterr().out
     assert "not found" not in out
     assert out.splitlines()[1].split() == ["KAFKA-15489", "kraft", "interrupted", "7", "1"]
@@ -137,7 +137,7 @@ def test_an_interrupted_search_is_not_reported_as_not_found(capsys):
 
 def test_the_table_says_what_was_added_to_the_default_campaign(capsys):
     bugs = [all_bugs()[bug_id] for bug_id in ("KAFKA-15489", "KAFKA-13959", "KAFKA-13104")]
-    hunt_output.print_hunted([hunts.Hunted(bug, "kraft", 7, 1.0, None, None) for bug in bugs], 3, False, False)
+    bug_output.print_hunted([hunts.Hunted(bug, "kraft", 7, 1.0, None, None) for bug in bugs], 3, False, False)
     assert [line for line in capsys.readouterr().out.splitlines() if "added" in line] == [
         "KAFKA-13959: added to the default campaign: metadata.max.idle.interval.ms=50",
         "KAFKA-13104: added to the default campaign: controller-exception",
@@ -149,7 +149,7 @@ RULE = "AVeryLongNameOfARuleThatWouldNotFitIntoTheRestOfTheLine"
 
 def print_one(rule):
     shrunk = Shrunk(rule, None, Size(31, 1_580, 6, 30), Size(1, 23, 4, 5), 50, 1.0, True)
-    hunt_output.print_hunted([hunts.Hunted(all_bugs()["KAFKA-15489"], "kraft", 7, 1.0, rule, shrunk)], 1, False, False)
+    bug_output.print_hunted([hunts.Hunted(all_bugs()["KAFKA-15489"], "kraft", 7, 1.0, rule, shrunk)], 1, False, False)
 
 
 def test_the_table_is_not_wrapped_in_a_pipe(capsys, monkeypatch):

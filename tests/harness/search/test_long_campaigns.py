@@ -11,8 +11,8 @@ from typing import Any
 import pool_tasks
 import pytest
 
-from fencepost.harness.cli.ci_options import pools
 from fencepost.harness.cli.commands import campaign_output
+from fencepost.harness.cli.options import pools
 from fencepost.harness.runtime.pool import Pool, TaskResult
 from fencepost.harness.search import campaign as campaigns
 from fencepost.harness.search.campaign import run_campaign

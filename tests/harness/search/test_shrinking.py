@@ -15,10 +15,9 @@ from fencepost.harness.search import shrinking
 from fencepost.harness.search.outcome import SeedOutcome
 from fencepost.harness.search.results import Campaign, CampaignConfig
 from fencepost.harness.search.shrinking import shrink_run
-from fencepost.harness.search.shrinking.candidates import CandidateRunner
 from fencepost.harness.search.shrinking.minimise import minimise
 from fencepost.harness.search.shrinking.passes import drop_generated_settings, drop_the_beginning, simplify_faults
-from fencepost.harness.search.shrinking.shrinker import begin
+from fencepost.harness.search.shrinking.shrinker import CandidateRunner, begin
 from fencepost.harness.simulation.generated_cluster import GENERATED
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError

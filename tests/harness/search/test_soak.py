@@ -10,9 +10,11 @@ import pytest
 from command_line import in_process
 
 from fencepost import __version__
-from fencepost.harness.cli.commands import campaign_output, soak_output
+from fencepost.harness.cli.commands import campaign_output
 from fencepost.harness.search import campaign as campaigns
 from fencepost.harness.search import soak as soaks
+from fencepost.harness.search.results import CampaignConfig
+from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.errors import InputError, StoreError
 
 
@@ -23,13 +25,12 @@ def session(tmp_path, monkeypatch):
     monkeypatch.setattr(soaks, "BATCH_SEEDS", 2)
     monkeypatch.setattr(soaks, "FIRST_SEED", 1)
 
-    def soak(seeds, mode="kraft", progress=lambda campaign: None):
-        ledger = tmp_path / "ledger" / "soak.jsonl"
-        return [
-            batch
-            for _, batch, is_logged in soaks.soak(ledger, mode, seeds, 1, tmp_path / "store", progress)
-            if is_logged
-        ]
+    def soak(seeds, mode="kraft", progress=lambda campaign: None, duration_us=30_000_000):
+        before = soaks.read_ledger(soak.ledger)
+        spec = RunSpec(0, mode, duration_us=duration_us)
+        config = CampaignConfig(spec, soaks.next_seed(before, mode), seeds, 1, tmp_path / "store")
+        soaks.soak(soak.ledger, config, progress)
+        return soaks.read_ledger(soak.ledger).batches[len(before.batches) :]
 
     soak.ledger = tmp_path / "ledger" / "soak.jsonl"
     return soak
@@ -45,38 +46,37 @@ def test_a_later_soak_continues_after_the_last_seed(session):
 def test_verdicts_are_summed_by_mode_commit_and_duration(session):
     session(8)
     batches = soaks.read_ledger(session.ledger).batches
-    (((mode, commit, duration_us), total),) = soaks.totals(batches).items()
-    assert (mode, commit, duration_us) == ("kraft", soaks.current_commit(), 30_000_000)
+    (total,) = soaks.totals(batches)
+    assert (total.mode, total.commit, total.duration_us) == ("kraft", soaks.current_commit(), 30_000_000)
     assert sum(total.verdicts.values()) == 8
     failing = [seed for batch in batches for seed in batch.failing]
     assert len(failing) == total.verdicts["invalid"] + total.verdicts["unknown"] > 0
     assert (total.excused, total.unnoted) == ({"last-replica-standing": 1}, 0)
 
 
-def test_the_log_records_the_duration(session, tmp_path):
+def test_the_log_records_the_duration(session):
     session(2)
-    list(soaks.soak(session.ledger, "kraft", 2, 1, tmp_path / "store", lambda campaign: None, 5_000_000))
+    session(2, duration_us=5_000_000)
     lines = [json.loads(line) for line in session.ledger.read_text().splitlines()]
     assert [line["duration_us"] for line in lines] == [30_000_000, 5_000_000]
     del lines[0]["duration_us"]
     session.ledger.write_text("".join(json.dumps(line) + "\n" for line in lines))
     sums = soaks.totals(soaks.read_ledger(session.ledger).batches)
-    assert [duration_us for _, _, duration_us in sums] == [30_000_000, 5_000_000]
+    assert [total.duration_us for total in sums] == [30_000_000, 5_000_000]
 
 
-def test_a_log_without_expected_losses_is_read(session, capsys):
+def test_a_log_without_expected_losses_is_read(session):
     session(4)
     lines = [json.loads(line) for line in session.ledger.read_text().splitlines()]
     del lines[0]["excused"]
     session.ledger.write_text("".join(json.dumps(line) + "\n" for line in lines))
     sums = soaks.totals(soaks.read_ledger(session.ledger).batches)
-    soak_output.print_totals(sums)
-    assert "expected losses 1 (1 x last-replica-standing; not recorded for 2 seeds)\n" in capsys.readouterr().out
+    assert "expected losses 1 (1 x last-replica-standing; not recorded for 2 seeds)" in sums[0].words()
 
 
 def test_an_interrupted_batch_is_run_again(session):
     def interrupt(campaign):
-        if 4 in campaign.outcomes:
+        if 3 in campaign.outcomes:
             raise KeyboardInterrupt
 
     assert [batch.first for batch in session(6, progress=interrupt)] == [1]
@@ -228,7 +228,7 @@ def test_a_log_that_becomes_unwritable_loses_only_one_line(session, monkeypatch,
     arguments = ("soak", "--seeds", seeds, "--jobs", 1, "--ledger", session.ledger, "--store", tmp_path / "store")
     exit_code, out, err = in_process(monkeypatch, capsys)(*arguments)
     assert exit_code == code
-    assert re.search(r"2/2 seeds in 0:\d\d; kraft, 3 to 6 brokers, 30 s each", out)
+    assert re.search(rf"2/{seeds} seeds in 0:\d\d; kraft, 3 to 6 brokers, 30 s each", out)
     assert f"ended early: 0 of {seeds} seeds are in the log" in out
     assert err == "fencepost: soak.jsonl: the soak log cannot be written: No space left on device\n"
     assert [batch.first for batch in soaks.read_ledger(session.ledger).batches] == []

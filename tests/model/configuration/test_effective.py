@@ -209,7 +209,7 @@ def test_the_command_prints_the_configuration_below_the_verdict(command: Command
 )
 def test_the_profile_of_a_users_own_file(command: Command, arguments: list[str], profile: str) -> None:
     from fencepost.harness.cli.commands.runs import run as run_command
-    from fencepost.harness.cli.options import build_spec
+    from fencepost.harness.cli.run_spec import build_spec
 
     options = run_command.make_context("run", list(arguments)).params
     assert build_spec(1, options).spec.profile == profile

@@ -19,7 +19,7 @@ _LIMITS = {
     "auto.commit.interval.ms": (1, 86_400_000),
     "fetch.max.wait.ms": (0, 300_000),
 }
-_SUPPORTED = (PROTOCOL, ISOLATION, AUTO_COMMIT, _STRATEGY, _REMOTE_ASSIGNOR, "max.poll.records", *_LIMITS)
+SUPPORTED = (PROTOCOL, ISOLATION, AUTO_COMMIT, _STRATEGY, _REMOTE_ASSIGNOR, "max.poll.records", *_LIMITS)
 #: Java's assignors -> librdkafka's.
 _ASSIGNORS = {
     "RangeAssignor": "range",
@@ -32,9 +32,9 @@ _PACKAGE = "org.apache.kafka.clients.consumer."
 def read_consumer_settings(properties: Sequence[Property]) -> dict[str, str]:
     """Return the values by name. Raises PropertyError for one that Kafka refuses, or that would have no effect."""
     for item in properties:
-        if item.name not in _SUPPORTED:
+        if item.name not in SUPPORTED:
             raise PropertyError(
-                f"{item.origin}: {item.name}: real consumers do not support it; they support {', '.join(_SUPPORTED)}"
+                f"{item.origin}: {item.name}: real consumers do not support it; they support {', '.join(SUPPORTED)}"
             )
     items = read_client_file(properties, "consumer", RELEASES[-1]).items
     own = {name: item.value.lower() if name in (PROTOCOL, AUTO_COMMIT) else item.value for name, item in items.items()}

@@ -212,7 +212,7 @@ class ExistingCluster(ObservedCluster):
 
 
 class ExistingTarget:
-    """Implements `one_real_run.Target`. Raises InputError, in one line, if the cluster cannot be used.
+    """Implements `course.Target`. Raises InputError, in one line, if the cluster cannot be used.
 
     bootstrap: HOST:PORT of each server. security: from `connection.security`.
     producer: the user's settings, by Kafka's names. per_second: the rate of the extra load.

@@ -39,7 +39,7 @@ CLIENTS = {
 
 
 class KafkaTarget:
-    """Implements `one_real_run.Target`. own, producer: the user's server and producer settings, by Kafka's names."""
+    """Implements `course.Target`. own, producer: the user's server and producer settings, by Kafka's names."""
 
     name = "kafka"
     place = "on this machine"

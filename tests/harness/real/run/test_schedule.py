@@ -6,8 +6,9 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.cli.commands.one_real_run import _run_settings
+from fencepost.harness.real.run.course import requested
 from fencepost.harness.real.run.schedule import kinds_for, random_schedule
+from fencepost.harness.schedules.schedule_file import given_schedule
 from fencepost.histories.errors import InputError
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.fields import FaultError
@@ -42,4 +43,4 @@ def test_a_schedule_that_waits_for_an_event_is_refused(moment: dict[str, Any], t
     path = tmp_path / "schedule.json"
     path.write_text(json.dumps([{"kind": "kill", "duration": "1s", "target": "broker", **moment}]))
     with pytest.raises(InputError, match=r"fault 0: \w+: real servers do not report"):
-        _run_settings({"schedule": path, "faults": "all", "seed": None, "duration": None})
+        requested(given_schedule(path), None, None)

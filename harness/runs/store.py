@@ -1,9 +1,21 @@
-"""Find the most recently stored run, which commands use by default."""
+"""The store as a whole: whether it can be written, and its runs."""
 
+import tempfile
 from pathlib import Path
 
-from fencepost.histories.errors import InputError
+from fencepost.histories.errors import InputError, StoreError
 from fencepost.histories.store import REPLAY, SPEC, UNFINISHED
+
+
+def check_store(store: Path) -> None:
+    """Raise StoreError if the store is not writable. Call it before anything is run."""
+    try:
+        store.mkdir(parents=True, exist_ok=True)
+        tempfile.TemporaryFile(dir=store).close()
+    except OSError as error:
+        raise StoreError(
+            f"{store}: the store cannot be written: {error.strerror or error}; give another directory by --store"
+        ) from None
 
 
 def stored_runs(store: Path) -> list[Path]:

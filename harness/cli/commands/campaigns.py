@@ -1,0 +1,127 @@
+"""`fencepost campaign`, and `fencepost soak`: a campaign over new seeds that keeps a log."""
+
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from fencepost.harness.cli import options as shared
+from fencepost.harness.cli.options import (
+    Option,
+    declared,
+    pools,
+    remark,
+)
+from fencepost.harness.cli.values import PATH
+from fencepost.histories.errors import EXIT_CODES, FencepostError, InputError
+
+if TYPE_CHECKING:
+    from fencepost.harness.search.results import Campaign, CampaignConfig
+    from fencepost.harness.simulation.spec import RunSpec
+
+_SEEDS = 60
+
+
+@click.command(short_help="Run many seeds in parallel; group failures by rule.")
+@shared.SEEDS.here(unset=f"{_SEEDS}; with --time-limit, as many as fit")
+@shared.UNTIL_FAILURE.here("With --bug, stop at the first that catches the bug.")
+@shared.SHRINK.here("With --bug, shrink only the failure that caught it.")
+@declared(shared.BUDGET, shared.FIRST, shared.JOBS, shared.DASK, shared.GUIDE, shared.KEEP, shared.TIME_LIMIT)
+@declared(shared.RESUME, *shared.SIMULATED_RUN)
+def campaign(as_json: bool, junit: Path | None, guide: str | None, **options: Any) -> int:
+    """Run many seeds in parallel, and group the failures by the rule that they broke."""
+    from fencepost.harness.cli.commands import campaign_output, shrink_output
+    from fencepost.harness.cli.run_spec import build_spec
+    from fencepost.harness.runs.cluster_under_test import cluster_under_test
+    from fencepost.harness.search.shrinking import shrink_failures
+    from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.junit import write_junit
+    from fencepost.harness.terminal.progress import Progress
+    from fencepost.model.bugs.catalogue import all_bugs
+
+    asked = build_spec(options["first"], options)
+    if guide is not None and asked.spec.faults is not None:
+        raise InputError(f"--guide {guide}: cannot be used with --schedule; guided search generates its own schedules")
+    config = campaign_config(
+        asked.spec,
+        options["seeds"] or (None if options["time_limit"] else _SEEDS),
+        options,
+        sought=tuple(dict.fromkeys(rule for bug in asked.spec.bugs for rule in all_bugs()[bug].rules)),
+        guided=guide is not None,
+        not_modelled=tuple(asked.not_modelled),
+        may_decide=asked.may_decide,
+    )
+    cluster = cluster_under_test(asked.spec)
+    if not as_json:
+        output.print_cluster(cluster)
+    done, shrunk = run_with_progress(config, junit, options), {}
+    if not as_json:
+        campaign_output.print_campaign(done, options["verbose"], asked.caveats)
+    if options["shrinks"] and not done.interrupted:
+        with Progress() as watch:
+            shrunk = shrink_failures(done, options["budget"] / 1e6, shrink_output.progress_callback(watch), config.jobs)
+    campaign_output.print_json(done, shrunk) if as_json else campaign_output.print_end(done, shrunk)
+    output.warn_unstored([*done.unstored, *(one.unstored for one in shrunk.values())])
+    write_junit(junit, "campaign", lambda: campaign_output.junit_cases(done, shrunk, asked.all_notes(cluster)))
+    return EXIT_CODES[done.verdict]
+
+
+def campaign_config(spec: "RunSpec", seeds: int | None, options: dict[str, Any], **more: Any) -> "CampaignConfig":
+    """Return the campaign that the shared options describe. seeds: None for as many as fit. Raises InputError."""
+    from fencepost.harness.runs.store import check_store
+    from fencepost.harness.search.results import UNLIMITED, CampaignConfig
+
+    if options["time_limit"] == 0:
+        raise InputError("--time-limit 0: no seed fits; give a time such as 10m")
+    check_store(options["store"])
+    same = {name: options[name] for name in ("first", "jobs", "store", "until_failure", "keep")}
+    limit_s = options["time_limit"] and options["time_limit"] / 1_000_000
+    return CampaignConfig(spec, seeds=seeds or UNLIMITED, time_limit_s=limit_s, **same, **more)
+
+
+def run_with_progress(config: "CampaignConfig", junit: Path | None, options: dict[str, Any]) -> "Campaign":
+    """Run a campaign as --dask and --resume say. Raises FencepostError if it ends before its first result."""
+    from fencepost.harness.cli.commands.campaign_output import progress_callback
+    from fencepost.harness.search.campaign import run_campaign
+    from fencepost.harness.terminal.junit import remove_junit
+    from fencepost.harness.terminal.progress import Progress
+
+    with pools(options["dask"], config.jobs) as make_pool, Progress() as watch:
+        remove_junit(junit)
+        show = progress_callback(watch, "campaign", config)
+        done = run_campaign(config, show, make_pool=make_pool, resume=options["resume"])
+    if not done.done:
+        raise FencepostError("interrupted before the first seed was done")
+    if options["resume"] and not done.resumed:
+        remark(
+            f"--resume: {config.store} had no interrupted campaign with these options and this version of "
+            "Fencepost, so all seeds were run"
+        )
+    return done
+
+
+@click.command(short_help="Run new seeds, and log the results so that you can resume.")
+@declared(shared.MODE.here(default="kraft"), shared.WORKLOAD, shared.SEEDS.here(default=2000))
+@declared(shared.DURATION.here(default="30s"), shared.JOBS, shared.DASK, shared.STORE, shared.JSON)
+@Option("--log --ledger ledger", PATH, "It records the seeds, and the next soak continues.", default="store/soak.jsonl")
+def soak(mode: str, seeds: int, duration: int, jobs: int, ledger: Path, store: Path, **options: Any) -> int:
+    """Run seeds that were never run before, and record the results in a log."""
+    from fencepost.harness.cli.commands import campaign_output
+    from fencepost.harness.search import soak as soaks
+    from fencepost.harness.search.results import CampaignConfig
+    from fencepost.harness.simulation.spec import RunSpec, check_duration
+    from fencepost.harness.terminal import output
+    from fencepost.harness.terminal.progress import Progress
+
+    check_duration(duration, "--duration")
+    known = soaks.read_ledger(ledger)
+    if known.torn is not None:
+        remark(f"{known.torn}: this line is incomplete and is ignored; its seeds are run again")
+    spec = RunSpec(0, mode, duration_us=duration, draws_cluster=True, workload_kind=options["workload_kind"] or "")
+    config = CampaignConfig(spec, soaks.next_seed(known, mode), seeds, jobs, store)
+    with pools(options["dask"], jobs) as make_pool, Progress() as watch:
+        show = campaign_output.progress_callback(watch, f"soak {mode}", config)
+        done, unlogged = soaks.soak(ledger, config, show, make_pool)
+    campaign_output.print_soak(done, unlogged, soaks.totals(soaks.read_ledger(ledger).batches), options["as_json"])
+    output.warn_unstored(done.unstored)
+    return EXIT_CODES[done.verdict]

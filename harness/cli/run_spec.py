@@ -1,0 +1,279 @@
+"""Build the spec of a simulated run from the options of `run`, `campaign` and `advise`."""
+
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from fencepost.harness.cli.configuration_files import (
+    Configuration,
+    consumer_options,
+    describe_cluster,
+    mode_of,
+    read_configuration,
+    shape_of,
+)
+from fencepost.harness.cli.option_effects import bug_notes, check_effects
+from fencepost.harness.cli.options import CLUSTER_FILES, DEFAULT_CLIENTS, remark
+from fencepost.harness.cluster_files.fitted import real_racks
+from fencepost.harness.cluster_files.placement import WeakPartitions, weak_partitions
+from fencepost.harness.cluster_files.topics import INTERNAL_TOPICS, MIN_ISR, Topic, weakest, with_topic
+from fencepost.harness.runs.cluster_under_test import ClusterUnderTest
+from fencepost.harness.schedules.schedule_file import (
+    GivenSchedule,
+    given_schedule,
+    is_spec,
+    own_fields,
+    with_own_workload,
+)
+from fencepost.harness.schedules.stored_schedule import (
+    another_run,
+    is_generated,
+    with_generated_faults,
+    with_stored_run,
+)
+from fencepost.harness.simulation.spec import RunSpec, check_duration, check_spec, config_of
+from fencepost.histories.errors import InputError
+from fencepost.model.bugs.catalogue import composer_with
+from fencepost.model.configuration.effective import AS_CONFIGURED, SHORTENED
+from fencepost.model.configuration.key_settings import unmodelled_risks
+from fencepost.model.configuration.known import TRANSACTION_VERSION
+from fencepost.model.configuration.migration import Precondition
+from fencepost.model.configuration.properties_file import PropertyError
+from fencepost.model.configuration.shape import Shape
+from fencepost.nemesis.core.fields import FaultError
+from fencepost.nemesis.generators.selection import ALL, selected_kinds
+
+_OWN_CLUSTER = (*CLUSTER_FILES, "bootstrap_server", "zookeeper_properties")
+_SHAPE = ("controllers", "zookeepers", "brokers", "combined")
+_SETTINGS = ("profile", "broker_property", "topic_config", "producer_properties", "producer_property")
+#: With one of these options, the seed does not generate a cluster.
+_DESCRIBING = (*_OWN_CLUSTER, *_SHAPE, *_SETTINGS, "consumer_properties")
+
+
+class RunOptions(NamedTuple):
+    """The spec that the options describe, and what else the user's files say.
+
+    not_modelled: the given properties that have no effect.
+    may_decide: those of them that could change the verdict if they were modelled -> their effect in Kafka.
+    plugins: those of them that Kafka itself does not know.
+    topics: the user's topics, without Kafka's internal ones.
+    weak_partitions: the partitions that are less safe than their topic's settings suggest.
+    release: the user's Kafka release, such as "3.7" or "3.7.1", if the input shows it.
+    auto_offset_reset: the consumers' setting, if their file is given. notes: what was assumed or left out.
+    preconditions: the preconditions of a migration that the brokers do not meet.
+    is_ephemeral: some nodes have no persistent volume. configuration: all that was read, for `advise`.
+    """
+
+    spec: RunSpec
+    not_modelled: list[str]
+    may_decide: dict[str, str]
+    plugins: list[str]
+    topics: tuple[Topic, ...] = ()
+    weak_partitions: tuple[WeakPartitions, ...] = ()
+    release: str | None = None
+    auto_offset_reset: str | None = None
+    notes: tuple[str, ...] = ()
+    preconditions: tuple[Precondition, ...] = ()
+    is_ephemeral: bool = False
+    configuration: Configuration | None = None
+
+    @property
+    def warnings(self) -> list[str]:
+        """A line for each property that is not modelled but could change the verdict."""
+        return [f"{name}: {effect}; this may matter, and is not modelled" for name, effect in self.may_decide.items()]
+
+    @property
+    def caveats(self) -> list[str]:
+        """Lines about all the user's properties that have no effect, those that may matter first."""
+        harmless = [name for name in self.not_modelled if name not in self.may_decide and name not in self.plugins]
+        unused = {
+            "not modelled (accepted, without effect)": harmless,
+            "unknown to Kafka (left to plug-ins)": self.plugins,
+        }
+        return [*self.warnings, *(f"{what}: {', '.join(names)}" for what, names in unused.items() if names)]
+
+    def all_notes(self, cluster: ClusterUnderTest) -> tuple[str, ...]:
+        """Return everything that the terminal remarks about the options, for a JUnit report."""
+        return (*self.notes, *cluster.surprises, *self.caveats)
+
+
+def build_spec(
+    seed: int,
+    options: dict[str, Any],
+    has_seed: bool = True,
+    each_topic: bool = False,
+    lists_preconditions: bool = False,
+    prints_notes: bool = True,
+) -> RunOptions:
+    """Build the spec from the options.
+
+    has_seed: False if the seed is only a default; the seed of a stored run then takes precedence.
+    each_topic: the caller simulates each of `RunOptions.topics`; otherwise the spec gets the weakest topic's settings.
+    lists_preconditions: the caller prints unmet preconditions; otherwise one that blocks the migration is an error.
+    prints_notes: False if the caller shows `RunOptions.notes` itself.
+    Raises InputError for invalid or contradictory options.
+    """
+    schedule = None if options["schedule"] is None else given_schedule(options["schedule"])
+    description = describe_cluster(options)
+    options = {**options, "mode": mode_of(options, description, schedule)}
+    configuration = read_configuration(
+        options, description, "zk" if options["mode"] == "migration" else options["mode"]
+    )
+    spec, differences = _spec(seed, options, configuration, schedule), list[str]()
+    if schedule is not None:
+        spec, differences = _with_schedule(spec, schedule, options, has_seed)
+    spec = _with_transaction_version(spec, options.get("transaction_version"), description.release)
+    answer = _run_options(spec, configuration, options)
+    if spec.mode == "migration":
+        answer = _with_preconditions(answer, configuration.cluster.preconditions, lists_preconditions)
+    with_weakest, source = _with_weakest_topic(answer), "options" if schedule is None else schedule.source
+    check_spec(with_weakest.spec, "--topic-config", source, schedule is None or not is_spec(schedule.data))
+    composer_with(spec.bugs, spec.mode)
+    answer = answer if each_topic else with_weakest
+    notes = (*answer.notes, *differences, *check_effects(spec, options, source), *bug_notes(spec))
+    remark(*notes if prints_notes else ())
+    return answer._replace(notes=notes)
+
+
+def _spec(seed: int, options: dict[str, Any], configuration: Configuration, schedule: GivenSchedule | None) -> RunSpec:
+    shape = _with_racks(shape_of(options, configuration, options["clients"]), configuration)
+    check_selection(options["faults"], options["mode"], schedule is not None)
+    check_duration(options["duration"], "--duration")
+    brokers, producers = configuration.cluster.given, configuration.producers
+    return RunSpec(
+        seed=seed,
+        mode=options["mode"],
+        profile=_profile(options),
+        shape=shape,
+        duration_us=options["duration"] or 0,
+        properties=brokers.modelled,
+        topic_config=configuration.topics.modelled,
+        consumer_config=configuration.old_consumers.modelled,
+        bugs=tuple(dict.fromkeys(options["bugs"])),
+        excuses=not options["no_excuses"],
+        faults=None if schedule is None else schedule.faults,
+        zookeeper_properties=configuration.ensemble.modelled,
+        draw_from=options["faults"],
+        producer_properties=producers.modelled,
+        consumer_properties=configuration.consumers.modelled,
+        sources={name: given.origins[name] for given in (producers, brokers) for name in given.modelled},
+        draws_cluster=schedule is None and not _describes_cluster(options),
+        workload_kind=options.get("workload_kind") or "",
+    )
+
+
+def _with_transaction_version(spec: RunSpec, chosen: str | None, release: str | None) -> RunSpec:
+    """Return the spec with the protocol of --transaction-version, or else with that of a release before 4.0."""
+    if chosen is not None:
+        properties = {**spec.properties, TRANSACTION_VERSION: chosen}
+        return replace(spec, properties=properties, workload_kind=spec.workload_kind or "transactions")
+    is_old = spec.mode == "kraft" and (release or "").startswith(("2.", "3."))
+    return replace(spec, properties={TRANSACTION_VERSION: "1", **spec.properties}) if is_old else spec
+
+
+def _run_options(spec: RunSpec, configuration: Configuration, options: dict[str, Any]) -> RunOptions:
+    """Combine the spec with the rest of the information from the files or the running cluster."""
+    brokers, consumers, description = configuration.cluster.given, configuration.consumers, configuration.description
+    given = {"broker": brokers, "producer": configuration.producers, "consumer": consumers}
+    deciding = {
+        name: does
+        for scope, properties in given.items()
+        for name, does in unmodelled_risks(properties.items.values(), spec.mode, scope).items()
+        if name in properties.without_effect
+    }
+    reset = consumers.items["auto.offset.reset"].value.lower() if "auto.offset.reset" in consumers.items else "latest"
+    return RunOptions(
+        spec,
+        configuration.without_effect,
+        deciding,
+        brokers.plugins,
+        tuple(topic for topic in description.topics if topic.name not in INTERNAL_TOPICS),
+        weak_partitions(description.topics, real_racks(description), int(spec.properties.get(MIN_ISR, "1"))),
+        description.release,
+        None if options["consumer_properties"] is None else reset,
+        tuple(dict.fromkeys([*description.notes, *configuration.remarks])),
+        is_ephemeral=description.is_ephemeral,
+        configuration=configuration,
+    )
+
+
+def _with_preconditions(asked: RunOptions, preconditions: tuple[Precondition, ...], are_listed: bool) -> RunOptions:
+    """Add the unmet preconditions. Raises InputError for one that blocks the migration, unless `are_listed`."""
+    if are_listed:
+        return asked._replace(preconditions=preconditions)
+    if any(each.blocks for each in preconditions):
+        raise PropertyError(*(each.line for each in preconditions if each.blocks))
+    return asked._replace(preconditions=preconditions, notes=(*asked.notes, *(each.line for each in preconditions)))
+
+
+def _with_weakest_topic(asked: RunOptions) -> RunOptions:
+    """Apply the settings of the weakest topic, because all topics of a run share their settings."""
+    if not asked.topics:
+        return asked
+    topic = weakest(asked.spec, asked.topics)
+    which = (
+        f"the weakest of {len(asked.topics)} topics; `fencepost advise` assesses each"
+        if (len(asked.topics) > 1)
+        else "the only topic that is described"
+    )
+    note = f"{topic.origin}: the run's topics have the replicas and settings of {topic.name}, {which}"
+    return asked._replace(spec=with_topic(asked.spec, topic), notes=(*asked.notes, note))
+
+
+def _with_schedule(
+    spec: RunSpec, schedule: GivenSchedule, options: dict[str, Any], has_seed: bool
+) -> tuple[RunSpec, list[str]]:
+    """Add what the schedule has beside its faults. For a stored run, also return a line for each difference.
+
+    The user's own workload is always run. That of an example fits only the default cluster, and gives way to a
+    generated one if an option asks for another run.
+    """
+    data, source, version = schedule.data, schedule.source, options.get("transaction_version")
+    describes = _describes_cluster(options)
+    has_cluster, has_duration = describes or options["clients"] != DEFAULT_CLIENTS, options["duration"] is not None
+    if is_spec(data):
+        spec, notes = with_stored_run(
+            spec, data, source, has_seed=has_seed, has_duration=has_duration, has_cluster=has_cluster
+        )
+        is_other = version not in (None, str(config_of(spec).kafka.transaction_version))
+        return spec, [*notes, *[another_run(source, "--transaction-version")] * is_other]
+    if is_generated(schedule.faults) and not own_fields(data):
+        generating = replace(spec, faults=None, duration_us=options["duration"] or 0, draws_cluster=not describes)
+        return with_generated_faults(_with_transaction_version(generating, version, None), schedule.faults, source)
+    if spec.workload_kind:
+        schedule.refuse_own(("workload",), "--workload generates the operations, and the file has its own")
+    if schedule.is_example and (has_seed or has_cluster or has_duration or spec.workload_kind):
+        return spec, []
+    return with_own_workload(spec, data, source, options["duration"]), []
+
+
+def _describes_cluster(options: dict[str, Any]) -> bool:
+    return bool(consumer_options(options)[0]) or any(map(options.get, _DESCRIBING))
+
+
+def _profile(options: dict[str, Any]) -> str:
+    """Choose the profile. A cluster from files keeps its own settings, unless --profile campaign is given."""
+    if not any(map(options.get, _OWN_CLUSTER)):
+        return options["profile"] or "campaign"
+    return {None: SHORTENED, "kafka-defaults": AS_CONFIGURED}.get(options["profile"], "campaign")
+
+
+def check_selection(selection: str, mode: str, has_schedule: bool) -> None:
+    """Raise InputError if --faults names an unknown kind or is combined with --schedule."""
+    try:
+        selected_kinds(selection, mode)
+    except FaultError as error:
+        raise InputError(f"--faults: {error}") from None
+    if selection != ALL and has_schedule:
+        raise InputError("--faults: cannot be used with --schedule, which lists all faults; use one of them")
+
+
+def _with_racks(shape: Shape, configuration: Configuration) -> Shape:
+    """Add the nodes' racks. If the zones were assumed, the ZooKeeper servers are spread over them too."""
+    files, description = configuration.cluster, configuration.description
+    zones = sorted({rack for rack in files.racks if rack}) if description.has_assumed_racks and files.zookeepers else []
+    return replace(
+        shape,
+        racks=files.racks,
+        controller_racks=files.controller_racks,
+        zookeeper_racks=tuple(zones[index % len(zones)] for index in range(shape.zookeepers)) if zones else (),
+    )

@@ -1,0 +1,175 @@
+"""The course of one run on real servers: from the start of the servers to the stored verdict."""
+
+import shlex
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import Any, NamedTuple, Protocol
+
+from fencepost.harness.real.hosts.sandbox import Sandbox
+from fencepost.harness.real.run.cluster import RealCluster
+from fencepost.harness.real.run.execution import Clients, RealRunResult, check_run, execute, store_logs
+from fencepost.harness.real.run.redaction import RedactedError
+from fencepost.harness.real.run.schedule import kinds_for
+from fencepost.harness.real.run.spec import RealRunSpec
+from fencepost.harness.real.run.wall_clock import WallClock
+from fencepost.harness.real.system.signals import deferred, interruptible
+from fencepost.harness.report.writing import report_failure
+from fencepost.harness.runs.run import report, store_run
+from fencepost.harness.schedules.schedule_file import GivenSchedule, is_spec, own_duration_us
+from fencepost.harness.simulation.spec import DEFAULT_DURATION_US, check_duration, check_faults
+from fencepost.harness.terminal.output import warn_unstored
+from fencepost.harness.terminal.progress import Progress
+from fencepost.histories.errors import FencepostError, InputError, StoreError
+from fencepost.histories.event import FAULT, Event
+from fencepost.nemesis.core.events import is_general
+from fencepost.nemesis.core.faults import Fault
+from fencepost.nemesis.core.fields import FaultError
+
+
+class Target(Protocol):
+    """The system under test.
+
+    name: the subcommand. mode: of the history. kinds_mode: the simulation mode whose kinds of fault apply.
+    nodes, place: descriptions of the cluster and of where it runs. setup: its options by name, to be stored.
+    recovery_us: the time within which all clients must be served after the faults.
+    """
+
+    name: str
+    mode: str
+    kinds_mode: str
+    nodes: str
+    place: str
+    setup: dict[str, Any]
+    recovery_us: int
+
+    @property
+    def secrets(self) -> Sequence[str]:
+        """Values of the user's files that must not get into stored logs or messages."""
+
+    def sandbox(self) -> Sandbox:
+        """Return the sandbox for its hosts, to be used as a context manager."""
+
+    def cluster(self, sandbox: Sandbox, clock: WallClock) -> Any:
+        """Return the `RealCluster`, not yet started."""
+
+    def clients(self, cluster: Any, spec: RealRunSpec) -> Clients:
+        """Return the clients, not yet started."""
+
+    def generate_schedule(self, seed: int, duration_us: int, kinds: Sequence[str]) -> list[Fault]:
+        """Return a random schedule with these kinds of fault."""
+
+    def header(self, cluster: Any) -> dict[str, Any]:
+        """Return entries for the history's header, after the run. `release` is the servers' version."""
+
+    def figures(self, header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[str]]:
+        """Return the lines to print with the verdict, by label."""
+
+
+class Request(NamedTuple):
+    """What the user asks of a run. faults: those of a schedule, or None to generate the kinds of `selection`."""
+
+    seed: int
+    duration_us: int
+    faults: list[dict[str, Any]] | None
+    selection: str = "all"
+    excuses: bool = True
+
+
+def requested(schedule: GivenSchedule | None, seed: int | None, duration_us: int | None) -> Request:
+    """Complete the seed and the duration from the schedule. Raises InputError if real servers cannot follow it."""
+    check_duration(duration_us, "--duration")
+    if schedule is None:
+        return Request(1 if seed is None else seed, duration_us or DEFAULT_DURATION_US, None)
+    schedule.refuse_own(("workload",), "real clients run a generated workload")
+    for index, fault in enumerate(check_faults(schedule.faults, schedule.source)):
+        for name, trigger in fault.triggers.items():
+            if name == "until" or is_general(trigger.point):
+                raise InputError(
+                    f"{schedule.source}: fault {index}: {name}: real servers do not report {trigger.point}; "
+                    "give the fault a fixed time and duration"
+                )
+    stored = schedule.data if is_spec(schedule.data) else {}
+    own_us = (
+        None if schedule.is_example else stored.get("duration_us") or own_duration_us(schedule.data, schedule.source)
+    )
+    ends_us = [fault.get("at_us", 0) + fault.get("duration_us", 0) + 1_000_000 for fault in schedule.faults]
+    duration_us = duration_us or own_us or max(ends_us, default=DEFAULT_DURATION_US)
+    return Request(stored.get("seed", 1) if seed is None else seed, duration_us, schedule.faults)
+
+
+@contextmanager
+def real_run(
+    target: Target, request: Request, store: Path, announce: Callable[[RealCluster, RealRunSpec], None]
+) -> Iterator[tuple[RealRunResult, dict[str, Any]]]:
+    """Run the test and store it. Yield its result and its report. The process enters its own namespaces here.
+
+    announce: is called before the servers start. Raises InputError if the run cannot start.
+    Ctrl-C, SIGTERM and SIGHUP end the run early: the cluster is cleaned up, and the history so far is checked.
+    """
+    left: list[str] = []
+    with interruptible(), target.sandbox() as sandbox, ExitStack() as at_the_end:
+        cluster = target.cluster(sandbox, WallClock())
+        # The user must learn of leftovers on the cluster even after a crash.
+        at_the_end.callback(lambda: warn_unstored((*cluster.warnings, *left)))
+        try:
+            kinds = kinds_for(cluster, request.selection, target.kinds_mode)
+        except FaultError as error:
+            raise InputError(f"--faults: {error}") from None
+        seed, duration_us, faults = request.seed, request.duration_us, request.faults
+        if faults is None:
+            faults = [fault.to_data() for fault in target.generate_schedule(seed, duration_us, kinds)]
+        spec = RealRunSpec(target.name, target.mode, target.nodes, seed, duration_us, faults, target.setup)
+        announce(cluster, spec)
+        with Progress() as watch:
+            clients = target.clients(cluster, spec)
+            watch.begin("starting the servers")
+            _start(cluster, clients, target.secrets)
+            with deferred() as interrupted:
+                try:
+                    execute(cluster, clients, spec, target.recovery_us, watch, interrupted)
+                finally:
+                    watch.begin("cleaning up")
+                    left += cluster.clean_up()
+            named = [name.strip() for name in request.selection.split(",")]
+            cluster.gaps += _kinds_missed(cluster, [kind for kind in kinds if kind in named])
+            result = check_run(cluster, spec, {**target.header(cluster), "excuses": request.excuses}, watch)
+        data = {**_stored(target, cluster, result, store), "left_behind": left}
+        yield result, data
+    warn_unstored([data["unstored"], "interrupted" if interrupted.is_set() else None])
+
+
+def _start(cluster: RealCluster, clients: Clients, secrets: Sequence[str]) -> None:
+    """Start the servers and prepare the clients. A server that refuses to start may quote its settings."""
+    try:
+        cluster.start()
+        clients.prepare()
+    except FencepostError as error:
+        raise RedactedError(error, secrets) from None
+    for host in cluster.sandbox.hosts.values():
+        host.disk.mark_synced()
+
+
+def _kinds_missed(cluster: RealCluster, named: Sequence[str]) -> list[str]:
+    """Return a gap for each kind of --faults that was attempted but never injected, or one if none was attempted."""
+    tried = [event for event in cluster.recorder.events if event.type == FAULT and event.f in named]
+    if named and not tried:
+        return ["none of the faults that --faults names was due; give a longer --duration"]
+    injected = {event.f for event in tried if event.error is None}
+    missed = {event.f: event.error for event in tried if event.f not in injected}
+    return [f"--faults names {kind}, but none was injected: {why}" for kind, why in missed.items()]
+
+
+def _stored(target: Target, cluster: RealCluster, result: RealRunResult, store: Path) -> dict[str, Any]:
+    """Store the run with the servers' logs, and an HTML report if it failed. Return its report as plain data."""
+    data = report(result) | {"figures": target.figures(result.header, result.events), "run_directory": None}
+    try:
+        data["run_directory"] = str(store_run(result, store))
+        data["replay"] = result.spec.replay_command + (
+            "" if result.spec.is_scenario else f" {shlex.quote(data['run_directory'])}"
+        )
+        store_logs(cluster, Path(data["run_directory"]), target.secrets)
+        data["unstored"] = report_failure(result, data)
+    except StoreError as error:
+        data["unstored"] = str(error)
+    return data
