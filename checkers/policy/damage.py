@@ -2,11 +2,12 @@
 
 from typing import Any, NamedTuple
 
-from fencepost.checkers.core.observations import METADATA_LOG, DiskLost, Injected
+from fencepost.checkers.core.observations import METADATA_LOG
 from fencepost.checkers.core.rule import Assumption
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import FAULT, Event
+from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import Trait, has_trait
+from fencepost.histories.vocabulary import DiskLost, Injected
 
 _METADATA_FILES = (METADATA_LOG, "zookeeper-log", "zookeeper-snapshot")
 _EPOCH_FILES = ("quorum-state", "zookeeper-accepted-epoch", "zookeeper-current-epoch")
@@ -24,16 +25,15 @@ class ForcedLosses:
 
     def take(self, event: Event) -> None:
         """Learn from an event of `consumes`."""
-        if event.type == FAULT and event.error is None:
-            fault = Injected(event)
-            for node in fault.nodes:
+        if isinstance(event, Injected) and event.error is None:
+            for node in event.nodes:
                 self._hit.pop(node, None)
-                if fault.asked:
+                if event.asked:
                     self._hit[node] = (f"{event.f} at {seconds(event.time_us)}", [])
-        elif event.f == "disk-lost" and event.node in self._hit:
+        elif isinstance(event, DiskLost) and event.node in self._hit:
             description, losses = self._hit[event.node]
             losses.append(event.index)
-            if DiskLost(event).wiped:
+            if event.wiped:
                 # A host that is replaced first loses power, and with it the unsynced data.
                 self.faults.update(dict.fromkeys(losses, description))
 
@@ -61,23 +61,21 @@ class Catastrophes:
 
     def take(self, event: Event) -> None:
         """Learn from an event of `consumes`."""
-        if event.type == FAULT and event.error is None:
+        if isinstance(event, Injected) and event.error is None:
             self._take_fault(event)
-        elif event.f == "disk-lost" and event.node in self._hit:
+        elif isinstance(event, DiskLost) and event.node in self._hit:
             self._take_loss(event, Destruction(event.time_us, self._hit[event.node]))
 
-    def _take_fault(self, event: Event) -> None:
-        fault = Injected(event)
-        for node in fault.nodes:
+    def _take_fault(self, event: Injected) -> None:
+        for node in event.nodes:
             self._just_hit.pop(node, None)
-            if fault.beyond:
+            if event.beyond:
                 self._hit[node], self._just_hit[node] = f"{event.f} of node {node}", None
                 if has_trait(event.f, Trait.MOVES_CLOCK):
                     self.destroyed.setdefault(Assumption.TIME, Destruction(event.time_us, self._hit[node]))
 
-    def _take_loss(self, event: Event, destruction: Destruction) -> None:
-        file, loss = (event.key or "").partition("/")[0], DiskLost(event)
-        was_synced = loss.wiped or loss.damaged
+    def _take_loss(self, event: DiskLost, destruction: Destruction) -> None:
+        file, was_synced = event.key.partition("/")[0], event.wiped or event.damaged
         if file in _METADATA_FILES:
             if was_synced:
                 self.destroyed.setdefault(Assumption.METADATA, destruction)

@@ -1,4 +1,4 @@
-"""Tracks since when no fault affects a node or a link. Recovery deadlines are counted from that time.
+"""The tracker that decides what faults excuse. It knows since when no fault affects a node or a link.
 
 A node is *healthy* while its process runs, is not paused, and no fault affects it. A group of nodes is healthy if, in
 addition, no fault affects a link between them. Example: broker 2 was disconnected from voter 101 from 5 s to 8 s. The
@@ -8,98 +8,226 @@ A fault lasts for its `duration_us`, or until its `ended-early` or the heal. Its
 is extended: by the latency of a slow link, by the delay of an fsync, and by the error of a wall clock.
 """
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Hashable, Iterable, Sequence
 from itertools import combinations
-from typing import Any
+from typing import Generic, NamedTuple, TypeVar
 
-from fencepost.checkers.state.fault_ends import ENDED_EARLY, FaultEnds
+from fencepost.checkers.core.routing import Consumer, handles
 from fencepost.checkers.state.voters import VoterSets
-from fencepost.histories.event import FAULT, Event
-from fencepost.histories.fault_traits import Trait, kinds_with
-from fencepost.histories.vocabulary import MARKS
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.fault_traits import Trait, has_trait
 
 FOREVER_US = 1 << 62
-DIRECTORY_FAULTS = frozenset(kinds_with(Trait.FAILS_LOG_DIRECTORY))
+ProcessEvent = ev.NodeStarted | ev.NodeStopped | ev.NodePaused | ev.NodeResumed
 
-Place = int | tuple[int, int]
+K = TypeVar("K", bound=Hashable)
 
 
-class FaultWindows:
-    """Takes every fault, and the events of `CONSUMES`.
+class Needs(NamedTuple):
+    """The nodes that must be healthy, and connected to each other, before the clock of a deadline runs.
 
-    A voter that has lost its disk or changed its address counts as permanently down. It is stored under its negated id,
-    because another voter may run on the same node. A failed log directory does not make a node unhealthy: see
-    `directory_repaired_us`.
+    majorities: sets of voters or ZooKeeper servers. A majority of each must be healthy together with `nodes`.
+    settle_us: the time that they get after a fault, for example to close broken connections.
+    not_before_us: the clock starts no earlier, for a reason of the rule's own, such as a change of controller.
+    extra_us: the time by which such a reason extends the limit.
+    only_timers: only faults that delay the nodes' timers or fsyncs, or move their clocks, stop the clock.
     """
 
-    PROCESS_EVENTS = frozenset({"node-started", "node-stopped", "node-paused", "node-resumed"})
-    CONSUMES = PROCESS_EVENTS | VoterSets.CONSUMES
+    nodes: tuple[int, ...] = ()
+    majorities: Sequence[Sequence[int]] = ()
+    settle_us: int = 0
+    not_before_us: int = 0
+    extra_us: int = 0
+    only_timers: bool = False
+
+
+class FaultEnds(Generic[K]):
+    """Tracks until when faults affect something, such as a node or a link.
+
+    Example: one fault cuts a link from 1 s to 9 s, and another from 2 s to 5 s. If the first ends early at 3 s, the
+    link is affected until 5 s.
+
+    until_us: what is affected -> the end of the last effect on it. kinds: -> the kind of fault with that effect.
+    """
+
+    def __init__(self) -> None:
+        self.until_us: dict[K, int] = {}
+        self.kinds: dict[K, str] = {}
+        #: what is affected -> (the end of the effect, the kind of fault, its index, how long the effect outlasts it)
+        self._effects: dict[K, list[tuple[int, str, int | None, int]]] = {}
+
+    def __getitem__(self, key: K) -> int:
+        return self.until_us.get(key, 0)
+
+    def add(self, fault: ev.Injected, affected: Iterable[K], after_us: int = 0, can_remain: bool = False) -> None:
+        """Note a fault whose effect outlasts it by `after_us`. can_remain: a permanent fault never ends here."""
+        until_us = FOREVER_US if can_remain and fault.remains else fault.time_us + fault.duration_us + after_us
+        effect = (until_us, fault.f, fault.fault, after_us)
+        for key in affected:
+            self._effects.setdefault(key, []).append(effect)
+            if effect[:2] > (self.until_us.get(key, -1), self.kinds.get(key, "")):
+                self.until_us[key], self.kinds[key] = effect[:2]
+
+    def end_early(self, mark: ev.EndedEarly) -> None:
+        """Shorten the effects of the fault that has ended."""
+        for key, effects in self._effects.items():
+            for place, (until_us, kind, index, after_us) in enumerate(effects):
+                if index == mark.ended:
+                    effects[place] = (min(until_us, mark.time_us + after_us), kind, index, after_us)
+                    self.until_us[key], self.kinds[key] = max(effect[:2] for effect in effects)
+
+    def replace(self, key: K, until_us: int, kind: str) -> None:
+        """Replace all effects on `key` by one that no `ended-early` shortens."""
+        self._effects[key] = [(until_us, kind, None, 0)]
+        self.until_us[key], self.kinds[key] = until_us, kind
+
+    def end(self, key: K, time_us: int) -> None:
+        """End all effects on `key` by that time."""
+        self.replace(key, min(self.until_us[key], time_us), self.kinds[key])
+
+
+class FaultWindows(Consumer):
+    """Follows the faults, the processes and the voters.
+
+    A voter that has lost its disk or changed its address counts as permanently down. It is stored under its negated id,
+    because another voter may run on the same node. A failed log directory does not make a node unhealthy: it affects
+    only its own replicas (`is_offline`).
+    """
 
     def __init__(self, voters: VoterSets) -> None:
         self._voters = voters
-        self._directories: FaultEnds[int] = FaultEnds()
-        #: broker -> when its last failed log directory is repaired
-        self.directory_repaired_us = self._directories.until_us
-        #: By node or directed link.
-        self._windows: FaultEnds[Place] = FaultEnds()
+        #: The events that begin and end the recovery period.
+        self.heal: ev.Heal | None = None
+        self.end: ev.QuietEnd | None = None
+        #: From when the cluster must serve clients: half-way through that period, or when all servers have recovered.
+        self.late_us: int | None = None
+        #: The nodes that a fault still affects after the heal.
+        self.failed: frozenset[int] = frozenset()
+        #: No two readings of wall clocks are wrong by more than this together.
+        self.clock_error_us = 0
+        #: By node: faults on its log directories, on its controller's speed, and on its wall clock.
+        self.directories: FaultEnds[int] = FaultEnds()
+        self.slow_controllers: FaultEnds[int] = FaultEnds()
+        self.clocks: FaultEnds[int] = FaultEnds()
+        #: By node or directed link: the faults that make it unhealthy.
+        self._windows: FaultEnds[int | tuple[int, int]] = FaultEnds()
+        #: By node: all faults that name it, also those on its links; and those that delay its timers or fsyncs.
+        self._targets: FaultEnds[int] = FaultEnds()
+        self._stalls: FaultEnds[int] = FaultEnds()
+        #: By (topic-partition, broker): faults on its log directory. It stays in `_offline` until a later restart.
+        self._replicas: FaultEnds[tuple[str, int]] = FaultEnds()
+        self._offline: set[tuple[str, int]] = set()
+        #: node -> the extra time that each fsync takes
+        self._fsync_delay_us: dict[int, int] = {}
+        #: The nodes whose wall clock was moved while their current process ran.
+        self._moved_clocks: set[int] = set()
         #: node -> the other ends of its links in `_windows`
         self._linked: dict[int, set[int]] = {}
         self._down: dict[int, str] = {}
-        #: node -> when its process last started or resumed
+        #: node -> when its process last started; -> when it last started or resumed
         self._started_us: dict[int, int] = {}
-        #: Cache of `earliest_majority`, which rules call very often. Every change clears it.
-        self._earliest: dict[tuple[int, ...], tuple[int, tuple[int, ...]]] = {}
+        self._running_us: dict[int, int] = {}
+        #: Cache of `majorities_since`, which rules call very often. Every change clears it.
+        self._earliest: dict[Hashable, int] = {}
 
-    def take(self, event: Event) -> None:
-        if event.type == FAULT:
-            if event.f == "heal":
-                self._heal(event)
-            elif event.f == ENDED_EARLY:
-                self._windows.end_early(event)
-                self._directories.end_early(event)
-            elif event.f not in MARKS and event.error is None and isinstance(event.value, dict):
-                self._fault(event, event.value)
-        elif event.f in VoterSets.CONSUMES:
-            if not self._voters.changed:
-                return
+    @handles()
+    def _on_voters(self, event: ev.RaftVoters | ev.RaftState) -> None:
+        if self._voters.changed:
             self._down.update((-voter, "can no longer vote") for voter in self._voters.lost)
-        elif event.node is not None:
-            if event.f in ("node-stopped", "node-paused"):
-                self._down[event.node] = "is down" if event.f == "node-stopped" else "is paused"
-            else:
-                self._down.pop(event.node, None)
-                self._started_us[event.node] = event.time_us
+            self._earliest.clear()
+
+    @handles()
+    def _on_mark(self, event: ev.Recovered | ev.QuietEnd | ev.EndedEarly) -> None:
+        if isinstance(event, ev.Recovered):
+            self.late_us = event.time_us
+        elif isinstance(event, ev.QuietEnd):
+            self.end = event
+        else:
+            self._earliest.clear()
+            by_node = (self.directories, self.slow_controllers, self.clocks, self._targets, self._stalls)
+            for ends in (*by_node, self._windows, self._replicas):
+                ends.end_early(event)
+
+    @handles()
+    def _on_process(self, event: ProcessEvent) -> None:
+        node = event.node
         self._earliest.clear()
+        if event.f in ("node-stopped", "node-paused"):
+            self._down[node] = "is down" if event.f == "node-stopped" else "is paused"
+        else:
+            self._down.pop(node, None)
+            self._running_us[node] = event.time_us
+        if event.f == "node-started":
+            self._started_us[node] = event.time_us
+            self._offline = {one for one in self._offline if one[1] != node or self._replicas[one] > event.time_us}
+        if event.f in ("node-started", "node-stopped") and self.clocks[node] <= event.time_us:
+            self._moved_clocks.discard(node)
 
-    def _fault(self, event: Event, value: dict[str, Any]) -> None:
-        duration_us = value.get("duration_us", 0)
-        after_us = sum(value.get(name) or 0 for name in ("latency_us", "delay_us"))
-        after_us += abs(value.get("offset_us") or 0) + duration_us * abs(value.get("rate_ppm") or 0) // 1_000_000
-        until_us = FOREVER_US - after_us if value.get("remains") else event.time_us + duration_us
-        if event.f in DIRECTORY_FAULTS:
-            self._directories.add(event, value.get("nodes", ()), until_us, after_us)
+    @handles()
+    def _on_fault(self, fault: ev.Injected) -> None:
+        if fault.error is not None:
             return
-        links = value.get("links")
-        places: Iterable[Place] = value.get("nodes", ()) if links is None else [(one, two) for one, two in links]
-        self._windows.add(event, places, until_us, after_us)
-        for one, two in links or ():
-            if one != two:
-                self._linked.setdefault(one, set()).add(two)
+        self._earliest.clear()
+        clock_error_us = abs(fault.offset_us) + fault.duration_us * abs(fault.rate_ppm) // 1_000_000
+        after_us = fault.latency_us + fault.delay_us + clock_error_us
+        self._targets.add(fault, fault.nodes, can_remain=True)
+        if has_trait(fault.f, Trait.FAILS_LOG_DIRECTORY):
+            replicas = [(key, node) for key in fault.partitions for node in fault.nodes]
+            self.directories.add(fault, fault.nodes, can_remain=True)
+            self._replicas.add(fault, replicas)
+            self._offline.update(replicas)
+        elif fault.links is None:
+            self._windows.add(fault, fault.nodes, after_us, can_remain=True)
+        else:
+            self._windows.add(fault, [(one, two) for one, two in fault.links], after_us, can_remain=True)
+            for one, two in fault.links:
+                if one != two:
+                    self._linked.setdefault(one, set()).add(two)
+        if has_trait(fault.f, Trait.MOVES_CLOCK):
+            self.clock_error_us += clock_error_us
+            self.clocks.add(fault, fault.nodes)
+            self._moved_clocks.update(fault.nodes)
+        elif has_trait(fault.f, Trait.DELAYS_FSYNC | Trait.DELAYS_TIMERS):
+            for node in fault.nodes:
+                # The delays of overlapping faults add up, and the last fsync may begin just before the end.
+                earlier_us = self._fsync_delay_us.get(node, 0) if self._stalls[node] > fault.time_us else 0
+                self._fsync_delay_us[node] = earlier_us + fault.delay_us
+                self._stalls.add(fault, (node,), self._fsync_delay_us[node])
+        elif has_trait(fault.f, Trait.HITS_CONTROLLER) and has_trait(fault.f, Trait.SLOWS_PROCESS):
+            self.slow_controllers.add(fault, fault.nodes)
 
-    def _heal(self, event: Event) -> None:
-        outside = (event.value or {}).get("outside", ())
+    @handles()
+    def _on_heal(self, heal: ev.Heal) -> None:
+        self._earliest.clear()
+        self.heal, self.failed, self.late_us = heal, frozenset(heal.outside), heal.time_us + heal.quiet_us // 2
         for place in self._windows.until_us:
-            ends = place if isinstance(place, tuple) else (place,)
-            if not any(node in outside for node in ends):
-                self._windows.end(place, event.time_us)
-        for node in self.directory_repaired_us:
-            self._directories.end(node, event.time_us)
-        for node in outside:
+            if self.failed.isdisjoint(place if isinstance(place, tuple) else (place,)):
+                self._windows.end(place, heal.time_us)
+        for node in heal.outside:
             self._windows.replace(node, FOREVER_US, "a permanent fault")
+        for node in self._stalls.until_us:
+            self._stalls.end(node, heal.time_us + self._fsync_delay_us.pop(node, 0))
+        for node in self.directories.until_us:
+            self.directories.end(node, heal.time_us)
+        self._offline.clear()
+
+    # --- queries ------------------------------------------------------------------------------------------------------
+
+    def ready_since(self, needs: Needs) -> int:
+        """Return the time (microseconds) from which nothing excuses these nodes. It may be in the future."""
+        if needs.only_timers:
+            since_us = max(map(self._punctual_since, needs.nodes))
+        else:
+            since_us = self.majorities_since(needs.majorities, needs.nodes)
+        return max(needs.not_before_us, since_us and since_us + needs.settle_us)
 
     def is_up(self, node: int) -> bool:
         """Whether the process runs and is not paused."""
         return node not in self._down
+
+    def is_offline(self, partition: str, broker: int) -> bool:
+        """Whether the broker's replica of a partition (`orders-0/<topic id>`) is in a failed log directory."""
+        return bool(self._offline) and (partition.partition("/")[0], broker) in self._offline
 
     def healthy_since(self, nodes: Collection[int]) -> int:
         """Return the time (microseconds) from which the group is healthy. It may be in the future."""
@@ -107,8 +235,8 @@ class FaultWindows:
         for node in nodes:
             if node in self._down:
                 return FOREVER_US
-            if node in self._started_us and self._started_us[node] > since_us:
-                since_us = self._started_us[node]
+            if node in self._running_us and self._running_us[node] > since_us:
+                since_us = self._running_us[node]
             if node in until_us and until_us[node] > since_us:
                 since_us = until_us[node]
             if node in self._linked:
@@ -117,24 +245,38 @@ class FaultWindows:
                         since_us = until_us[node, other]
         return since_us
 
-    def earliest_majority(self, members: Sequence[int], *others: int) -> tuple[int, tuple[int, ...]]:
-        """Find the majority of `members` that, together with `others`, is healthy first. Return (time, majority)."""
-        key = (len(members), *members, *others)
-        found = self._earliest.get(key)
-        if found is None:
-            for ids in combinations(members, len(members) // 2 + 1):
-                each = self.healthy_since(ids + others), ids
-                if found is None or each < found:
-                    found = each
-            found = self._earliest[key] = found or (0, ())
-        return found
+    def undisturbed_since(self, nodes: Collection[int]) -> int:
+        """Like `healthy_since`, but a node's failed log directories and its links to any other node count too.
+
+        Such a node may be waiting for one peer instead of serving another.
+        """
+        repairs, targets = self.directories.until_us, self._targets.until_us
+        if repairs and any(self._started_us.get(node, 0) < repairs.get(node, 0) for node in nodes):
+            return FOREVER_US
+        return max([self.healthy_since(nodes), *[targets.get(node, 0) for node in nodes]])
+
+    def _punctual_since(self, node: int) -> int:
+        if node in self._down or node in self._moved_clocks:
+            return FOREVER_US
+        return max(self._running_us.get(node, 0), self._stalls[node])
+
+    def majorities_since(self, quorums: Sequence[Sequence[int]], nodes: tuple[int, ...]) -> int:
+        """Like `healthy_since`, for the nodes together with the majority of each quorum that is healthy first."""
+        since_us = 0 if quorums else self.healthy_since(nodes)
+        for members in quorums:
+            key = (nodes, *members)
+            if key not in self._earliest:
+                majorities = combinations(members, len(members) // 2 + 1)
+                self._earliest[key] = min([self.healthy_since(ids + nodes) for ids in majorities], default=0)
+            since_us = max(since_us, self._earliest[key])
+        return since_us
 
     def describe(self, time_us: int) -> str:
         """List the faults that are active at that time, for a message."""
         found = [f"node {abs(node)} {state}" for node, state in sorted(self._down.items())]
         affected: dict[str, dict[int, None]] = {}
         for place, kind in self._windows.kinds.items():
-            if self._windows.until_us[place] > time_us:
+            if self._windows[place] > time_us:
                 affected.setdefault(kind, {}).update(dict.fromkeys(place if isinstance(place, tuple) else (place,)))
         found += [f"{kind} on nodes {sorted(nodes)}" for kind, nodes in sorted(affected.items())]
         return "; ".join(found) or "nothing"

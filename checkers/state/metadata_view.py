@@ -149,6 +149,16 @@ def identity(key: str, topic_id: str) -> str:
     return f"{key}/{topic_id}"
 
 
+def key_of(name: str) -> str:
+    """Return "orders-0" for "orders-0/<topic id>"."""
+    return name.partition("/")[0]
+
+
+def topic_of(name: str) -> str:
+    """Return "orders" for "orders-0" or "orders-0/<topic id>"."""
+    return name.partition("/")[0].rpartition("-")[0]
+
+
 class MetadataView(Consumer):
     """The brokers, partitions, elections, topics and settings that are committed so far.
 
@@ -191,6 +201,10 @@ class MetadataView(Consumer):
     def was_registered(self, broker: int) -> bool:
         """Whether the broker has ever registered."""
         return broker in self._known_brokers
+
+    def is_unfenced(self, broker: int) -> bool:
+        """Whether the broker is registered and not fenced."""
+        return broker in self.brokers and not self.brokers[broker].fenced
 
     def in_isr_of(self, broker: int) -> list[str]:
         """The partitions whose ISR lists the broker."""

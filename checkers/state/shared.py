@@ -4,11 +4,9 @@ from typing import Any, NoReturn
 
 from fencepost.checkers.core.routing import Consumer, Handler
 from fencepost.checkers.policy.policy import Policy
-from fencepost.checkers.state.ensemble import Ensemble
 from fencepost.checkers.state.fault_windows import FaultWindows
 from fencepost.checkers.state.ledger import Ledger
-from fencepost.checkers.state.metadata_view import MetadataView
-from fencepost.checkers.state.offline_replicas import OfflineReplicas
+from fencepost.checkers.state.metadata_view import MetadataView, topic_of
 from fencepost.checkers.state.timeline import Timeline
 from fencepost.checkers.state.transaction_logs import TransactionLogs
 from fencepost.checkers.state.transactions import Transactions
@@ -21,8 +19,7 @@ class SharedState:
 
     timeline: the nodes, replicas, consumers and faults, now and at any earlier event.
     metadata: the committed brokers, topics and partitions. voters: the voters of the metadata quorum.
-    ledger: the replicas' logs, and the committed and lost records. faults: since when no fault affects a node.
-    offline: the replicas in failed log directories. ensemble: ZooKeeper's leader and sessions.
+    ledger: the replicas' logs, and the committed and lost records. faults: what faults excuse.
     transactions: what clients saw of them. transaction_logs: their records, markers and states in the logs.
 
     A part that fails on an event is removed. Each checker that reads it afterwards fails too, and so ends as UNKNOWN.
@@ -35,17 +32,21 @@ class SharedState:
         self.voters = VoterSets(header)
         self.ledger = Ledger(header, self.metadata, policy, self.voters.can_change)
         self.faults = FaultWindows(self.voters)
-        self.offline = OfflineReplicas()
-        self.ensemble = Ensemble()
         self.transactions = Transactions(header)
         self.transaction_logs = TransactionLogs(header, self.ledger)
         self._failures: dict[str, str] = {}
+
+    def is_deletion_requested(self, partition: str) -> bool:
+        """Whether a client may have asked to delete the topic of a partition (`orders-0/<topic id>`)."""
+        topic_id = partition.partition("/")[2]
+        created = self.metadata.created.get(topic_id, 0)
+        return self.ledger.requests.is_deletion_requested(topic_of(partition), topic_id, created)
 
     def updates(self, event: Event) -> list[tuple[str, Handler]]:
         """The parts that learn from events of this kind, in order, each with the method to call."""
         calls = [("timeline", self.timeline.handler_for(event))]
         for name in _PARTS:
-            if name not in self._failures and (handler := _handler(getattr(self, name), name, event)) is not None:
+            if name not in self._failures and (handler := _handler(getattr(self, name), event)) is not None:
                 calls.append((name, handler))
         return calls
 
@@ -55,11 +56,11 @@ class SharedState:
             setattr(self, each, _Removed(f"the shared state ({each}) {self._failures.setdefault(each, failure)}"))
 
 
-def _handler(part: Any, name: str, event: Event) -> Handler | None:
+def _handler(part: Any, event: Event) -> Handler | None:
     if isinstance(part, Consumer):
         is_wanted = part.consumes_faults if event.type == FAULT else False
         return part.handler_for(event) if is_wanted or event.f in (part.consumes or ()) else None
-    return part.take if (name in _TAKE_FAULTS if event.type == FAULT else event.f in part.CONSUMES) else None
+    return part.take if event.f in part.CONSUMES else None
 
 
 class _Removed:
@@ -72,6 +73,5 @@ class _Removed:
         raise LookupError(self._message)
 
 
-_PARTS = ("metadata", "voters", "ledger", "faults", "offline", "ensemble", "transactions", "transaction_logs")
-_TAKE_FAULTS = ("faults", "offline")
+_PARTS = ("metadata", "voters", "ledger", "faults", "transactions", "transaction_logs")
 _BUILT_ON = {"metadata": ("ledger", "transaction_logs"), "ledger": ("transaction_logs",), "voters": ("faults",)}

@@ -80,6 +80,7 @@ class State(Written):
     """A state of a transactional id. previous: the id's state before it in the coordinator's log."""
 
     __slots__ = ("name", "partitions", "previous", "why")
+    event: ev.TxnStateWritten
 
     def __init__(
         self, partition: PartitionLedger, entry: LogEntry, event: ev.TxnStateWritten, previous: "State | None"

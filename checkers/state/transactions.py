@@ -31,7 +31,7 @@ class Transaction:
 
     def __init__(self, invocation: Event, completion: ev.Txn) -> None:
         self.invocation = invocation
-        self.completion = self.did = completion
+        self.completion = completion
         self.id = completion.key
         self.version = completion.transaction_version
 
@@ -42,12 +42,12 @@ class Transaction:
     @property
     def ending_us(self) -> int:
         """The time before which the application did not ask to end the transaction."""
-        return self.completion.time_us if self.did.end_us is None else self.did.end_us
+        return self.completion.time_us if self.completion.end_us is None else self.completion.end_us
 
     @property
     def partitions(self) -> list[str]:
         """The partitions to which it sent records."""
-        return list(dict.fromkeys(partition for partition, _, _ in self.did.sends))
+        return list(dict.fromkeys(partition for partition, _, _ in self.completion.sends))
 
     def __str__(self) -> str:
         return f"transaction of {self.id} that began at {seconds(self.invocation.time_us)}"
@@ -123,7 +123,7 @@ class Transactions(Consumer):
 
     def _take_transaction(self, transaction: Transaction) -> None:
         self.all.append(transaction)
-        self.writers.update((record, transaction) for _, record, _ in transaction.did.sends)
+        self.writers.update((record, transaction) for _, record, _ in transaction.completion.sends)
         self._take_reads(Call(transaction.invocation, transaction.completion), transaction.ending_us)
 
     def _take_reads(self, call: Call[Event], until_us: int) -> None:

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from fencepost.checkers.core.decision import Evidence
 from fencepost.checkers.core.findings import Violation
-from fencepost.checkers.kafka.guarantees.rules import ACKED
+from fencepost.checkers.kafka.record_rules import ACKED
 from fencepost.checkers.kafka.replication.committed_records import COMPLETENESS, NOWHERE
 from fencepost.harness.advice.layout import layout_of
 from fencepost.harness.advice.outcome import DataLoss, FailureOutcome

@@ -13,7 +13,7 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.clients.access import Checked, DenialEnforced, needed_permissions
-from fencepost.checkers.kafka.stability.disruptions import has_known_timing
+from fencepost.checkers.kafka.deadlines import has_known_timing
 from fencepost.checkers.state.fault_windows import FOREVER_US
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds

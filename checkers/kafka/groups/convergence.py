@@ -15,23 +15,24 @@ Kafka does not promise these for a classic group, so they are not required:
 - The leader notices new partitions only when its metadata expires.
 """
 
+from dataclasses import dataclass
 from typing import Any
 
-from fencepost.checkers.core.observations import OptionalEpochs
-from fencepost.checkers.kafka.groups.consumers import Consumer, ConsumerChecker, topic_of
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.kafka.groups.consumers import ConsumerChecker
 from fencepost.checkers.kafka.groups.rules import CONVERGES
-from fencepost.checkers.kafka.groups.snapshots import GROUP_CHANGED, GroupSnapshot
+from fencepost.checkers.state.metadata_view import key_of, topic_of
+from fencepost.checkers.state.roles import Consumer
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import FAULT, INVOKE, OK, Event
-from fencepost.histories.vocabulary import OPERATIONS
+from fencepost.histories.event import INVOKE, OK, Event
 
-_POLLS = ("poll", "subscribe")
-_SUBSCRIBED = ("subscribed", "joining", "joined")
 #: An operation that takes longer than this keeps its application from polling.
 _SLOW_US = 500_000
 
 
+@dataclass(slots=True)
 class _Group:
     """What is known about one group.
 
@@ -42,24 +43,14 @@ class _Group:
     is_exempt: it is not checked, because it has consumers that report nothing, or because it was reported.
     """
 
-    __slots__ = (
-        "busy_until_us",
-        "changed",
-        "coordinator_epoch",
-        "has_converged",
-        "is_exempt",
-        "is_replaced",
-        "snapshot",
-        "unled_since_us",
-    )
-
-    def __init__(self, event: Event) -> None:
-        self.changed = event
-        self.busy_until_us = 0
-        self.coordinator_epoch = -1
-        self.unled_since_us: int | None = None
-        self.snapshot: GroupSnapshot | None = None
-        self.has_converged = self.is_exempt = self.is_replaced = False
+    changed: Event
+    busy_until_us: int = 0
+    coordinator_epoch: int = -1
+    unled_since_us: int | None = None
+    snapshot: ev.ConsumerGroupChanged | None = None
+    has_converged: bool = False
+    is_exempt: bool = False
+    is_replaced: bool = False
 
 
 class Convergence(ConsumerChecker):
@@ -67,17 +58,7 @@ class Convergence(ConsumerChecker):
 
     name = "convergence"
     rules = (CONVERGES,)
-    consumes = ConsumerChecker.CONSUMES | {
-        GROUP_CHANGED,
-        "group-generation",
-        "group-member-removed",
-        "coordinator-loading",
-        "authorised",
-        "metadata-applied",
-        "heal",
-        "quiet-end",
-        *OPERATIONS,
-    }
+    consumes = frozenset({"heal", "quiet-end"})
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -94,15 +75,13 @@ class Convergence(ConsumerChecker):
         self._fewest: dict[str, int] = {}
         self._clients: list[int] = header.get("clients") or []
         #: process -> its open operation
-        self._open: dict[int, Event] = {}
-        #: The heal, unless a permanent fault remains.
-        self._heal: Event | None = None
+        self._open: dict[int, ev.KafkaOperation] = {}
 
     def before(self, event: Event) -> None:
-        heal = self._heal
-        if heal is None:
+        heal = self.state.faults.heal
+        if heal is None or heal.outside:
             return
-        quiet_us = heal.value["quiet_us"]
+        quiet_us = heal.quiet_us
         for name, group in self._groups.items():
             changed_us = max(group.changed.time_us, group.busy_until_us, heal.time_us)
             is_quiet = event.time_us >= max(changed_us + self._bound_us, heal.time_us + quiet_us // 2)
@@ -115,108 +94,104 @@ class Convergence(ConsumerChecker):
             if problem is None:
                 group.has_converged = True
             elif is_quiet or (event.f == "quiet-end" and event.time_us >= max(heal.time_us + quiet_us, changed_us)):
-                self._report(name, group, problem, is_quiet, event)
+                self._report(name, group, problem, is_quiet, heal, event)
 
-    def feed(self, event: Event) -> None:
-        if event.f == "heal":
-            self._heal = None if event.value.get("outside") else event
-        elif event.f == "metadata-applied":
-            self._on_applied(event)
-        elif event.process is not None:
-            self._on_operation(event, event.process)
-        elif event.f == "authorised":
-            denied = None if event.value["allowed"] else self._groups.get((event.key or "").removeprefix("group:"))
-            if denied is not None and self._heal is not None:
-                denied.busy_until_us, denied.has_converged = max(denied.busy_until_us, event.time_us), True
-        elif event.f == "coordinator-loading":
-            self._on_loading(event)
-        elif event.f == "node-stopped":
-            for consumer in self.consumers.values():
-                if consumer.node == event.node:
-                    self._groups[consumer.group].changed = event
-            self.follow(event)
-        elif event.type != FAULT:
-            self._on_group_event(self._groups.setdefault(event.key or "", _Group(event)), event)
+    @handles()
+    def _on_decision(self, event: ev.Authorised) -> None:
+        if (
+            self.state.faults.heal
+            and not event.allowed
+            and (group := self._groups.get(event.key.removeprefix("group:")))
+        ):
+            group.busy_until_us, group.has_converged = max(group.busy_until_us, event.time_us), True
 
-    def _on_loading(self, event: Event) -> None:
+    @handles()
+    def _on_stopped(self, event: ev.NodeStopped) -> None:
+        for consumer in self.state.timeline.consumers.at(event.index - 1).values():
+            if consumer.node == event.node:
+                self._groups[consumer.group].changed = event
+
+    @handles()
+    def _on_consumer(self, event: ev.ConsumerState | ev.ConsumerRebalanced) -> None:
+        self._groups.setdefault(event.key, _Group(event)).changed = event
+
+    @handles()
+    def _on_loading(self, event: ev.CoordinatorLoading) -> None:
         """The last change of a group may not have been committed. The new coordinator reports what it finds."""
-        epoch = OptionalEpochs(event).coordinator_epoch
+        epoch = event.coordinator_epoch
         for group in self._groups.values():
             if group.snapshot and group.snapshot.partition == event.key and epoch >= group.coordinator_epoch:
                 group.snapshot, group.coordinator_epoch, group.changed = None, epoch, event
 
-    def _on_group_event(self, group: _Group, event: Event) -> None:
-        epoch = OptionalEpochs(event).coordinator_epoch
-        if event.f in self.CONSUMES:
-            self.follow(event)
-        elif epoch < group.coordinator_epoch:
+    @handles()
+    def _on_coordinator(self, event: ev.ConsumerGroupChanged | ev.GroupGeneration | ev.GroupMemberRemoved) -> None:
+        group = self._groups.setdefault(event.key, _Group(event))
+        if event.coordinator_epoch < group.coordinator_epoch:
             return
-        elif event.f == GROUP_CHANGED:
-            snapshot = GroupSnapshot(event)
-            group.snapshot, group.is_replaced = None if snapshot.is_dropped else snapshot, False
+        if isinstance(event, ev.ConsumerGroupChanged):
+            group.snapshot, group.is_replaced = None if event.is_dropped else event, False
             group.unled_since_us = event.time_us
-        elif event.f == "group-generation":
+        elif isinstance(event, ev.GroupGeneration):
             group.snapshot, group.unled_since_us, group.is_replaced = None, None, False
-        elif event.value["why"] == "replaced" and group.snapshot is None:
-            group.is_replaced |= group.changed.f != GROUP_CHANGED
-        group.changed, group.coordinator_epoch = event, max(epoch, group.coordinator_epoch)
+        elif event.why == "replaced" and group.snapshot is None:
+            group.is_replaced |= not isinstance(group.changed, ev.ConsumerGroupChanged)
+        group.changed, group.coordinator_epoch = event, event.coordinator_epoch
 
-    def _blocks(self, invocation: Event, group: str, now_us: int) -> bool:
+    def _blocks(self, invocation: ev.KafkaOperation, group: str, now_us: int) -> bool:
         """Return whether the operation has long kept a consumer of the group from polling.
 
         A poll or a subscription runs only one consumer. A second one of the application cannot rejoin meanwhile, so a
         classic rebalance waits for it until the operation or the rebalance times out.
         """
-        if now_us - invocation.time_us < _SLOW_US or "auto" in invocation.value:
+        if now_us - invocation.time_us < _SLOW_US or (isinstance(invocation, ev.CommitOffsets) and invocation.auto):
             return False
-        consumers = [one for one in self.consumers_of(group) if one.node == self._node_of(invocation)]
-        if invocation.f in _POLLS and _group_of(invocation) == group:
+        consumers = [one for one in self._consumers_of(group) if one.node == self._node_of(invocation)]
+        if _polled_group(invocation) == group:
             return sum(one.status in ("joining", "joined") for one in consumers) > 1
         return bool(consumers)
 
-    def _node_of(self, operation: Event) -> int:
-        return self._clients[(operation.process or 0) % len(self._clients)]
+    def _consumers_of(self, group: str) -> list[Consumer]:
+        return [consumer for consumer in self.state.timeline.consumers.now.values() if consumer.group == group]
 
-    def _on_operation(self, event: Event, process: int) -> None:
+    def _node_of(self, operation: ev.Operation) -> int:
+        return self._clients[operation.process % len(self._clients)]
+
+    @handles()
+    def _on_operation(self, event: ev.KafkaOperation) -> None:
         if event.type == INVOKE:
-            self._open[process] = event
+            self._open[event.process] = event
             return
-        invocation = self._open.pop(process, event)
-        for name, group in self._groups.items() if self._heal is not None else ():
+        invocation = self._open.pop(event.process, event)
+        for name, group in self._groups.items() if self.state.faults.heal else ():
             if self._blocks(invocation, name, event.time_us):
                 group.busy_until_us = max(group.busy_until_us, event.time_us)
-        if event.type == OK and event.f in _POLLS:
-            group = self._groups.setdefault(_group_of(event), _Group(event))
-            group.is_exempt |= "consumer" not in event.value
-            for consumer in self.consumers.values() if "busy_us" in event.value else ():
-                if consumer.node == self._node_of(event):
-                    self._groups[consumer.group].busy_until_us = event.time_us + event.value["busy_us"]
+        if event.type == OK and isinstance(event, ev.Poll | ev.Subscribe):
+            self._groups.setdefault(_polled_group(event) or "", _Group(event)).is_exempt |= event.consumer is None
+            if isinstance(event, ev.Poll) and event.busy_us:
+                for consumer in self.state.timeline.consumers.now.values():
+                    if consumer.node == self._node_of(event):
+                        self._groups[consumer.group].busy_until_us = event.time_us + event.busy_us
 
-    def _on_applied(self, event: Event) -> None:
-        changes = self.state.metadata.changes
-        changed = {
-            topic_of(one.partition.partition("/")[0]): None
-            for one in (changes.partitions if changes else ())
-            if one.before is None or one.after is None
-        }
-        for topic in changed:
+    @handles()
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
+        changes = self.state.metadata.changes.partitions if self.state.metadata.changes else ()
+        for topic in {topic_of(one.partition): None for one in changes if one.before is None or one.after is None}:
             count = len(self._partitions_of(topic))
             self._topic_changed_us[topic] = event.time_us
             self._fewest[topic] = min(count, self._fewest.get(topic, count))
 
     def _partitions_of(self, topic: str) -> list[str]:
-        names = (identity.partition("/")[0] for identity in self.state.metadata.partitions)
-        return sorted(name for name in names if topic_of(name) == topic)
+        return sorted(key_of(name) for name in self.state.metadata.partitions if topic_of(name) == topic)
 
     # --- what should be the case ----------------------------------------------------------------------------------
 
     def _problem(self, name: str, group: _Group, now_us: int) -> str | None:
         """Return a clause that says how the group differs from a converged one, or None."""
-        consumers = [one for one in self.consumers_of(name) if self._is_present(one, now_us)]
+        consumers = [one for one in self._consumers_of(name) if self._is_present(one, now_us)]
         for consumer in consumers:
             if consumer.status != "joined":
                 return f"{consumer} has not joined"
-        topics = {topic: None for one in consumers if one.state for topic in one.state.value["topics"]}
+        topics = {topic: None for one in consumers if one.state for topic in one.state.topics}
         if any(now_us - self._topic_changed_us.get(topic, -self._bound_us) < self._bound_us for topic in topics):
             return None
         for partition in (partition for topic in topics for partition in self._partitions_of(topic)):
@@ -229,9 +204,9 @@ class Convergence(ConsumerChecker):
 
     def _is_present(self, consumer: Consumer, now_us: int) -> bool:
         state = consumer.state
-        if state is None or consumer.status not in _SUBSCRIBED:
+        if state is None or consumer.status not in ("subscribed", "joining", "joined"):
             return False
-        is_classic_join = consumer.status == "joining" and state.value["protocol"] == "classic"
+        is_classic_join = consumer.status == "joining" and state.protocol == "classic"
         return not is_classic_join or now_us - state.time_us > self._join_timeout_us
 
     def _is_noticed(self, partition: str, group: _Group, consumers: list[Consumer], now_us: int) -> bool:
@@ -241,11 +216,11 @@ class Convergence(ConsumerChecker):
         if group.unled_since_us is None:
             return int(index) < self._fewest[topic] or now_us - changed_us > self._metadata_age_us
         return changed_us + self._bound_us < group.unled_since_us or any(
-            one.state and one.state.value["protocol"] == "consumer" for one in consumers
+            one.state and one.state.protocol == "consumer" for one in consumers
         )
 
     @staticmethod
-    def _target_problem(snapshot: GroupSnapshot, consumers: list[Consumer]) -> str | None:
+    def _target_problem(snapshot: ev.ConsumerGroupChanged, consumers: list[Consumer]) -> str | None:
         for consumer in consumers:
             if consumer.member not in snapshot.members:
                 return f"{consumer} believes that it has joined, but it is not a member"
@@ -254,29 +229,23 @@ class Convergence(ConsumerChecker):
                 return f"{consumer} owns {sorted(consumer.owned)}, and its target is {target}"
         return None if snapshot.state == "Stable" else f"the group is {snapshot.state}"
 
-    def _report(self, name: str, group: _Group, problem: str, is_quiet: bool, event: Event) -> None:
-        assert self._heal is not None
+    def _report(self, name: str, group: _Group, problem: str, is_quiet: bool, heal: Event, event: Event) -> None:
         group.is_exempt = True
         if self.has_lost_records():
             return
-        progress = (
-            f"Nothing has changed in the group since {seconds(group.changed.time_us)}"
-            if is_quiet
-            else ("The group has kept changing since then")
+        quiet = f"Nothing has changed in the group since {seconds(group.changed.time_us)}"
+        message = (
+            f"Group {name} has not converged at {seconds(event.time_us)}: {problem}. All faults had ended at "
+            f"{seconds(heal.time_us)}. {quiet if is_quiet else 'The group has kept changing since then'}"
         )
-        last = [one.index for each in self.consumers_of(name) for one in (each.state, each.rebalanced) if one]
-        self.report(
-            CONVERGES,
-            f"Group {name} has not converged at {seconds(event.time_us)}: {problem}. All faults had ended "
-            f"at {seconds(self._heal.time_us)}. {progress}",
-            event,
-            (group.changed.index, *last),
-            key=name,
-        )
+        last = [one.index for each in self._consumers_of(name) for one in (each.state, each.rebalanced) if one]
+        self.report(CONVERGES, message, event, (group.changed.index, *last), key=name)
 
 
-def _group_of(operation: Event) -> str:
-    return operation.key or operation.value["group"]
+def _polled_group(operation: Event) -> str | None:
+    if isinstance(operation, ev.Poll):
+        return operation.key or operation.group
+    return operation.key if isinstance(operation, ev.Subscribe) else None
 
 
 def _us(header: dict[str, Any], name: str) -> int:

@@ -6,8 +6,9 @@ from typing import Any, ClassVar
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.routing import Handler
 from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka import record_rules as rules
 from fencepost.checkers.kafka.checker import BaseChecker, Target
-from fencepost.checkers.kafka.guarantees import reads, rules
+from fencepost.checkers.kafka.guarantees import reads
 from fencepost.checkers.kafka.guarantees.damage import Damage
 from fencepost.checkers.kafka.guarantees.duplicates import find_duplicates
 from fencepost.checkers.kafka.guarantees.losses import Losses, explain_losses, find_losses

@@ -19,8 +19,8 @@ from fencepost.checkers.anomalies.logs import analyse
 from fencepost.checkers.core.observations import ACKS_ALL
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party
-from fencepost.checkers.kafka.guarantees.rules import POLL_ORDER, POLL_SKIP
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Read, Reader, Send
+from fencepost.checkers.kafka.record_rules import POLL_ORDER, POLL_SKIP
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.pairing import Call

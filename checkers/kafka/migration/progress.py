@@ -18,45 +18,39 @@ only while it reaches the ensemble. These brokers get no updates, and so have no
 - brokers that are still in ZooKeeper mode when the migration is finalised.
 """
 
+from collections.abc import Iterator, Sequence
+from functools import partial
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import Epochs
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import MIGRATION, Rule
 from fencepost.checkers.kafka.checker import View
+from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker
 from fencepost.checkers.kafka.migration.tables import takes_over
 from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.kafka.recovery.during_faults import DuringFaults
-from fencepost.checkers.kafka.recovery.liveness import NODE_MISSING
-from fencepost.checkers.state.fault_windows import FOREVER_US, FaultWindows
+from fencepost.checkers.kafka.recovery.final_state import Operator, read
+from fencepost.checkers.policy.causes import NODE_MISSING, Cause
+from fencepost.checkers.state.fault_windows import FOREVER_US, Needs, ProcessEvent
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import FAULT, Event
+from fencepost.histories.event import Event
 
-COMPLETES = Rule(
-    "MigrationEventuallyCompletes",
-    "After the faults, the operator can complete every step of the migration.",
-    "KIP-866",
-    modes=(MIGRATION,),
+_rule = partial(Rule, source="KIP-866", modes=(MIGRATION,))
+COMPLETES = _rule(
+    "MigrationEventuallyCompletes", "After the faults, the operator can complete every step of the migration."
 )
-ROLLBACK_COMPLETES = Rule(
-    "RollBackEventuallyCompletes",
-    "After the faults, a rollback that the operator has begun completes.",
-    "KIP-866",
-    modes=(MIGRATION,),
+ROLLBACK_COMPLETES = _rule(
+    "RollBackEventuallyCompletes", "After the faults, a rollback that the operator has begun completes."
 )
-STAYS_ROLLED_BACK = Rule(
-    "RolledBackForGood",
-    "Once a rollback has begun, the quorum does not take over the metadata.",
-    "KIP-866",
-    modes=(MIGRATION,),
-)
-DUAL_WRITE = Rule(
+STAYS_ROLLED_BACK = _rule("RolledBackForGood", "Once a rollback has begun, the quorum does not take over the metadata.")
+DUAL_WRITE = _rule(
     "DualWriteBoundedTime",
     "While majorities of the quorum and of ZooKeeper are healthy, a new controller resumes dual writes within a time "
     "limit.",
-    "KAFKA-16171",
-    modes=(MIGRATION,),
+    source="KAFKA-16171",
 )
 
 
@@ -65,185 +59,132 @@ class DuringMigration(DuringFaults):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._is_zookeeper_mode = True
-        self._voters = frozenset(header["controllers"])
-        self._quorum = tuple(header["zookeepers"])
-        self._controllers: tuple[int, ...] = tuple(header["controllers"])
-        #: node -> controller epoch, for the claims on the side that does not decide
-        self._other_claims: dict[int, int] = {}
         #: The brokers that the deciding side cannot manage, because they run in the other mode.
         self._unmanaged: dict[int, None] = {}
         #: broker -> since when the controller can manage it again; FOREVER_US until then
-        self._managed_us: dict[int, int] = {}
-        self._in_kraft_mode: dict[int, None] = {}
+        self._managed_since_us: dict[int, int] = {}
+        self._in_kraft_mode: set[int] = set()
         self._is_finalised = False
-        self._handlers["migration-step"] = self._on_step
-        self.consumes = frozenset(self._handlers)
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
         return header.get("mode") == MIGRATION
 
-    def _on_step(self, event: Event) -> None:
-        step, node = event.value["step"], event.value["node"]
+    @handles()
+    def _on_step(self, event: ev.MigrationStep) -> None:
+        node = -1 if event.node_ is None else event.node_
         self._unmanaged.pop(node, None)
-        if step == ("kraft" if self._is_zookeeper_mode else "zookeeper"):
+        if event.step == ("kraft" if self._is_zookeeper_mode else "zookeeper"):
             self._stop_managing([node])
-        elif step == "finalise-controller":
+        elif event.step == "kraft":
+            self._in_kraft_mode.add(node)
+        elif event.step == "finalise-controller":
             self._is_finalised = True
-            self._stop_managing(
-                [
-                    broker
-                    for broker, is_there in self.state.metadata.on_zookeeper.items()
-                    if is_there and broker not in self._in_kraft_mode
-                ]
-            )
-        if step == "kraft" and not self._is_zookeeper_mode:
-            self._in_kraft_mode[node] = None
+            registered = self.state.metadata.on_zookeeper
+            self._stop_managing([one for one in registered if registered[one] and one not in self._in_kraft_mode])
 
     def _stop_managing(self, brokers: list[int]) -> None:
         self._unmanaged.update(dict.fromkeys(brokers))
-        self._managed_us.update(dict.fromkeys(brokers, FOREVER_US))
+        self._managed_since_us.update(dict.fromkeys(brokers, FOREVER_US))
 
-    def _managed_since_us(self, node: int) -> int:
-        return self._managed_us.get(node, 0)
+    def _on_process(self, event: ProcessEvent) -> None:
+        if event.f in ("node-started", "node-resumed") and event.node not in self._unmanaged:
+            self._managed_since_us.pop(event.node, None)
+        super()._on_process(event)
+
+    def _on_metadata(self, event: ev.MetadataApplied) -> None:
+        super()._on_metadata(event)
+        if self._is_zookeeper_mode == self.state.metadata.is_migrated:
+            self._is_zookeeper_mode = not self._is_zookeeper_mode
+            self._activation.within_us = self._limits_us["brokers" if self._is_zookeeper_mode else "quorum"]
+            self._managed_since_us.update(dict.fromkeys(self._unmanaged, event.time_us))
+            self._unmanaged.clear()
+            self._update_controller(event)
+
+    def _may_control(self, node: int) -> bool:
+        return (node in self.header["controllers"]) != self._is_zookeeper_mode and self._is_up(node)
+
+    def _majorities(self) -> Sequence[Sequence[int]]:
+        return self._quorums if self._is_zookeeper_mode else [*self._quorums, self.header["controllers"]]
+
+    def _managed_us(self, node: int) -> int:
+        return self._managed_since_us.get(node, 0)
 
     def _stays_leader(self, broker: int) -> bool:
         """A broker left in ZooKeeper mode keeps sending heartbeats until it restarts, so it stays the leader."""
         is_left = self._is_finalised and self.state.metadata.on_zookeeper.get(broker, False)
         return is_left or super()._stays_leader(broker)
 
-    def _on_claimed(self, event: Event) -> None:
-        if (event.node in self._voters) == self._is_zookeeper_mode:
-            assert event.node is not None
-            self._other_claims[event.node] = Epochs(event).controller_epoch
-        else:
-            super()._on_claimed(event)
 
-    def _on_renounced(self, event: Event) -> None:
-        self._other_claims.pop(event.node or 0, None)
-        super()._on_renounced(event)
-
-    def _on_disruption(self, event: Event) -> None:
-        if event.f == "node-stopped":
-            self._other_claims.pop(event.node or 0, None)
-        elif event.f in ("node-started", "node-resumed") and event.node not in self._unmanaged:
-            self._managed_us.pop(event.node or 0, None)
-        super()._on_disruption(event)
-
-    def _on_metadata(self, event: Event) -> None:
-        super()._on_metadata(event)
-        if self._is_zookeeper_mode == self.state.metadata.is_migrated:
-            self._is_zookeeper_mode = not self._is_zookeeper_mode
-            self._managed_us.update(dict.fromkeys(self._unmanaged, event.time_us))
-            self._unmanaged.clear()
-            self._claims, self._other_claims = self._other_claims, self._claims
-            self._update_controller(event)
-
-    def _healthy_since_us(self, *others: int) -> int:
-        since_us = max([super()._healthy_since_us(*others), *map(self._managed_since_us, others)])
-        if self._is_zookeeper_mode:
-            return since_us
-        return max(since_us, self.state.faults.earliest_majority(self._controllers, *others)[0])
-
-
-class MigrationProgress(MigrationChecker):
+class MigrationProgress(MigrationChecker, DeadlineChecker):
     """Follows the states of the migration driver and the steps of the operator."""
 
     name = "migration-progress"
     rules = (COMPLETES, ROLLBACK_COMPLETES, STAYS_ROLLED_BACK, DUAL_WRITE)
     views = (View.QUORUM,)
     needs = frozenset({"migration-state"})
-    consumes = None
+    #: The quorum's fetches only show that time passes.
+    frequent = frozenset({"raft-fetch"})
+    consumes = DeadlineChecker.consumes | needs | frequent | {"migration-step", "metadata-applied"}
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         limits_us: dict[str, int] = header.get("recovery_us") or {}
-        self._within_us = limits_us.get("connections", 0) + limits_us.get("quorum", 0)
-        self._controllers, self._ensemble = tuple(header["controllers"]), tuple(header["zookeepers"])
-        #: The event with which a driver last became active, until that driver begins dual writes.
-        self._waiting: Event | None = None
+        self._dual_writes = Deadline(
+            DUAL_WRITE,
+            limits_us.get("connections", 0) + limits_us.get("quorum", 0),
+            "Controller {node} should have begun dual writes",
+            "Its migration driver has been active",
+            self._dual_writes_needs,
+        )
         self._taken_over_us: int | None = None
         #: The operator's first step of a rollback.
         self._rollback: Event | None = None
-        self._ended = False
-        #: The nodes with permanent faults.
-        self._failed_nodes: tuple[int, ...] = ()
 
     def feed(self, event: Event) -> None:
-        if event.type == FAULT or event.f in FaultWindows.PROCESS_EVENTS:
-            if event.f == "node-stopped" and self._waiting is not None and self._waiting.node == event.node:
-                self._waiting = None
-            if event.f == "heal":
-                self._failed_nodes = tuple((event.value or {}).get("outside", ()))
-            elif event.f == "quiet-end":
+        match event:
+            case ev.NodeStopped() | ev.MigrationState(state="INACTIVE" | "DUAL_WRITE"):
+                self.stop(self._dual_writes, event.node)
+            case ev.MigrationState() if not self.clocks or event.state == "WAIT_FOR_CONTROLLER_QUORUM":
+                self.clocks.clear()
+                self.start(self._dual_writes, event, event.node)
+            case ev.MigrationStep(step="zookeeper"):
+                self._rollback = self._rollback or event
+            case ev.MetadataApplied() if self._taken_over_us is None and event.node in self.header["controllers"]:
+                if any(takes_over(kind, fields) for _, kind, fields in event.records):
+                    self._on_takeover(event)
+            case ev.QuietEnd():
                 self._on_end(event)
-        elif event.f == "migration-state":
-            self._on_state(event)
-        elif event.f == "migration-step" and event.value["step"] == "zookeeper" and self._rollback is None:
-            self._rollback = event
-        elif (
-            event.f == "metadata-applied"
-            and self._taken_over_us is None
-            and event.node in self._controllers
-            and any(takes_over(kind, fields) for _, kind, fields in event.value["records"])
-        ):
-            self._taken_over_us = event.time_us
-            if self._rollback is not None:
-                self.report(
-                    STAYS_ROLLED_BACK,
-                    f"The quorum took over the metadata at {seconds(event.time_us)}, "
-                    f"although the operator had begun a rollback at {seconds(self._rollback.time_us)}.",
-                    event,
-                    (self._rollback.index,),
-                )
 
     def finish(self) -> Result:
-        if not self._ended:
+        result = super().finish()
+        if self.state.faults.end is None:
             self.notes.append(f"{COMPLETES.name} was not checked: the history ends before the recovery period does")
-        return super().finish() if self._ended or self.counts else self.not_applicable()
+        return result if self.state.faults.end or self.counts else self.not_applicable()
 
-    def _on_state(self, event: Event) -> None:
-        state = event.value["state"]
-        if state in ("INACTIVE", "DUAL_WRITE"):
-            if self._waiting is not None and self._waiting.node == event.node:
-                self._waiting = None
-        elif self._waiting is None or state == "WAIT_FOR_CONTROLLER_QUORUM":
-            self._waiting = event
+    def _dual_writes_needs(self, clock: Clock) -> Iterator[Needs]:
+        if self._taken_over_us is not None and self._dual_writes.within_us:
+            majorities = self.header["controllers"], self.header["zookeepers"]
+            yield Needs((clock.node,), majorities, not_before_us=self._taken_over_us)
 
-    def before(self, event: Event) -> None:
-        waiting = self._waiting
-        if waiting is None or waiting.node is None or self._taken_over_us is None or not self._within_us:
-            return
-        healthy_us = max(
-            self.state.faults.earliest_majority(members, waiting.node)[0]
-            for members in (self._controllers, self._ensemble)
-        )
-        if event.time_us > max(waiting.time_us, self._taken_over_us, healthy_us) + self._within_us:
-            self._waiting = None
-            self.report(
-                DUAL_WRITE,
-                f"Controller {waiting.node} entered {waiting.value['state']} at "
-                f"{seconds(waiting.time_us)}, and had not begun dual writes by {seconds(event.time_us)}. No fault has "
-                f"affected it since {seconds(healthy_us)}.",
-                event,
-                (waiting.index,),
-                waiting.node,
+    def _on_takeover(self, event: Event) -> None:
+        self._taken_over_us = event.time_us
+        if self._rollback is not None:
+            message = (
+                f"The quorum took over the metadata at {seconds(event.time_us)}, although the operator had begun a "
+                f"rollback at {seconds(self._rollback.time_us)}"
             )
+            self.report(STAYS_ROLLED_BACK, message, event, (self._rollback.index,))
 
-    def _on_end(self, event: Event) -> None:
-        self._ended = True
-        operator = event.value.get("operator") or {}
-        if operator.get("next") is None:
+    def _on_end(self, event: ev.QuietEnd) -> None:
+        operator, faults, header = read(Operator, event.operator or {}), self.state.faults, self.header
+        if operator.next is None:
             return
-        rolls_back = operator.get("rolls_back")
-        rule, procedure = (ROLLBACK_COMPLETES, "rollback") if rolls_back else (COMPLETES, "migration")
-        what = f"At {seconds(event.time_us)} the {procedure} is still at the step {operator['next']}"
-        needed = (*(() if rolls_back else self._controllers), *self._ensemble, *self.header["brokers"])
-        unavailable = sorted(node for node in needed if node in self._failed_nodes or not self.state.faults.is_up(node))
-        if unavailable:
-            self.report(
-                rule, f"{what}: the nodes {unavailable} were down or had a permanent fault", event, cause=NODE_MISSING
-            )
+        rule, procedure = (ROLLBACK_COMPLETES, "rollback") if operator.rolls_back else (COMPLETES, "migration")
+        what = f"At {seconds(event.time_us)} the {procedure} is still at the step {operator.next}"
+        needed = (*(() if operator.rolls_back else header["controllers"]), *header["zookeepers"], *header["brokers"])
+        if unavailable := sorted(node for node in needed if node in faults.failed or not faults.is_up(node)):
+            message = f"{what}: the nodes {unavailable} were down or had a permanent fault"
+            self.report(rule, message, event, cause=Cause(NODE_MISSING))
         else:
             self.report(rule, f"{what}, although all faults had ended.", event)

@@ -1,8 +1,7 @@
 """Checks that healthy nodes recover within a time limit, even while other nodes are failing.
 
-A node is healthy if it is up, connected and not slowed down. ControllerBoundedTime applies while a majority of the
-quorum is healthy (in ZooKeeper mode: a majority of the ensemble, and one broker). The other rules also need an active
-controller that reaches this majority, and the brokers involved must be healthy.
+ControllerBoundedTime applies while a majority of the quorum is healthy (in ZooKeeper mode: a majority of the ensemble,
+and one broker). The other rules also need an active controller that reaches this majority, and the brokers involved.
 
 Examples of violations:
 
@@ -14,471 +13,440 @@ Examples of violations:
 - CommitBoundedTime: broker 3 cannot reach its leader, but stays in the ISR for longer than replica.lag.time.max.ms.
   Every write with acks=all times out.
 
-The limits are the header's `recovery_us`, which follow from the configuration. A limit restarts:
-
-- when a fault on the nodes involved has ended, and broken connections have had time to close;
-- after an election with an unhealthy candidate, after a change of controller, and when an unhealthy partition leader is
-  replaced;
-- when a fault that slows the controller of the quorum's leader has ended, because that node stays the leader;
-- in ZooKeeper mode, when the ensemble has had time to replace a failed leader, or a broker its failed server.
-
-A partition leader gets one more connection timeout if it may have sent its ISR change to an unreachable former
-controller. Topics that a client has asked to delete are exempt. A failed log directory exempts only its own replicas.
+The limits are the header's `recovery_us`, which follow from the configuration. The package's docstring says when they
+restart.
 """
 
-import sys
-from collections.abc import Callable
-from itertools import combinations
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import chain, combinations
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import (
-    Epochs,
-    LeaderStarted,
-    records_of,
-)
-from fencepost.checkers.core.routing import Handler
-from fencepost.checkers.core.rule import MIGRATION, Rule
-from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.recovery.ensemble_failover import EnsembleFailover, involves_any
-from fencepost.checkers.kafka.recovery.time_limits import (
-    COMMIT,
-    CONTROLLER,
-    COORDINATOR,
-    ISR,
-    LEADER,
-    LIMIT_NAMES,
-    UNFENCED,
-    Recovery,
-    SuspendedTime,
-    describe_missed_deadline,
-)
-from fencepost.checkers.state.fault_ends import ENDED_EARLY, FaultEnds
-from fencepost.checkers.state.fault_windows import FOREVER_US, FaultWindows
-from fencepost.checkers.state.metadata_view import identity
+from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.core.routing import Handler, handles
+from fencepost.checkers.core.rule import MIGRATION, ZK
+from fencepost.checkers.kafka.deadlines import NO_NODE, Clock, Deadline, DeadlineChecker, timed_rule
+from fencepost.checkers.state.fault_windows import FOREVER_US, Needs, ProcessEvent
+from fencepost.checkers.state.metadata_view import identity, key_of, topic_of
 from fencepost.checkers.state.shared import SharedState
-from fencepost.checkers.state.voters import VOTERS
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import FAIL, FAULT, OK, Event
-from fencepost.histories.fault_traits import Trait, kinds_with
+from fencepost.histories.event import FAIL, OBSERVE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 
-_SLOW_CONTROLLERS = frozenset(kinds_with(Trait.HITS_CONTROLLER)).intersection(kinds_with(Trait.SLOWS_PROCESS))
+CONTROLLER = timed_rule(
+    "ControllerBoundedTime",
+    "While a majority of the voters or ZooKeeper servers is healthy, a controller becomes active within a time limit.",
+    source="KIP-631",
+)
+UNFENCED = timed_rule(
+    "UnfencedBoundedTime", "A healthy broker is registered and unfenced within a time limit.", source="KIP-631"
+)
+LEADER = timed_rule(
+    "LeaderBoundedTime",
+    "A partition whose leader or another ISR member is healthy has a working leader within a time limit.",
+)
+ISR = timed_rule("IsrBoundedTime", "A healthy replica of a healthy leader joins the ISR within a time limit.")
+COORDINATOR = timed_rule(
+    "CoordinatorBoundedTime", "A healthy leader of an offsets partition loads its groups within a time limit."
+)
+COMMIT = timed_rule(
+    "CommitBoundedTime",
+    "If the leader and enough ISR members are healthy, writes commit within a time limit, because lagging followers "
+    "leave the ISR.",
+)
 
 
-class DuringFaults(BaseChecker):
-    """Keeps each pending recovery with its start time, and checks the deadlines before each event."""
+@dataclass(slots=True)
+class _Leader:
+    """The broker that began to lead a partition in its newest epoch. min_isr: the effective min.insync.replicas."""
+
+    node: int = -1
+    epoch: int = -1
+    end_offset: int = 0
+    high_watermark: int = 0
+    min_isr: int | None = None
+
+
+_NO_LEADER = _Leader()
+
+
+class DuringFaults(DeadlineChecker):
+    """Runs a clock for everything that the cluster still has to repair."""
 
     name = "recovery-during-faults"
     rules = (CONTROLLER, UNFENCED, LEADER, ISR, COORDINATOR, COMMIT)
     needs = frozenset({"controller-claimed", "controller-renounced", "metadata-applied", "leader-start"})
-    consumes_faults = True
+    frequent = frozenset({"metadata-applied", "log-append", "high-watermark"})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._limits_us: dict[str, int] = header.get("recovery_us") or {}
-        self._is_zookeeper_mode = header.get("mode") == "zk"
-        quorum = header.get("zookeepers") if self._is_zookeeper_mode else self.state.voters.known
-        self._quorum: tuple[int, ...] = tuple(quorum or ())
-        #: Other voter sets that some voters still use. Empty where voters cannot change.
-        self._other_voters: tuple[tuple[int, ...], ...] = ()
+        self._limits_us: dict[str, int] = defaultdict(int, header.get("recovery_us") or {})
+        self._is_zookeeper_mode = header.get("mode") in (ZK, MIGRATION)
+        #: The ZooKeeper servers, or the voter set in force and the other sets that some voters still use.
+        self._quorums = [tuple(header.get("zookeepers") or ()) if self._is_zookeeper_mode else state.voters.known]
         self._brokers: dict[int, None] = dict.fromkeys(header.get("brokers") or ())
         #: node -> controller epoch, for the nodes that have claimed an epoch and not renounced it
         self._claims: dict[int, int] = {}
         self._controller: int | None = None
         self._controller_since_us = 0
         self._former_controllers: dict[int, None] = {}
-        self._failover = EnsembleFailover()
-        #: When an unhealthy voter was last a candidate, or the voters last changed.
+        #: Until when the ensemble may be electing a leader; broker -> until when it may be looking for a server.
+        self._ensemble_failover_us = 0
+        self._server_failover_us: dict[int, int] = {}
+        #: When an unhealthy voter was last a candidate, or the voters last changed; the winner of the last election.
         self._contested_us = 0
-        #: The winner of the quorum's last election; voter -> until when a fault slows its controller
         self._elected_voter = -1
-        self._slowed: FaultEnds[int] = FaultEnds()
-        #: partition -> (working leader, leader epoch); partition -> (coordinator that has loaded it, epoch)
-        self._leaders: dict[str, tuple[int, int]] = {}
-        self._loaded: dict[str, tuple[int, int]] = {}
-        #: partition -> (its leader's log end offset, high watermark, effective min.insync.replicas)
-        self._ends: dict[str, tuple[int, int, int]] = {}
-        #: partition -> the leader that the controller elected last
+        #: partition -> its leader; -> the leader that the controller elected last; -> (coordinator, epoch) of its load
+        self._leaders: dict[str, _Leader] = {}
         self._elected: dict[str, int] = {}
+        self._loaded: dict[str, tuple[int, int]] = {}
+        #: The partitions that may have a clock for their leader, their ISR or their coordinator.
+        self._unsettled: set[str] = set()
         #: topic -> index of the last event at which a request to delete it may have taken effect
         self._deletions: dict[str, int] = {}
         #: Brokers that were unregistered since they started. A process registers only once.
-        self._unregistered: dict[int, None] = {}
-        self._pending: dict[Recovery, int] = {(CONTROLLER, "", -1): 0}
-        #: Includes every partition that has a pending recovery.
-        self._unsettled: set[str] = set()
-        self._reported: dict[tuple[Recovery, int], None] = {}
-        #: No deadline is earlier than `_due_us`, and no time limit is shorter than `_shortest_us`.
-        self._due_us = 0
-        self._shortest_us = (
-            min((self._limits_us[name] for name in ("quorum", *LIMIT_NAMES.values())), default=0)
-            if (self._limits_us)
-            else 0
+        self._unregistered: set[int] = set()
+        #: (a fault or process event, until when no controller is required after it)
+        self._suspensions: list[tuple[Event, int]] = []
+        self._define_deadlines(self._limits_us)
+
+    def _define_deadlines(self, limits_us: dict[str, int]) -> None:
+        self._activation = Deadline(
+            CONTROLLER,
+            limits_us["brokers" if self._is_zookeeper_mode else "quorum"],
+            "A controller should have become active",
+            "There has been no active controller",
+            self._activation_needs,
         )
-        self._last: Event | None = None
-        self._suspended = SuspendedTime()
-        self._handlers: dict[str, Callable[[Event], None]] = {
-            "raft-state": self._on_raft_state,
-            VOTERS: self._on_voters,
-            "controller-claimed": self._on_claimed,
-            "controller-renounced": self._on_renounced,
-            "metadata-applied": self._on_metadata,
-            "leader-start": self._on_leader_start,
-            "follower-start": self._on_leader_stop,
-            "replica-stopped": self._on_leader_stop,
-            "coordinator-loaded": self._on_coordinator_loaded,
-            "delete-topic": self._on_deletion,
-            "log-append": self._on_append,
-            "high-watermark": self._on_high_watermark,
-            **dict.fromkeys(FaultWindows.PROCESS_EVENTS, self._on_disruption),
-        }
-        self.consumes = frozenset(self._handlers)
+        self._unfencing = Deadline(
+            UNFENCED,
+            limits_us["brokers"],
+            "Broker {node} should have been registered and unfenced",
+            "It has been fenced or unregistered",
+            lambda clock: self._with_controller(clock, [(clock.node,)]),
+        )
+        self._election = Deadline(
+            LEADER,
+            limits_us["brokers"],
+            "Partition {key} should have had a working leader",
+            "It has had none",
+            self._election_needs,
+        )
+        self._catch_up = Deadline(
+            ISR,
+            limits_us["replicas"],
+            "Broker {node} should have rejoined the ISR of {key}",
+            "It has been out of the ISR",
+            lambda clock: self._with_leader(clock, [(clock.node,)], changes_isr=True),
+        )
+        self._load = Deadline(
+            COORDINATOR,
+            limits_us["groups"],
+            "The leader of {key} should have loaded its groups",
+            "They have had no coordinator",
+            lambda clock: self._with_leader(clock, [()], changes_isr=False),
+        )
+        self._commit = Deadline(
+            COMMIT,
+            limits_us["replicas"],
+            "The leader of {key} should have committed its new records",
+            "Its high watermark has not moved",
+            self._commit_needs,
+        )
+        if self.header.get("recovery_us"):
+            self.start(self._activation, Event(0, 0, OBSERVE, "start"))
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
         return header.get("mode") != MIGRATION
 
-    def before(self, event: Event) -> None:
-        if not self._limits_us:
-            return
-        self._last = event
-        if event.time_us > self._due_us:
-            self._check_deadlines(event)
-        if event.f == "node-stopped":
-            for name, state in self.state.metadata.partitions.items():
-                if state.leader == event.node:
-                    self._restart_leader_limit(name, state.leader, event)
-
     def handler_for(self, event: Event) -> Handler | None:
-        if not self._limits_us:
-            return None
-        return self._on_disruption if event.type == FAULT else self._handlers[event.f]
+        return super().handler_for(event) if self.header.get("recovery_us") else None
+
+    def before_stop(self, event: ev.NodeStopped) -> None:
+        for name, state in self.state.metadata.partitions.items():
+            if state.leader == event.node:
+                self._restart_election(name, state.leader, event)
 
     def finish(self) -> Result:
-        """Check the recoveries that are still pending. Nothing is checked if the header has no time limits."""
-        if not self._limits_us:
+        """Note for how long the rules were suspended. Nothing is checked if the header has no time limits."""
+        if not self.header.get("recovery_us"):
             return self.not_applicable()
-        if self._last is not None:
-            self._check_deadlines(self._last)
-            self._suspended.count(self._last.time_us)
-        if self._suspended.total_us:
+        total_us, kinds, next_us = 0, set(), self.now_us
+        for event, until_us in reversed(self._suspensions):
+            total_us, next_us = total_us + max(0, min(until_us, next_us) - event.time_us), event.time_us
+            if isinstance(event, ev.Injected) and until_us > event.time_us:
+                kinds.add(event.f)
+        if total_us:
             self.notes.append(
-                f"no active controller was required for {seconds(self._suspended.total_us)}, because a majority was "
-                f"affected by {', '.join(sorted(self._suspended.causes)) or 'stopped processes'}"
+                f"no active controller was required for {seconds(total_us)}, because a majority was affected by "
+                f"{', '.join(sorted(kinds)) or 'stopped processes'}"
             )
         return super().finish()
 
-    # --- events ---------------------------------------------------------------------------------------------------
+    # --- faults and controllers ---------------------------------------------------------------------------------------
 
-    def _on_disruption(self, event: Event) -> None:
-        self._due_us = 0
-        if event.f in _SLOW_CONTROLLERS and not event.error:
-            self._slowed.add(event, event.value["nodes"], event.time_us + event.value["duration_us"])
-        elif event.f == ENDED_EARLY:
-            self._slowed.end_early(event)
-        if self._is_zookeeper_mode and involves_any(event, self._quorum):
-            self._failover.allow(
-                event.time_us,
-                self._limits_us["quorum"],
-                self.state,
-                self._quorum,
-                {broker: self._managed_since_us(broker) for broker in self._brokers},
-            )
-        if event.f == "node-started" and event.node is not None:
-            self._unregistered.pop(event.node, None)
-        if event.f == "node-stopped" and event.node is not None:
+    @handles()
+    def _on_fault(self, event: ev.Injected | ev.Heal | ev.EndedEarly) -> None:
+        if isinstance(event, ev.Injected):
+            self._allow_failover(event, chain(event.nodes, *(event.links or ())))
+        self._suspensions.append((event, self._healthy_since_us()))
+
+    @handles()
+    def _on_process(self, event: ProcessEvent) -> None:
+        if event.f in ("node-stopped", "node-paused"):
+            self._allow_failover(event, (event.node,))
+        if event.f == "node-started":
+            self._unregistered.discard(event.node)
+        elif event.f == "node-stopped":
             self._claims.pop(event.node, None)
-            self._leaders = {name: leads for name, leads in self._leaders.items() if leads[0] != event.node}
-        if event.type != FAULT:
-            self._update_controller(event)
-            self._update_all(event)
-        self._suspended.suspend(event, self._healthy_since_us())
+            self._leaders = {name: leader for name, leader in self._leaders.items() if leader.node != event.node}
+        self._update_controller(event)
+        self._update_all(event)
+        self._suspensions.append((event, self._healthy_since_us()))
 
-    def _on_voters(self, event: Event) -> None:
+    def _allow_failover(self, event: Event, affected: Iterable[int]) -> None:
+        """Allow time for an election if ZooKeeper's leader is affected, or else for its clients to reconnect."""
+        if not self._is_zookeeper_mode or set(affected).isdisjoint(self._quorums[0]):
+            return
+        faults, leader = self.state.faults, self.state.timeline.zookeeper_leader()
+        now_us, until_us = event.time_us, event.time_us + self._limits_us["quorum"]
+        if leader is None or faults.majorities_since(self._quorums, (leader,)) > now_us:
+            self._ensemble_failover_us = until_us
+            return
+        for broker in self._brokers:
+            server = self.state.timeline.zookeeper_server(broker)
+            if server is None or max(faults.healthy_since((broker, server, leader)), self._managed_us(broker)) > now_us:
+                self._server_failover_us[broker] = until_us
+
+    @handles()
+    def _on_voters(self, event: ev.RaftVoters | ev.RaftState) -> None:
         """Take over a change of the voter sets. A voter that lost its disk gets a negative id, which is never up."""
-        if self.state.voters.changed:
-            lost = self.state.voters.lost
-            self._quorum, *others = (
-                tuple(-voter if voter in lost else voter for voter in voters) for voters in self.state.voters.counted
-            )
-            self._other_voters = tuple(others)
+        voters = self.state.voters
+        if voters.changed:
+            self._quorums = [tuple(-one if one in voters.lost else one for one in each) for each in voters.counted]
             self._contested_us = event.time_us
-            self._due_us = 0
 
-    def _on_raft_state(self, event: Event) -> None:
+    @handles()
+    def _on_raft_state(self, event: ev.RaftState) -> None:
         """Restart the limit if an unhealthy voter is a candidate, because it may win and be unable to work."""
-        self._on_voters(event)
-        node, state = event.node, event.value["state"]
-        if state in ("candidate", "leader") and any(node in voters for voters in (self._quorum, *self._other_voters)):
-            assert node is not None
-            if state == "leader":
-                self._elected_voter = node
-            if self._healthy_since_us(node) > event.time_us:
+        if event.state in ("candidate", "leader") and any(event.node in voters for voters in self._quorums):
+            if event.state == "leader":
+                self._elected_voter = event.node
+            if self._healthy_since_us(event.node) > event.time_us:
                 self._contested_us = event.time_us
 
-    def _on_claimed(self, event: Event) -> None:
-        assert event.node is not None
-        self._claims[event.node] = Epochs(event).controller_epoch
-        self._update_controller(event)
-
-    def _on_renounced(self, event: Event) -> None:
-        if event.node is not None:
-            self._claims.pop(event.node, None)
+    @handles()
+    def _on_claim(self, event: ev.ControllerClaimed | ev.ControllerRenounced) -> None:
+        self._claims.pop(event.node, None)
+        if isinstance(event, ev.ControllerClaimed):
+            self._claims[event.node] = event.controller_epoch
         self._update_controller(event)
 
     def _update_controller(self, event: Event) -> None:
-        up = [(epoch, node) for node, epoch in self._claims.items() if self._is_up(node)]
-        controller = max(up)[1] if up else None
+        claims = [(epoch, node) for node, epoch in self._claims.items() if self._may_control(node)]
+        controller = max(claims)[1] if claims else None
         if controller != self._controller:
             if self._controller is not None:
                 self._former_controllers[self._controller] = None
             self._controller, self._controller_since_us = controller, event.time_us
-            self._due_us = 0
-        self._set_pending((CONTROLLER, "", -1), controller is None, event)
+        self.require(controller is None, self._activation, event)
 
-    def _on_metadata(self, event: Event) -> None:
+    # --- brokers and partitions ---------------------------------------------------------------------------------------
+
+    @handles()
+    def _on_metadata(self, event: ev.MetadataApplied) -> None:
         changes = self.state.metadata.changes
         if changes is None:
             return
-        self._due_us = 0
+        self.reconsider()
+        for change in changes.brokers:
+            self._brokers[change.broker] = None
+            self._unregistered.discard(change.broker)
+            if change.after is None and not self._is_zookeeper_mode:
+                self._unregistered.add(change.broker)
         if changes.brokers:
-            for change in changes.brokers:
-                self._brokers[change.broker] = None
-                self._unregistered.pop(change.broker, None)
-                if change.after is None and not self._is_zookeeper_mode:
-                    self._unregistered[change.broker] = None
             self._update_all(event)
             return
         for name in dict.fromkeys(change.partition for change in changes.partitions):
-            self._pending.pop((COMMIT, name, -1), None)
+            self.stop(self._commit, key=name)
             self._update_partition(name, event)
 
-    def _on_leader_start(self, event: Event) -> None:
-        assert event.node is not None
-        started = LeaderStarted(event)
-        name, epoch = identity(event.key or "", started.topic_id), Epochs(event).leader_epoch
-        if epoch >= self._leaders.get(name, (-1, -1))[1]:
-            self._due_us = 0
-            self._leaders[name] = (event.node, epoch)
-            if started.min_isr is not None:
-                self._ends[name] = (started.end_offset, started.high_watermark, started.min_isr)
-            self._pending.pop((COMMIT, name, -1), None)
+    @handles()
+    def _on_leader_start(self, event: ev.LeaderStart) -> None:
+        name = identity(event.key, event.topic_id)
+        if event.leader_epoch >= self._leaders.get(name, _NO_LEADER).epoch:
+            leader = self._leaders[name] = _Leader(event.node, event.leader_epoch, min_isr=event.min_isr)
+            if event.min_isr is not None:
+                leader.end_offset, leader.high_watermark = event.end_offset, event.high_watermark
+            self.stop(self._commit, key=name)
             self._update_partition(name, event)
 
-    def _on_leader_stop(self, event: Event) -> None:
-        name = identity(event.key or "", event.value["topic_id"])
-        if self._leaders.get(name, (None,))[0] == event.node:
+    @handles()
+    def _on_leader_stop(self, event: ev.FollowerStart | ev.ReplicaStopped) -> None:
+        name = identity(event.key, event.topic_id)
+        if self._leaders.get(name, _NO_LEADER).node == event.node:
             del self._leaders[name]
             self._update_partition(name, event)
 
-    def _on_append(self, event: Event) -> None:
-        value = event.value
-        if value["role"] == "leader":
-            name = identity(event.key or "", value["topic_id"])
-            known = self._ends.get(name)
-            if known is not None and self._leaders.get(name, (-1,))[0] == event.node:
-                self._ends[name] = (value["base_offset"] + len(records_of(event)), known[1], known[2])
-                self._set_pending((COMMIT, name, -1), True, event)
+    @handles()
+    def _on_append(self, event: ev.LogAppend) -> None:
+        if event.role == "leader":
+            name = identity(event.key, event.topic_id)
+            leader = self._leaders.get(name, _NO_LEADER)
+            if leader.node == event.node and leader.min_isr is not None:
+                leader.end_offset = event.base_offset + len(event.records)
+                self.start(self._commit, event, key=name)
 
-    def _on_high_watermark(self, event: Event) -> None:
-        """Restart the limit for commits, because the leader has made progress."""
-        value = event.value
-        if value["role"] == "leader":
-            name = identity(event.key or "", value["topic_id"])
-            known = self._ends.get(name)
-            if known is not None and self._leaders.get(name, (-1,))[0] == event.node:
-                self._ends[name] = (known[0], value["high_watermark"], value["min_isr"])
-                self._pending.pop((COMMIT, name, -1), None)
-                if value["high_watermark"] < known[0]:
-                    self._set_pending((COMMIT, name, -1), True, event)
+    @handles()
+    def _on_high_watermark(self, event: ev.HighWatermark) -> None:
+        if event.role == "leader":
+            name = identity(event.key, event.topic_id)
+            leader = self._leaders.get(name, _NO_LEADER)
+            if leader.node == event.node and leader.min_isr is not None:
+                leader.high_watermark, leader.min_isr = event.high_watermark, event.min_isr
+                self.stop(self._commit, key=name)
+                if leader.high_watermark < leader.end_offset:
+                    self.start(self._commit, event, key=name)
 
-    def _on_coordinator_loaded(self, event: Event) -> None:
-        assert event.node is not None
-        epoch = Epochs(event).coordinator_epoch
-        if epoch >= self._loaded.get(event.key or "", (-1, -1))[1]:
-            self._loaded[event.key or ""] = (event.node, epoch)
+    @handles()
+    def _on_coordinator_loaded(self, event: ev.CoordinatorLoaded) -> None:
+        if event.coordinator_epoch >= self._loaded.get(event.key, (-1, -1))[1]:
+            self._loaded[event.key] = (event.node, event.coordinator_epoch)
         for name in self.state.metadata.partitions:
-            if name.partition("/")[0] == event.key:
+            if key_of(name) == event.key:
                 self._update_partition(name, event)
 
-    def _on_deletion(self, event: Event) -> None:
-        if event.key is not None:
-            self._deletions[event.key] = event.index if event.type in (OK, FAIL) else sys.maxsize
-
-    # --- pending recoveries ---------------------------------------------------------------------------------------
-
-    def _set_pending(self, recovery: Recovery, missing: bool, event: Event) -> None:
-        if not missing:
-            self._pending.pop(recovery, None)
-        elif recovery not in self._pending:
-            self._pending[recovery] = event.time_us
-            self._unsettled.add(recovery[1])
-            if event.time_us + self._shortest_us < self._due_us:
-                self._due_us = event.time_us + self._shortest_us
-
-    def _is_unfenced(self, broker: int) -> bool:
-        registered = self.state.metadata.brokers.get(broker)
-        return registered is not None and not registered.fenced
+    @handles()
+    def _on_deletion(self, event: ev.DeleteTopic) -> None:
+        self._deletions[event.key] = event.index if event.type in (OK, FAIL) else NEVER
 
     def _update_all(self, event: Event) -> None:
         for broker in self._brokers:
-            missing = not self._is_unfenced(broker) and broker not in self._unregistered
-            self._set_pending((UNFENCED, "", broker), missing, event)
+            is_due = not self.state.metadata.is_unfenced(broker) and broker not in self._unregistered
+            self.require(is_due, self._unfencing, event, broker)
         for name in self.state.metadata.partitions:
             self._update_partition(name, event)
 
     def _update_partition(self, name: str, event: Event) -> None:
-        state = self.state.metadata.partitions.get(name)
+        metadata, leader = self.state.metadata, self._leaders.get(name, _NO_LEADER)
+        state = metadata.partitions.get(name)
         if state is None:
-            self._pending = {recovery: since_us for recovery, since_us in self._pending.items() if recovery[1] != name}
+            self.clocks = {clock: start for clock, start in self.clocks.items() if clock[2] != name}
             return
-        leader, epoch = self._leaders.get(name, (-1, -1))
-        works = epoch >= state.leader_epoch and self._is_up(leader)
         if self._elected.get(name) != state.leader:
-            self._note_election(name, state.leader, state.leader_epoch, event)
-        end_offset, high_watermark, _ = self._ends.get(name, (0, 0, 0))
-        is_unloaded = name.startswith(OFFSETS_TOPIC) and self._loaded.get(name.partition("/")[0]) != (leader, epoch)
-        if works and high_watermark >= end_offset and not is_unloaded and set(state.isr).issuperset(state.replicas):
-            if name not in self._unsettled:
-                return
+            self._on_election(name, state.leader, state.leader_epoch, event)
+        works = leader.epoch >= state.leader_epoch and self._is_up(leader.node)
+        is_unloaded = name.startswith(OFFSETS_TOPIC) and self._loaded.get(key_of(name)) != (leader.node, leader.epoch)
+        self.require(works and leader.high_watermark < leader.end_offset, self._commit, event, key=name)
+        if not works or is_unloaded or not set(state.isr).issuperset(state.replicas):
+            self._unsettled.add(name)
+        elif name in self._unsettled:
             self._unsettled.remove(name)
-        self._set_pending((LEADER, name, -1), not works, event)
-        self._set_pending((COMMIT, name, -1), works and high_watermark < end_offset, event)
-        for replica in self._brokers:
-            if works and replica not in state.isr and replica in state.replicas and self._is_unfenced(replica):
-                self._set_pending((ISR, name, replica), True, event)
-            elif self._pending:
-                self._pending.pop((ISR, name, replica), None)
-        if name.startswith(OFFSETS_TOPIC):
-            self._set_pending((COORDINATOR, name, -1), works and is_unloaded, event)
+        else:
+            return
+        self.require(not works, self._election, event, key=name)
+        self.require(works and is_unloaded, self._load, event, key=name)
+        for broker in self._brokers:
+            is_out = broker not in state.isr and broker in state.replicas and metadata.is_unfenced(broker)
+            self.require(works and is_out, self._catch_up, event, broker, name)
 
-    def _note_election(self, name: str, leader: int, epoch: int, event: Event) -> None:
-        former = self._elected.get(name, -1)
-        self._elected[name] = leader
-        if former >= 0 and former != leader:
-            self._restart_leader_limit(name, former, event)
-        elif former != leader and (LEADER, name, -1) in self._pending:
-            election = self.state.metadata.elections.get((name, epoch))
-            if election is not None and election.before is not None and leader not in election.before.isr:
-                # Only members of the ISR are expected to lead, so the limit starts now for any other broker.
-                self._pending[LEADER, name, -1] = event.time_us
+    def _on_election(self, name: str, leader: int, epoch: int, event: Event) -> None:
+        former, self._elected[name] = self._elected.get(name, -1), leader
+        election = self.state.metadata.elections.get((name, epoch))
+        if former >= 0:
+            self._restart_election(name, former, event)
+        elif leader >= 0 and election and election.before and leader not in election.before.isr:
+            # Only members of the ISR are expected to lead, so the limit starts now for any other broker.
+            self.restart(self._election, event, key=name)
 
-    def _restart_leader_limit(self, name: str, former: int, event: Event) -> None:
+    def _restart_election(self, name: str, former: int, event: Event) -> None:
         """Restart the limit when an unhealthy leader stops or is replaced, so that its successor has the full time."""
-        recovery = (LEADER, name, -1)
-        if recovery in self._pending and self._healthy_since_us(former) > self._pending[recovery]:
-            self._pending[recovery] = event.time_us
-            self._due_us = 0
+        start = self.clocks.get((self._election, NO_NODE, name))
+        if start is not None and self._healthy_since_us(former) > start.time_us:
+            self.restart(self._election, event, key=name)
 
-    # --- deadlines ------------------------------------------------------------------------------------------------
+    # --- what each deadline needs -------------------------------------------------------------------------------------
 
-    def _check_deadlines(self, event: Event) -> None:
-        self._due_us = FOREVER_US
-        for recovery, since_us in list(self._pending.items()):
-            if (recovery, since_us) in self._reported:
-                continue
-            due_us = since_us + self._shortest_us
-            if event.time_us > due_us:
-                due_us = self._deadline_us(recovery, since_us)
-            if event.time_us > due_us:
-                self._reported[recovery, since_us] = None
-                self._report(recovery, since_us, due_us, event)
-            elif due_us < self._due_us:
-                self._due_us = due_us
+    def _activation_needs(self, clock: Clock) -> list[Needs]:
+        if self._is_zookeeper_mode:
+            settle_us = self._limits_us["connections"] + self._limits_us["quorum"]
+            return [self._with_quorum((broker,), settle_us) for broker in self._brokers]
+        # A voter stays the leader while a fault slows its controller.
+        slow_us = self.state.faults.slow_controllers[self._elected_voter]
+        return [self._with_quorum((), 0, max(self._contested_us, slow_us))]
 
-    def _healthy_since_us(self, *others: int) -> int:
-        """Return since when a majority of the quorum and `others` have been healthy and connected.
+    def _election_needs(self, clock: Clock) -> Iterator[Needs]:
+        leader = self.state.metadata.partitions[clock.key].leader
+        members = [member for member in self._online_isr(clock.key) if member not in self._unregistered]
+        if leader < 0 or not self._stays_leader(leader):
+            return self._with_controller(clock, [(member,) for member in members])
+        if self.state.faults.is_offline(clock.key, leader):
+            return self._with_controller(clock, [(leader, member) for member in members])
+        return self._with_controller(clock, [(leader,)])
 
-        In ZooKeeper mode without `others`, at least one broker must be healthy too.
-        """
-        if self._is_zookeeper_mode and not others:
-            return min((self._healthy_since_us(broker) for broker in self._brokers), default=FOREVER_US)
-        since_us = self.state.faults.earliest_majority(self._quorum, *others)[0]
-        for voters in self._other_voters:
-            since_us = max(since_us, self.state.faults.earliest_majority(voters, *others)[0])
-        return since_us
+    def _commit_needs(self, clock: Clock) -> Iterable[Needs]:
+        metadata, leader = self.state.metadata, self._leaders[clock.key]
+        followers = [member for member in self._online_isr(clock.key) if member != leader.node]
+        # The minimum may have risen since the leader last reported it.
+        wanted = int(metadata.setting(topic_of(clock.key), "min.insync.replicas", "1"))
+        min_isr = max(1, leader.min_isr or 0, min(wanted, len(metadata.partitions[clock.key].replicas)))
+        return self._with_leader(clock, combinations(followers, min_isr - 1), changes_isr=True)
 
-    def _deadline_us(self, recovery: Recovery, since_us: int) -> int:
-        """Return the deadline of a recovery that has been pending since `since_us`."""
-        rule, name, node = recovery
-        limits_us = self._limits_us
-        if rule == CONTROLLER:
-            if self._is_zookeeper_mode:
-                settled_us = self._healthy_since_us() + limits_us["connections"] + limits_us["quorum"]
-                return max(since_us, settled_us) + limits_us["brokers"]
-            slow_us = self._slowed.until_us.get(self._elected_voter, 0)
-            return max(since_us, self._contested_us, slow_us, self._healthy_since_us()) + limits_us["quorum"]
-        if self._controller is None or (name and self._may_be_deleted(name)):
-            return FOREVER_US
-        needed = self._required_brokers(rule, name, node)
-        times_us = [self._connected_since_us(self._controller, *each) for each in needed]
-        healthy_us = min(times_us) if times_us else FOREVER_US
-        within_us = limits_us[LIMIT_NAMES[rule]]
-        if rule in (ISR, COMMIT) and self._had_unreachable_controller(self._leaders[name][0], since_us):
-            within_us += limits_us["connections"]
-        return max(since_us, self._controller_since_us, healthy_us, self._failover.leader_found_us) + within_us
-
-    def _connected_since_us(self, *nodes: int) -> int:
-        """Return since when these nodes and the quorum have been able to work together."""
-        healthy_us = self._healthy_since_us(*nodes) + self._limits_us["connections"]
-        return max(healthy_us, self._failover.server_found_us(nodes))
-
-    def _had_unreachable_controller(self, leader: int, since_us: int) -> bool:
-        """Return whether a former controller has been unreachable for the leader at any time since `since_us`."""
-        return any(
-            former not in (leader, self._controller) and self._healthy_since_us(leader, former) > since_us
+    def _with_leader(self, clock: Clock, groups: Iterable[tuple[int, ...]], changes_isr: bool) -> Iterable[Needs]:
+        """The leader gets one more connection timeout if it may have sent its ISR change to a former controller."""
+        leader = self._leaders[clock.key].node
+        if any(self.state.faults.is_offline(clock.key, broker) for broker in (leader, clock.node)):
+            return ()
+        may_wait = changes_isr and any(
+            former not in (leader, self._controller) and self._healthy_since_us(leader, former) > clock.start.time_us
             for former in self._former_controllers
         )
+        extra_us = self._limits_us["connections"] if may_wait else 0
+        return self._with_controller(clock, [(leader, *group) for group in groups], extra_us)
 
-    def _required_brokers(self, rule: Rule, name: str, node: int) -> list[tuple[int, ...]]:
-        """Return groups of brokers. The rule applies if one group is healthy, as well as the controller and quorum."""
-        if rule == UNFENCED:
-            return [(node,)]
-        state = self.state.metadata.partitions[name]
-        online = self.state.offline.without(name, state.isr)
-        if rule == LEADER:
-            leads = state.leader >= 0 and self._stays_leader(state.leader)
-            members = [member for member in online if member not in self._unregistered]
-            if leads and self.state.offline.has(name, state.leader):
-                return [(state.leader, member) for member in members]
-            return [(state.leader,)] if leads else [(member,) for member in members]
-        leader = self._leaders[name][0]
-        if self.state.offline.has(name, leader) or self.state.offline.has(name, node):
-            return []
-        if rule == COMMIT:
-            others = [member for member in online if member != leader]
-            # The minimum may have risen since the leader last reported it.
-            topic = name.partition("/")[0].rpartition("-")[0]
-            wanted = int(self.state.metadata.setting(topic, "min.insync.replicas", "1"))
-            min_isr = max(self._ends[name][2], min(wanted, len(state.replicas)))
-            return [(leader, *each) for each in combinations(others, max(0, min_isr - 1))]
-        return [(leader,)] if rule == COORDINATOR else [(leader, node)]
+    def _with_controller(self, clock: Clock, groups: list[tuple[int, ...]], extra_us: int = 0) -> Iterator[Needs]:
+        """One of the groups of brokers must reach the active controller. A topic that may be deleted is exempt."""
+        created = self.state.metadata.created.get(clock.key.partition("/")[2], 0)
+        if self._controller is None or (clock.key and created < self._deletions.get(topic_of(clock.key), -1)):
+            return
+        since_us = max(self._controller_since_us, self._ensemble_failover_us)
+        for group in groups:
+            nodes = (self._controller, *group)
+            found_us = max([self._server_failover_us.get(node, 0) for node in nodes])
+            yield self._with_quorum(nodes, self._limits_us["connections"], max(since_us, found_us), extra_us)
+
+    def _with_quorum(self, nodes: tuple[int, ...], settle_us: int, since_us: int = 0, extra_us: int = 0) -> Needs:
+        managed_us = max([0, *map(self._managed_us, nodes)])
+        return Needs(nodes, self._majorities(), settle_us, max(managed_us + settle_us, since_us), extra_us)
+
+    def _healthy_since_us(self, *nodes: int) -> int:
+        """Return since when a majority and these nodes are healthy. ZooKeeper mode needs at least one broker."""
+        if self._is_zookeeper_mode and not nodes:
+            return min(map(self._healthy_since_us, self._brokers), default=FOREVER_US)
+        return max([self.state.faults.majorities_since(self._majorities(), nodes), *map(self._managed_us, nodes)])
+
+    def _online_isr(self, name: str) -> list[int]:
+        return [one for one in self.state.metadata.partitions[name].isr if not self.state.faults.is_offline(name, one)]
 
     def _is_up(self, node: int) -> bool:
-        return self.state.faults.is_up(node) and self._managed_since_us(node) < FOREVER_US
+        return self.state.faults.is_up(node) and self._managed_us(node) < FOREVER_US
 
-    def _managed_since_us(self, node: int) -> int:
-        """Return since when a controller has been able to manage the node. Only a migration interrupts that."""
+    # --- what a migration overrides -----------------------------------------------------------------------------------
+
+    def _may_control(self, node: int) -> bool:
+        return self._is_up(node)
+
+    def _majorities(self) -> Sequence[Sequence[int]]:
+        return self._quorums
+
+    def _managed_us(self, node: int) -> int:
+        """Return since when a controller has been able to manage the node."""
         return 0
 
     def _stays_leader(self, broker: int) -> bool:
         """Return whether the controller has no reason to replace this leader."""
         return self._is_up(broker)
-
-    def _may_be_deleted(self, name: str) -> bool:
-        key, _, topic_id = name.partition("/")
-        return self.state.metadata.created.get(topic_id, 0) < self._deletions.get(key.rpartition("-")[0], -1)
-
-    def _report(self, recovery: Recovery, since_us: int, due_us: int, event: Event) -> None:
-        rule, name, node = recovery
-        key = name.partition("/")[0]
-        faults = self.state.faults.describe(event.time_us)
-        self.report(
-            rule,
-            describe_missed_deadline(recovery, since_us, due_us, event.time_us, faults),
-            event,
-            (),
-            None if node < 0 else node,
-            key or None,
-        )

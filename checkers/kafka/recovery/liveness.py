@@ -19,543 +19,289 @@ Examples of violations:
 The last two are not checked in ZooKeeper mode. There a broker keeps a log until the controller asks it to delete it.
 """
 
+from bisect import bisect_right
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.observations import Epochs
-from fencepost.checkers.core.routing import Handler
-from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_QUORUM, ZK, Rule
-from fencepost.checkers.kafka.checker import BaseChecker, View
-from fencepost.checkers.kafka.recovery.applied_images import AppliedImages
-from fencepost.checkers.kafka.recovery.blocking_transactions import blocked_by_transaction
-from fencepost.checkers.kafka.recovery.remaining_faults import RemainingFaults
-from fencepost.checkers.kafka.recovery.services import CONSUMED, SERVICE_RULES, SERVICES, LateOperations
+from fencepost.checkers.core.routing import Handler, handles
+from fencepost.checkers.core.rule import WITH_QUORUM, ZK
+from fencepost.checkers.kafka.checker import View
+from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
+from fencepost.checkers.kafka.recovery.final_state import Operator, Server, read
+from fencepost.checkers.kafka.recovery.remaining_faults import RemainingFaults, missing_node
+from fencepost.checkers.kafka.recovery.services import CONSUMED, SERVICE_RULES, SERVICES, Attempts, LateOperations
 from fencepost.checkers.policy import causes
-from fencepost.checkers.policy.causes import Cause
-from fencepost.checkers.state.metadata_view import Changes, PartitionMetadata
+from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.state.metadata_view import PartitionMetadata, key_of
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
+from fencepost.histories.plurals import count
 
-LEADER_ELECTED = Rule(
+LEADER_ELECTED = timed_rule(
     "EventuallyLeaderElected",
     "After the faults, all voters or ZooKeeper servers follow one leader in one epoch.",
-    "KIP-595",
-    assumes=INTACT_CLOCKS,
+    source="KIP-595",
 )
-CONTROLLER = Rule(
+CONTROLLER = timed_rule(
     "ControllerAvailability",
     "After the faults, exactly one controller is active, in the latest epoch.",
-    "KIP-631",
-    assumes=INTACT_CLOCKS,
+    source="KIP-631",
 )
-METADATA = Rule(
+METADATA = timed_rule(
     "EventuallyMetadataConverges",
     "After the faults, every broker and controller has the committed metadata.",
-    "KIP-631",
-    assumes=INTACT_CLOCKS,
+    source="KIP-631",
 )
-UNFENCED = Rule(
+UNFENCED = timed_rule(
     "EventuallyUnfenced",
     "After the faults, every broker runs unfenced, under its registered broker epoch.",
-    "KIP-631",
+    source="KIP-631",
     modes=WITH_QUORUM,
-    assumes=INTACT_CLOCKS,
 )
-ISR = Rule(
-    "IsrEventuallyConverges",
-    "After the faults, every partition has a leader, and all running replicas are in its ISR.",
-    "manual",
-    assumes=INTACT_CLOCKS,
+ISR = timed_rule(
+    "IsrEventuallyConverges", "After the faults, every partition has a leader, and all running replicas are in its ISR."
 )
-REASSIGNED = Rule(
+REASSIGNED = timed_rule(
     "ReassignmentEnds",
     "After the faults, a reassignment whose target replicas are all in sync has completed.",
-    "KIP-455",
+    source="KIP-455",
     modes=WITH_QUORUM,
-    assumes=INTACT_CLOCKS,
 )
-STRAY = Rule(
+STRAY = timed_rule(
     "NoStrayReplica",
     "A broker deletes the log of a partition of which it is no longer a replica.",
-    "KAFKA-16120",
+    source="KAFKA-16120",
     modes=WITH_QUORUM,
-    assumes=INTACT_CLOCKS,
 )
-
-
-#: The cause of a finding that only a node with a permanent fault could resolve.
-NODE_MISSING = Cause(causes.NODE_MISSING)
 
 #: Metadata that was applied this shortly before the end need not have reached every node.
 GRACE_US = 1_000_000
 
 
-class Liveness(BaseChecker):
+class Liveness(RecoveryChecker):
     """Takes constant time for each event, and goes through the final state once."""
 
     name = "liveness"
     rules = (LEADER_ELECTED, CONTROLLER, METADATA, UNFENCED, ISR, REASSIGNED, STRAY, *SERVICE_RULES, CONSUMED)
     views = (View.QUORUM,)
-    consumes = frozenset(
-        {
-            "heal",
-            "recovered",
-            "quiet-end",
-            "metadata-applied",
-            "controller-claimed",
-            "controller-renounced",
-            "node-started",
-            "node-stopped",
-            "unregister-broker",
-            "authorised",
-            "group-generation",
-            "coordinator-loaded",
-            "poll",
-            *SERVICES,
-        }
-    )
+    consumes = LateOperations.consumes
+    #: The rule about brokers, and how a broker that the controller does not accept is described.
+    BROKER_RULE, NOT_ACCEPTED = UNFENCED, "is fenced in the committed metadata"
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._api_timeout_us = int(header.get("api_timeout_us", 0))
-        self._brokers: tuple[int, ...] = tuple(header.get("brokers") or ())
-        self._images = AppliedImages()
-        #: broker or partition -> event of its last committed change
-        self._changed: dict[int | str, int] = {}
-        #: partition -> when it was first seen
-        self._created_us: dict[str, int] = {}
-        #: node -> (controller epoch, event index), for claims that were not renounced and for each node's last claim
-        self._active: dict[int, tuple[int, int]] = {}
-        self._claims: dict[int, tuple[int, int]] = {}
-        self._heal: Event | None = None
-        #: The earliest time at which the end of the run is checked.
-        self._due_us = 0
-        self._failed = RemainingFaults()
-        #: broker -> the event that unregistered it, if it has not restarted since
-        self._unregistered: dict[int, Event] = {}
-        #: partition of the offsets topic -> when a coordinator last finished loading it
-        self._loaded_us: dict[str, int] = {}
-        self._operations = LateOperations(max(1, len(header.get("clients") or ())))
-        self._ended = False
+        self._failed = RemainingFaults(header, state)
+        self._operations = LateOperations(state, max(1, len(header.get("clients") or ())))
+        #: Each `metadata-applied` that went further than all earlier ones.
+        self._images: list[ev.MetadataApplied] = []
+        #: broker or partition -> the event of its last committed change
+        self._changed: dict[int | str, Event] = {}
+        #: The final state of each surviving server.
+        self._nodes: dict[int, Server] = {}
+        self._is_checked = False
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
         return header.get("mode") != ZK
 
     def handler_for(self, event: Event) -> Handler | None:
-        if event.process is None:
-            handlers: dict[str, Handler] = {
-                "metadata-applied": self._on_applied,
-                "authorised": self._operations.note_decision,
-                "group-generation": self._operations.note_generation,
-            }
-            return handlers.get(event.f) or self._on_other
-        if event.f == "unregister-broker":
-            return self._failed.note_unregistration
-        return self._on_deletion if event.f == "delete-topic" else self._operations.take
+        return super().handler_for(event) or self._operations.handler_for(event)
 
-    def _on_deletion(self, event: Event) -> None:
-        self._failed.note_deletion(event)
-        self._operations.take(event)
-
-    def _on_other(self, event: Event) -> None:
-        if event.f == "heal":
-            self._heal = event
-            self._failed.note_heal(event)
-            quiet_us = int((event.value or {}).get("quiet_us", 0))
-            self._due_us, self._operations.late_us = event.time_us + quiet_us, event.time_us + quiet_us // 2
-        elif event.f == "recovered":
-            self._due_us = self._operations.late_us = event.time_us
-        elif event.f == "quiet-end":
-            self._on_end(event)
-        elif event.f == "coordinator-loaded":
-            self._loaded_us[event.key or ""] = event.time_us
-        elif event.node is None:
-            return
-        elif event.f == "controller-claimed":
-            claim = (Epochs(event).controller_epoch, event.index)
-            self._claims[event.node] = self._active[event.node] = claim
-        else:
-            self._active.pop(event.node, None)
-            if event.f == "node-started":
-                self._unregistered.pop(event.node, None)
-
-    def _on_applied(self, event: Event) -> None:
-        self._images.note(event)
+    @handles()
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
+        if not self._images or event.end_offset > self._images[-1].end_offset:
+            self._images.append(event)
         changes = self.state.metadata.changes
         if changes is not None:
-            self.note_changes(event, changes)
-
-    def note_changes(self, event: Event, changes: Changes) -> None:
-        """Record the last change of each partition and broker, and when each partition was created."""
-        for change in changes.partitions:
-            self._created_us.setdefault(change.partition, event.time_us)
-            if change.after is not None:
-                self._failed.note_leader(change.partition, change.after.leader)
-        self._changed.update((change.partition, event.index) for change in changes.partitions)
-        self._changed.update((change.broker, event.index) for change in changes.brokers)
-        for registration in changes.brokers:
-            if registration.after is None:
-                self._unregistered[registration.broker] = event
-            else:
-                self._unregistered.pop(registration.broker, None)
+            self._failed.note_changes(event, changes)
+            self._changed.update((change.partition, event) for change in changes.partitions)
+            self._changed.update((change.broker, event) for change in changes.brokers)
 
     def finish(self) -> Result:
-        if not self._ended:
-            why = "there was no heal" if self._heal is None else "the history ends before the recovery period does"
-            self.notes.append(f"liveness was not checked: {why}")
-            return self.not_applicable()
-        return super().finish()
+        if self._is_checked:
+            return super().finish()
+        why = "the history ends before the recovery period does" if self.state.faults.heal else "there was no heal"
+        self.notes.append(f"liveness was not checked: {why}")
+        return self.not_applicable()
 
-    # --- operations -------------------------------------------------------------------------------------------------
-
-    def _check_operations(self, event: Event) -> None:
-        existing = {identity.partition("/")[0]: identity for identity in self.state.metadata.partitions}
-        for operation, key, attempts in self._operations.unanswered():
-            rule, about, words = SERVICES[operation]
-            place = key if about == "partition" else self._offsets_partition(key) if about == "group" else None
-            identity = existing.get(place or "")
-            attempts.ignore_loading(self._loaded_us.get(place or "", -1))
-            failed, hanging = attempts.count_failures(
-                self._created_us.get(identity or "", 0), event.time_us - self._api_timeout_us
-            )
-            if not failed + hanging or (about == "partition" and identity is None):
-                continue
-            if operation == "delete-topic" and self._failed.nodes:
-                continue  # In ZooKeeper mode a deletion waits for every replica.
-            waits = self._failed.why_not_joined(place) if operation == "subscribe" else None
-            if waits is not None:
-                self.report(
-                    rule,
-                    f"No client joined group {key} after the faults: {waits}",
-                    event,
-                    (attempts.event,),
-                    cause=NODE_MISSING,
-                )
-                continue
-            last = "is still open" if hanging else f"ended with {attempts.error}"
-            what = (
-                f"The only {words} {key} after the faults did not succeed"
-                if failed + hanging == 1
-                else f"No {words} {key} succeeded in {failed + hanging} attempts after the faults"
-            )
-            why = self._why_no_groups() if about == "group" and place is None else None
-            # In ZooKeeper mode, which has no voters, brokers do not forward requests.
-            if about == "cluster" and attempts.error == "TIMED_OUT" and self.state.voters.known:
-                why = self._failed.why_not_administered(failed + hanging, self._brokers, self._claims)
-            if attempts.error == "TIMED_OUT":
-                # A client retries a creation that lacks brokers until its deadline.
-                why = why or self._failed.why_not_created(attempts.replicas, self._brokers)
-            if attempts.error == "INVALID_REPLICATION_FACTOR":
-                if not 0 < abs(attempts.replicas) <= len({*self._brokers, *self._failed.nodes}):
-                    continue  # No cluster of this size could create it.
-                why = self._failed.why_not_created(attempts.replicas, self._brokers)
-            if why is not None:
-                self.report(rule, f"{what}: {why}", event, (attempts.event,), cause=NODE_MISSING)
-            else:
-                self._report_service(rule, what, f". The last attempt {last}", identity, key, event, attempts.event)
-        for key, written, polls in self._operations.unconsumed():
-            if key in existing:
-                what = (
-                    f"A write to {key} was acknowledged at {seconds(written.time_us)}, but none of {polls} later "
-                    "polls returned any record of that partition"
-                )
-                self._report_service(CONSUMED, what, "", existing[key], key, event, written.index)
-
-    def _offsets_partition(self, group: str) -> str | None:
-        """Return the partition that holds a group's offsets, or None if the offsets topic does not exist yet."""
-        count = sum(identity.startswith(OFFSETS_TOPIC) for identity in self.state.metadata.partitions)
-        return f"{OFFSETS_TOPIC}-{group_partition(group, count)}" if count else None
-
-    def _why_no_groups(self) -> str | None:
-        """Return why the surviving nodes cannot create the offsets topic, or None."""
-        if any(identity.startswith(OFFSETS_TOPIC) for identity in self.state.metadata.partitions):
-            return None
-        replicas = int(self.state.metadata.setting(OFFSETS_TOPIC, "offsets.topic.replication.factor", "3"))
-        why = self._failed.why_not_created(replicas, self._brokers)
-        return why and f"{OFFSETS_TOPIC} cannot be created: {why}"
-
-    def _report_service(
-        self, rule: Rule, what: str, last: str, identity: str | None, key: str, event: Event, index: int
-    ) -> None:
-        """Report a failed service. It is an expected loss if the surviving nodes cannot provide it."""
-        why = None if identity is None else self._why_unavailable(identity)
-        if why is not None:
-            self.report(rule, f"{what}: {why}", event, (index,), cause=NODE_MISSING)
-        else:
-            is_cut_off = any(map(self._why_unavailable, self.state.metadata.partitions))
-            cause = blocked_by_transaction(self.state, rule, identity, self._operations.late_us or 0, is_cut_off)
-            self.report(rule, f"{what}, although {self._healed}{last}.", event, (index,), key=key, cause=cause)
-
-    def _why_unavailable(self, identity: str) -> str | None:
-        """Return why the surviving nodes cannot serve a partition, or None."""
-        state = self.state.metadata.partitions[identity]
-        why = self._why_without_leader(identity, state)
-        # A new leader reports its log end offset only after its high watermark has moved. So reads need as many
-        # replicas as writes.
-        return why or self._failed.why_too_few(state, topic_of(identity), self.state.metadata)
-
-    def _why_not_deleted(self, identity: str) -> str | None:
-        """Return why the deletion of the partition's topic cannot complete, or None. KRaft waits for no replica."""
-        return None
-
-    def _why_without_leader(self, identity: str, state: PartitionMetadata) -> str | None:
-        """Return why no surviving node can lead a partition, or None."""
-        return self._failed.why_without_leader(state)
-
-    # --- the end ----------------------------------------------------------------------------------------------------
-
-    @property
-    def _healed(self) -> str:
-        """A clause that says when the faults ended."""
-        when = "the start" if self._heal is None else seconds(self._heal.time_us)
-        if self._failed.nodes:
-            return f"all faults except those on nodes {sorted(self._failed.nodes)} had ended at {when}"
-        return f"all faults had ended at {when}"
-
-    def _on_end(self, event: Event) -> None:
-        heal = self._heal
-        if heal is None or event.time_us < self._due_us or not self._ends_in_this_mode(event):
+    @handles()
+    def _on_end(self, end: ev.QuietEnd) -> None:
+        heal, operator = self.state.faults.heal, end.operator and read(Operator, end.operator)
+        if heal is None or (end.time_us < heal.time_us + heal.quiet_us and not self.state.timeline.all(ev.Recovered)):
             return
-        self._ended = True
-        for broker in self._failed.add_unregistered(self._unregistered):
-            self.report(
-                UNFENCED,
-                f"Broker {broker} was unregistered at "
-                f"{seconds(self._unregistered[broker].time_us)}, as a client had requested",
-                event,
-                (self._unregistered[broker].index,),
-                cause=Cause(causes.UNREGISTERED),
-            )
-        nodes = event.value["nodes"]
-        states: dict[int, dict[str, Any]] = {node: nodes[str(node)] for node in self._failed.surviving(map(int, nodes))}
-        if self._is_majority_lost(event):
+        # A migration ends in KRaft mode, and a rollback in ZooKeeper mode.
+        if operator and (operator.next is not None or operator.rolls_back != (self.header.get("mode") == ZK)):
             return
-        self._brokers = tuple(self._failed.surviving(self._brokers))
+        self._is_checked = True
+        for broker, event in self._failed.find_unregistered().items():
+            message = f"Broker {broker} was unregistered at {seconds(event.time_us)}, as a client had requested"
+            self.report(UNFENCED, message, end, (event.index,), cause=Cause(causes.UNREGISTERED))
+        self._nodes = {node: read(Server, end.nodes[str(node)]) for node in self._failed.surviving(map(int, end.nodes))}
         # Brokers may have been added since the header was written.
-        self._brokers += tuple(
-            node
-            for node, state in sorted(states.items())
-            if "broker" in state.get("roles", ()) and node not in self._brokers
-        )
-        self._check_quorum(event, states)
-        self._check_metadata(event, states)
-        self._check_brokers(event, states)
-        self._check_isrs(event, states)
-        self._check_strays(event, states)
-        self._check_operations(event)
+        added = [node for node, state in sorted(self._nodes.items()) if "broker" in state.roles]
+        self._failed.brokers = self._failed.surviving(dict.fromkeys((*(self.header.get("brokers") or ()), *added)))
+        if not self._is_majority_lost(end):
+            self._check_quorum()
+            self._check_metadata(end)
+            self._check_brokers()
+            for name, partition in sorted(self.state.metadata.partitions.items()):
+                self._check_isr(name, partition)
+            self._check_strays()
+            self._check_operations(end)
 
-    def _ends_in_this_mode(self, end: Event) -> bool:
-        """Return whether the run ends in this checker's mode: KRaft after a migration, ZooKeeper after a rollback."""
-        operator = end.value.get("operator")
-        return operator is None or (
-            operator.get("next") is None and bool(operator.get("rolls_back")) == (self.header.get("mode") == ZK)
-        )
+    def _state_of(self, node: int) -> Server:
+        return self._nodes.get(node) or Server()
+
+    def _last_change(self, subject: int | str) -> tuple[int, ...]:
+        return (self._changed[subject].index,) if subject in self._changed else ()
+
+    # --- the quorum and its metadata --------------------------------------------------------------------------------
 
     def _present_voters(self) -> list[int]:
         """Return the surviving voters that have not lost their disks."""
         voters = self.state.voters
         return self._failed.surviving(voter for voter in voters.in_force if voter not in voters.lost)
 
-    def _is_majority_lost(self, event: Event) -> bool:
+    def _is_majority_lost(self, end: Event) -> bool:
         """Return whether the quorum has permanently lost its majority. If so, report that as an expected loss."""
         voters, left = list(self.state.voters.in_force), self._present_voters()
         if not self.state.voters.can_change or 2 * len(left) > len(voters):
             return False
         loss = f"Only {left} of the voters {voters} are left. That is not a majority" if left else "No voter is left"
-        self.report(
-            LEADER_ELECTED,
-            f"{loss}, so the quorum can never elect a leader or change its voters",
-            event,
-            cause=Cause(causes.MAJORITY_LOST),
-        )
+        message = f"{loss}, so the quorum can never elect a leader or change its voters"
+        self.report(LEADER_ELECTED, message, end, cause=Cause(causes.MAJORITY_LOST))
         return True
 
-    def _check_quorum(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
-        rafts = {voter: states.get(voter, {}).get("raft") or {} for voter in self._present_voters()}
-        if not rafts:
+    def _check_quorum(self) -> None:
+        voters = self._present_voters()
+        if not voters:
             return
-        epoch = max((raft.get("epoch", -1) for raft in rafts.values()), default=-1)
-        others = {node: states[node].get("raft") or {} for node in self.state.voters.known if node in states}
-        may_lead = {**rafts, **others}
-        leaders = [node for node, raft in may_lead.items() if raft.get("state") == "leader" and raft["epoch"] == epoch]
+        rafts = {node: raft for node in self.state.voters.known if (raft := self._state_of(node).raft)}
+        epoch = max((rafts[voter].epoch for voter in voters if voter in rafts), default=-1)
+        leaders = [node for node, raft in rafts.items() if raft.state == "leader" and raft.epoch == epoch]
         leader = leaders[0] if len(leaders) == 1 else None
-        not_following = [
-            f"{voter} ({raft.get('state', 'not running')}, epoch {raft.get('epoch')}, leader {raft.get('leader')})"
-            for voter, raft in rafts.items()
-            if leader is None or raft.get("epoch") != epoch or raft.get("leader") != leader
+        others = [
+            f"{voter} ({raft.state}, epoch {raft.epoch}, leader {raft.leader})" if raft else f"{voter} (not running)"
+            for voter in voters
+            if not (raft := rafts.get(voter)) or leader is None or (raft.epoch, raft.leader) != (epoch, leader)
         ]
-        if not_following:
-            known = "no voter leads" if leader is None else f"voter {leader} leads"
-            self._report_final(
-                LEADER_ELECTED,
-                f"{known} in epoch {epoch}, the highest of the metadata quorum, and these "
-                f"voters do not follow: {', '.join(not_following)}",
-                event,
-            )
-        elif leader not in rafts:
-            self._report_final(
-                LEADER_ELECTED,
-                f"node {leader} leads the metadata quorum in epoch {epoch}, but is not among "
-                f"the voters {list(rafts)}. It was removed, and should have resigned",
-                event,
-                leader,
-            )
-        if leader is not None and self._active.get(leader, (-1, 0))[0] != epoch:
-            self._report_final(
-                CONTROLLER,
-                f"voter {leader} leads the metadata quorum in epoch {epoch}, but its controller is "
-                "not active in that epoch, so the cluster has no controller",
-                event,
-                leader,
-            )
+        leads = f"{'no voter' if leader is None else f'node {leader}'} leads the metadata quorum in epoch {epoch}"
+        if others:
+            self.report_unrecovered(LEADER_ELECTED, f"{leads}, and these voters do not follow: {', '.join(others)}")
+        elif leader not in voters:
+            what = f"{leads}, but is not among the voters {voters}. It was removed, and should have resigned"
+            self.report_unrecovered(LEADER_ELECTED, what, node=leader)
+        claim = None if leader is None else self.state.timeline.node(leader).now.claim
+        if leader is not None and (claim is None or claim.controller_epoch != epoch):
+            what = f"{leads}, but its controller is not active in that epoch, so the cluster has no controller"
+            self.report_unrecovered(CONTROLLER, what, node=leader)
 
-    def _check_metadata(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
-        required = self._images.end_at(event.time_us - GRACE_US)
-        for node, state in sorted(states.items()):
-            for role in ("controller", "broker"):
-                metadata = (state.get(role) or {}).get("metadata")
-                if metadata is None:
+    def _check_metadata(self, end: Event) -> None:
+        old = bisect_right(self._images, end.time_us - GRACE_US, key=lambda image: image.time_us)
+        required = self._images[old - 1].end_offset if old else 0
+        for node, state in sorted(self._nodes.items()):
+            for role, process in (("controller", state.controller), ("broker", state.broker)):
+                if process is None or process.metadata is None:
                     continue
-                offset, digest = metadata["offset"], metadata["digest"]
-                expected = self._images.at(offset)
+                who, offset, digest = f"the {role} of node {node}", process.metadata.offset, process.metadata.digest
+                known = bisect_right(self._images, offset, key=lambda image: image.end_offset)
                 if offset < required:
-                    self._report_final(
-                        METADATA,
-                        f"the {role} of node {node} has applied the metadata only up to offset "
-                        f"{offset}. Another node applied offset {required} long before",
-                        event,
-                        node,
-                    )
-                elif expected is not None and expected[0] != digest:
-                    self._report_final(
-                        METADATA,
-                        f"the {role} of node {node} has the metadata image {digest} at offset "
-                        f"{offset}, where the committed records give {expected[0]} (event {expected[1]})",
-                        event,
-                        node,
-                        (expected[1],),
-                    )
+                    what = f"{who} has the metadata only up to offset {offset}. Another node had {required} long before"
+                    self.report_unrecovered(METADATA, what, node=node)
+                elif known and (image := self._images[known - 1]).digest != digest:
+                    what = f"{who} has the image {digest} at offset {offset}, but the records give {image.digest}"
+                    self.report_unrecovered(METADATA, what, image.index, node=node)
 
-    def _check_brokers(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
-        for broker in self._brokers:
-            state = states.get(broker, {}).get("broker")
-            registered = self.state.metadata.brokers.get(broker)
-            index = self._changed.get(broker, event.index)
+    # --- brokers and partitions -------------------------------------------------------------------------------------
+
+    def _check_brokers(self) -> None:
+        for broker in self._failed.brokers:
+            state, registered = self._state_of(broker).broker, self.state.metadata.brokers.get(broker)
             if state is None:
-                self._report_final(UNFENCED, f"broker {broker} is not running", event, broker)
-            elif state["state"] != "RUNNING":
-                self._report_final(
-                    UNFENCED, f"broker {broker} is still in state {state['state']}", event, broker, (index,)
-                )
+                what = "is not running"
+            elif state.state != "RUNNING":
+                what = f"is still in state {state.state}"
             elif registered is None or registered.fenced:
-                self._report_final(
-                    UNFENCED, f"broker {broker} is fenced in the committed metadata", event, broker, (index,)
-                )
-            elif state["broker_epoch"] != registered.broker_epoch:
-                self._report_final(
-                    UNFENCED,
-                    f"broker {broker} uses broker epoch {state['broker_epoch']}, but "
-                    f"{registered.broker_epoch} is registered",
-                    event,
-                    broker,
-                    (index,),
-                )
-
-    def _check_isrs(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
-        running = [broker for broker in self._brokers if states.get(broker, {}).get("broker") is not None]
-        for identity, partition in sorted(self.state.metadata.partitions.items()):
-            name, isr = identity.partition("/")[0], list(partition.isr)
-            others = (self._changed.get(identity, event.index),)
-            missing = [replica for replica in partition.replicas if replica in running and replica not in isr]
-            lost = sorted(self._failed.nodes.intersection((*isr, partition.leader)))
-            why = self._why_without_leader(identity, partition)
-            if why is not None and (partition.leader < 0 or partition.leader in lost):
-                self.report(ISR, f"Partition {name} has no leader: {why}", event, others, cause=NODE_MISSING)
-            elif partition.leader < 0:
-                self._report_final(ISR, f"partition {name} has no leader (ISR {isr})", event, None, others, name)
-            elif lost:
-                self._report_final(
-                    ISR,
-                    f"partition {name} (leader {partition.leader}, ISR {isr}) still depends on the failed nodes {lost}",
-                    event,
-                    None,
-                    others,
-                    name,
-                )
-            elif (
-                self.state.voters.known
-                and (partition.adding or partition.removing)
-                and not (set(partition.replicas).difference(partition.removing, isr))
-            ):
-                self._report_final(
-                    REASSIGNED,
-                    f"the reassignment of partition {name} has not completed (adding "
-                    f"{list(partition.adding)}, removing {list(partition.removing)}), although all target "
-                    f"replicas are in the ISR {isr}",
-                    event,
-                    None,
-                    others,
-                    name,
-                )
-            elif missing and (waits := self._why_not_deleted(identity)) is not None:
-                self.report(
-                    ISR,
-                    f"The ISR of partition {name} is {isr}, without the running replicas {missing}: {waits}",
-                    event,
-                    others,
-                    cause=NODE_MISSING,
-                )
-            elif missing:
-                self._report_final(
-                    ISR,
-                    f"the ISR of partition {name} is {isr}, without the running replicas {missing}",
-                    event,
-                    None,
-                    others,
-                    name,
-                )
-
-    def _check_strays(self, event: Event, states: dict[int, dict[str, Any]]) -> None:
-        for node, state in sorted(states.items()):
-            broker = state.get("broker") or {}
-            # A broker that is behind either breaks another rule, or is about to learn of the deletion.
-            if self._images.is_behind((broker.get("metadata") or {}).get("offset", -1)):
+                what = self.NOT_ACCEPTED
+            elif state.broker_epoch != registered.broker_epoch:
+                what = f"uses broker epoch {state.broker_epoch}, but {registered.broker_epoch} is registered"
+            else:
                 continue
-            for name in broker.get("logs", ()):
+            shown = self._last_change(broker) if state else ()
+            self.report_unrecovered(self.BROKER_RULE, f"broker {broker} {what}", *shown, node=broker)
+
+    def _check_isr(self, name: str, partition: PartitionMetadata) -> None:
+        rule, cause, leader, isr = ISR, NO_CAUSE, partition.leader, list(partition.isr)
+        running = [broker for broker in self._failed.brokers if self._state_of(broker).broker]
+        failed = sorted(self._failed.nodes.intersection((*isr, leader)))
+        is_moving = bool(self.state.voters.known and (partition.adding or partition.removing))
+        why = self._failed.why_without_leader(name)
+        if leader < 0 or (why is not None and leader in failed):
+            what, cause = f"has no leader (ISR {isr})", missing_node(why)
+        elif failed:
+            what = f"(leader {leader}, ISR {isr}) still depends on the failed nodes {failed}"
+        elif is_moving and set(partition.replicas).issubset((*partition.removing, *isr)):
+            change = f"adding {list(partition.adding)}, removing {list(partition.removing)}"
+            rule, what = REASSIGNED, f"is still being reassigned ({change}), although its ISR {isr} has all targets"
+        elif missing := [replica for replica in partition.replicas if replica in running and replica not in isr]:
+            what = f"has the ISR {isr}, without the running replicas {missing}"
+            cause = missing_node(self._failed.why_not_deleted(name))
+        else:
+            return
+        key = key_of(name)
+        self.report_unrecovered(rule, f"partition {key} {what}", *self._last_change(name), key=key, cause=cause)
+
+    def _check_strays(self) -> None:
+        for node, state in sorted(self._nodes.items()):
+            # A broker that is behind either breaks another rule, or is about to learn of the deletion.
+            image = state.broker.metadata if state.broker else None
+            if not state.broker or not image or not self._images or image.offset < self._images[-1].end_offset:
+                continue
+            for name in state.broker.logs:
                 partition = self.state.metadata.partitions.get(name)
                 if partition is None or node not in partition.replicas:
-                    self._report_final(
-                        STRAY,
-                        f"broker {node} still has a log of {name.partition('/')[0]}, although it is no "
-                        "longer a replica",
-                        event,
-                        node,
-                        (),
-                        name.partition("/")[0],
-                    )
+                    what = f"broker {node} still has a log of {key_of(name)}, although it is no longer a replica"
+                    self.report_unrecovered(STRAY, what, node=node, key=key_of(name))
 
-    def _report_final(
-        self,
-        rule: Rule,
-        what: str,
-        event: Event,
-        node: int | None = None,
-        others: tuple[int, ...] = (),
-        key: str | None = None,
-    ) -> None:
-        self.report(
-            rule,
-            f"At the end of the recovery period ({seconds(event.time_us)}), {what}. {self._healed.capitalize()}.",
-            event,
-            others,
-            node,
-            key,
-        )
+    # --- operations -------------------------------------------------------------------------------------------------
 
+    def _check_operations(self, end: Event) -> None:
+        names = {key_of(name): name for name in self.state.metadata.partitions}
+        for operation, key, attempts in self._operations.unanswered():
+            rule, about, words = SERVICES[operation]
+            place = key if about == "partition" else self._offsets_partition(key) if about == "group" else None
+            name = names.get(place or "")
+            load = self.state.timeline.last(end.index, ev.CoordinatorLoaded, key=place or "")
+            attempts.ignore_loading(load.time_us if load else -1)
+            failed, hanging = attempts.count_failures(
+                self._failed.created_us.get(name or "", 0), end.time_us - int(self.header.get("api_timeout_us", 0))
+            )
+            if not failed + hanging or (about == "partition" and name is None) or self._is_moot(operation, attempts):
+                continue
+            last = "is still open" if hanging else f"ended with {attempts.error}"
+            what = f"no {words} {key} has succeeded in {count(failed + hanging, 'attempt')}. The last one {last}"
+            cause = missing_node(self._failed.why_not_served(operation, place, attempts, failed + hanging))
+            cause = cause if cause.reason else self._failed.cause_of_outage(rule, name)
+            self.report_unrecovered(rule, what, attempts.event, key=key, cause=cause)
+        for key, written, polls in self._operations.unconsumed():
+            if key in names:
+                what = (
+                    f"none of {polls} polls has returned a record of {key} since a write to it was acknowledged at "
+                    f"{seconds(written.time_us)}"
+                )
+                cause = self._failed.cause_of_outage(CONSUMED, names[key])
+                self.report_unrecovered(CONSUMED, what, written.index, key=key, cause=cause)
 
-def topic_of(identity: str) -> str:
-    """Return the topic of a partition's identity: "orders" for "orders-0/orders@1f"."""
-    return identity.partition("/")[0].rpartition("-")[0]
+    def _is_moot(self, operation: str, attempts: Attempts) -> bool:
+        """In ZooKeeper mode a deletion waits for every replica. A topic cannot have more replicas than brokers."""
+        if attempts.error == "INVALID_REPLICATION_FACTOR":
+            return not 0 < abs(attempts.replicas) <= len({*self._failed.brokers, *self._failed.nodes})
+        return operation == "delete-topic" and bool(self._failed.nodes)
+
+    def _offsets_partition(self, group: str) -> str | None:
+        """Return the partition that holds a group's offsets, or None if the offsets topic does not exist yet."""
+        partitions = sum(name.startswith(OFFSETS_TOPIC) for name in self.state.metadata.partitions)
+        return f"{OFFSETS_TOPIC}-{group_partition(group, partitions)}" if partitions else None

@@ -11,291 +11,216 @@ leader.imbalance.check.interval.seconds is 5. By 10 s a healthy controller must 
 """
 
 from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from typing import Any
 
-from fencepost.checkers.core.routing import Handler
-from fencepost.checkers.core.rule import INTACT_CLOCKS, KRAFT, ZK, Rule
-from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.stability.disruptions import has_known_timing
-from fencepost.checkers.state.metadata_view import NO_LEADER, Changes, PartitionMetadata, identity
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import KRAFT, ZK
+from fencepost.checkers.kafka.deadlines import Clock, Deadline, DeadlineChecker, has_known_timing, timed_rule
+from fencepost.checkers.state.event_index import NOW
+from fencepost.checkers.state.fault_windows import Needs
+from fencepost.checkers.state.metadata_view import NO_LEADER, PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories.durations import seconds
-from fencepost.histories.event import FAULT, INVOKE, Event
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE
 
-LAGGING = Rule(
-    "LaggingFollowerRemoved",
-    "A healthy leader drops a follower that lags for 1.5 times `replica.lag.time.max.ms`.",
-    "manual",
-    assumes=INTACT_CLOCKS,
+LAGGING = timed_rule(
+    "LaggingFollowerRemoved", "A healthy leader drops a follower that lags for 1.5 times `replica.lag.time.max.ms`."
 )
-PREFERRED = Rule(
+PREFERRED = timed_rule(
     "PreferredLeaderRestored",
     "Outside a migration, automatic balancing elects an in-sync preferred replica within one interval.",
-    "manual",
     modes=(KRAFT, ZK),
-    assumes=INTACT_CLOCKS,
 )
 
 #: The time for messages and disks.
 _MARGIN_US = 300_000
-_LAG, _BALANCE = "replica_lag_time_max_us", "leader_imbalance_check_interval_us"
 
 
-class _PeriodicWork(BaseChecker):
-    """Deadlines are checked when the awaited state changes, and at each event of the nemesis."""
-
-    consumes_faults = True
-
-    @classmethod
-    def is_wanted(cls, header: dict[str, Any]) -> bool:
-        """The periods must be known, and no simulated work may delay a timer."""
-        return has_known_timing(header)
-
-
+@dataclass(slots=True)
 class _Leader:
-    """start: its `leader-start`. waiting: the event since which its high watermark has been stuck below its log end."""
-
-    __slots__ = ("end_offset", "high_watermark", "is_proposing", "isr", "start", "waiting")
-
-    def __init__(self, start: Event) -> None:
-        self.start = start
-        self.isr: list[int] = start.value["isr"]
-        self.end_offset: int = start.value["end_offset"]
-        self.high_watermark: int = start.value["high_watermark"]
-        self.is_proposing = False
-        self.waiting = start if self.high_watermark < self.end_offset else None
+    start: ev.LeaderStart
+    isr: Sequence[int]
+    end_offset: int
+    is_proposing: bool = False
 
 
-class LaggingFollowers(_PeriodicWork):
-    """A follower lags if the high watermark stands still although the ISR is large enough. Constant time per event."""
+class LaggingFollowers(DeadlineChecker):
+    """A follower lags if the high watermark stands still although the ISR is large enough."""
 
     name = "lagging-followers"
     rules = (LAGGING,)
     needs = frozenset({"log-append", "isr-proposed"})
-    consumes = needs | {
-        "high-watermark",
-        "isr-changed",
-        "leader-start",
-        "follower-start",
-        "replica-stopped",
-        "node-stopped",
-        "alter-config",
-        "alter-client",
-    }
+    frequent = frozenset({"log-append", "high-watermark"})
+
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        return has_known_timing(header)
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._limit_us: int = header["timing"][_LAG] * 3 // 2 + _MARGIN_US
+        self._shrink = Deadline(
+            LAGGING,
+            header["timing"]["replica_lag_time_max_us"] * 3 // 2 + _MARGIN_US,
+            "Broker {node} should have proposed to shrink the ISR of {key}",
+            "Its high watermark has stood below the log's end",
+            self._shrink_needs,
+        )
         #: (broker, partition) -> its leadership
-        self._leaders: dict[tuple[int | None, str | None], _Leader] = {}
+        self._leaders: dict[tuple[int, str], _Leader] = {}
         #: Whether min.insync.replicas may differ from what leaders reported at their start.
         self._may_need_all = False
 
-    def handler_for(self, event: Event) -> Handler | None:
-        if event.type == FAULT:
-            return self._check_all
-        if event.process is not None:
-            return self._on_setting if event.type == INVOKE else None
-        handlers: dict[str, Handler] = {
-            "log-append": self._on_append,
-            "high-watermark": self._on_high_watermark,
-            "node-stopped": self._on_stopped,
-        }
-        handler: Handler = handlers.get(event.f, self._on_role)
-        return handler
+    @handles()
+    def _on_append(self, event: ev.LogAppend) -> None:
+        if event.role == "leader" and (leader := self._leaders.get((event.node, event.key))):
+            leader.end_offset = event.base_offset + len(event.records)
+            self.start(self._shrink, event, event.node, event.key)
 
-    def _on_setting(self, event: Event) -> None:
-        self._may_need_all |= event.value.get("name") == "min.insync.replicas"
+    @handles()
+    def _on_high_watermark(self, event: ev.HighWatermark) -> None:
+        if event.role == "leader" and (leader := self._leaders.get((event.node, event.key))):
+            self.stop(self._shrink, event.node, event.key)
+            if event.high_watermark < leader.end_offset:
+                self.start(self._shrink, event, event.node, event.key)
 
-    def _on_append(self, event: Event) -> None:
-        value = event.value
-        if value["role"] == "leader" and (leader := self._leaders.get((event.node, event.key))):
-            leader.end_offset = value["base_offset"] + (value["count"] if "count" in value else len(value["records"]))
-            if leader.waiting is None:
-                leader.waiting = event
+    @handles()
+    def _on_leader_start(self, event: ev.LeaderStart) -> None:
+        self.stop(self._shrink, event.node, event.key)
+        self._leaders[event.node, event.key] = _Leader(event, event.isr, event.end_offset)
+        self.require(event.high_watermark < event.end_offset, self._shrink, event, event.node, event.key)
 
-    def _on_high_watermark(self, event: Event) -> None:
-        value = event.value
-        if value["role"] == "leader" and (leader := self._leaders.get((event.node, event.key))):
-            if leader.waiting is not None and event.time_us - leader.waiting.time_us > self._limit_us:
-                self._check(leader, event)
-            leader.high_watermark = value["high_watermark"]
-            leader.waiting = event if leader.high_watermark < leader.end_offset else None
+    @handles()
+    def _on_isr(self, event: ev.IsrProposed | ev.IsrChanged) -> None:
+        leader = self._leaders.get((event.node, event.key))
+        if leader and isinstance(event, ev.IsrChanged):
+            leader.isr = event.isr
+            # A change in the metadata may or may not be the one that was proposed.
+            leader.is_proposing &= event.why not in ("answer", "reverted")
+            self.restart(self._shrink, event, event.node, event.key)
+        elif leader:
+            leader.is_proposing = True
 
-    def _on_role(self, event: Event) -> None:
-        replica = event.node, event.key
-        leader = self._leaders.pop(replica, None)
-        if leader is not None and leader.waiting is not None:
-            self._check(leader, event)
-        if event.f == "leader-start":
-            self._leaders[replica] = _Leader(event)
-        elif leader is not None and event.f in ("isr-proposed", "isr-changed"):
-            self._leaders[replica] = leader
-            leader.waiting = leader.waiting and event
-            if event.f == "isr-proposed":
-                leader.is_proposing = True
-            else:
-                leader.isr = event.value["isr"]
-                # A change in the metadata may or may not be the one that was proposed.
-                leader.is_proposing &= event.value["why"] not in ("answer", "reverted")
+    @handles()
+    def _on_leader_stop(self, event: ev.FollowerStart | ev.ReplicaStopped) -> None:
+        self._leaders.pop((event.node, event.key), None)
+        self.stop(self._shrink, event.node, event.key)
 
-    def _on_stopped(self, event: Event) -> None:
-        self._leaders = {replica: each for replica, each in self._leaders.items() if replica[0] != event.node}
+    @handles()
+    def _on_stopped(self, event: ev.NodeStopped) -> None:
+        self._leaders = {replica: leader for replica, leader in self._leaders.items() if replica[0] != event.node}
+        self.stop_all(event.node)
 
-    def _check_all(self, event: Event) -> None:
-        for leader in self._leaders.values():
-            if leader.waiting is not None:
-                self._check(leader, event)
+    @handles(INVOKE)
+    def _on_setting(self, event: ev.SettingChange) -> None:
+        self._may_need_all |= event.name == "min.insync.replicas"
 
-    def _check(self, leader: _Leader, event: Event) -> None:
-        waiting, start = leader.waiting, leader.start
-        if waiting is None or leader.is_proposing or event.time_us <= waiting.time_us + self._limit_us:
-            return
-        needed, replicas = start.value["min_isr"], len(start.value["replicas"])
+    def _shrink_needs(self, clock: Clock) -> Iterator[Needs]:
+        leader = self._leaders[clock.node, clock.key]
+        needed, replicas = leader.start.min_isr or 0, len(leader.start.replicas)
         if self._may_need_all or needed == replicas:
             # The minimum is capped at the number of replicas, which a reassignment may have raised.
-            state = self.state.metadata.partitions.get(identity(start.key or "", start.value["topic_id"]))
+            state = self.state.metadata.partitions.get(identity(clock.key, leader.start.topic_id))
             needed = max(replicas, len(state.replicas) if state else 0)
-        due_us = max(waiting.time_us, self.state.faults.healthy_since((start.node or 0,))) + self._limit_us
-        if event.time_us > due_us and len(leader.isr) >= needed:
-            leader.is_proposing = True  # Report each wait once.
-            self.report(
-                LAGGING,
-                f"The high watermark of {start.key} has stood at {leader.high_watermark}, below the log's "
-                f"end, since {seconds(waiting.time_us)}. The leader {start.node} was healthy, and should have proposed "
-                f"to shrink the ISR {leader.isr} by {seconds(due_us)}. At {seconds(event.time_us)} it had not",
-                event,
-                (waiting.index,),
-                start.node,
-                start.key,
-            )
+        if not leader.is_proposing and len(leader.isr) >= needed:
+            yield Needs((clock.node,))
 
 
-class PreferredLeaders(_PeriodicWork):
+class PreferredLeaders(DeadlineChecker):
     """Looks at the partitions only when the metadata has changed."""
 
     name = "preferred-leaders"
     rules = (PREFERRED,)
     needs = frozenset({"controller-claimed"})
-    consumes = needs | {"controller-renounced", "metadata-applied", "node-stopped", "controlled-shutdown"}
+    frequent = frozenset({"metadata-applied"})
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
         is_on = str((header.get("properties") or {}).get("auto.leader.rebalance.enable", "true")).lower() == "true"
-        return is_on and super().is_wanted(header)
+        return is_on and has_known_timing(header)
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         timing = header["timing"]
         self._zookeepers: tuple[int, ...] = tuple(header.get("zookeepers") or ())
-        self._limit_us: int = timing[_BALANCE] + _MARGIN_US
+        within_us = timing["leader_imbalance_check_interval_us"] + _MARGIN_US
         if self._zookeepers:
             # The controller learns of an ISR change from a notification, which the leader may hold back.
-            self._limit_us += timing.get("isr_change_max_delay_us", 0) + timing.get("isr_change_check_interval_us", 0)
+            within_us += timing.get("isr_change_max_delay_us", 0) + timing.get("isr_change_check_interval_us", 0)
+        self._election = Deadline(
+            PREFERRED,
+            within_us,
+            "The controller should have elected broker {node}, the preferred replica of {key},",
+            "That broker has been in sync",
+            self._election_needs,
+        )
         self._percentage = int((header.get("properties") or {}).get("leader.imbalance.per.broker.percentage", 10))
-        self._claim: Event | None = None
+        self._claim: ev.ControllerClaimed | None = None
         #: The partitions whose preferred replica is in the ISR, but does not lead.
         self._displaced: dict[str, PartitionMetadata] = {}
-        #: (partition, preferred replica) -> the event since which it could have been elected
-        self._electable: dict[tuple[str, int], Event] = {}
         #: broker -> the number of partitions that prefer it; empty during a reassignment. None if it is outdated.
         self._shares: Counter[int] | None = None
-        #: No deadline is earlier.
-        self._due_us = 0
-        #: In ZooKeeper mode: the brokers in controlled shutdown, which the metadata does not show.
-        self._stopping: set[int | None] = set()
 
-    def handler_for(self, event: Event) -> Handler | None:
-        return self._on_applied if event.f == "metadata-applied" else self._on_other
-
-    def _on_applied(self, event: Event) -> None:
-        changes = self.state.metadata.changes
-        if changes is not None and changes.order:
-            if event.time_us > self._due_us and self._claim is not None:
-                self._check(self._claim, event)
-            self._on_changes(changes, event)
-
-    def _on_other(self, event: Event) -> None:
-        if event.time_us > self._due_us and self._claim is not None:
-            self._check(self._claim, event)
-        if event.f == "controller-claimed":
+    @handles()
+    def _on_claim(self, event: ev.ControllerClaimed | ev.ControllerRenounced | ev.NodeStopped) -> None:
+        if isinstance(event, ev.ControllerClaimed):
             self._claim = event
-        elif event.f == "controlled-shutdown":
-            self._stopping.add(event.value["broker"])
-        elif event.type != FAULT:
-            if event.f == "node-stopped":
-                self._stopping.discard(event.node)
-            if self._claim is not None and self._claim.node == event.node:
-                self._claim = None
+        elif self._claim is not None and self._claim.node == event.node:
+            self._claim = None
 
-    def _on_changes(self, changes: Changes, event: Event) -> None:
+    @handles()
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
+        changes = self.state.metadata.changes
+        if changes is None or not changes.order:
+            return
         for change in changes.partitions:
             before, state = change.before, change.after
             if not before or not state or before.replicas != state.replicas or _is_moving(before) or _is_moving(state):
                 self._shares = None
-            # Only the partitions that might be electable are kept, because each change looks at all of them.
-            if (
-                not state
-                or not state.replicas
-                or state.leader == NO_LEADER
-                or state.leader == state.replicas[0]
-                or (state.replicas[0] not in state.isr or _is_moving(state))
-            ):
-                self._displaced.pop(change.partition, None)
-            else:
+            if state and _is_displaced(state):
                 self._displaced[change.partition] = state
-        if self._displaced or self._electable:
-            self._electable = {each: self._electable.get(each, event) for each in self._find_electable()}
+            else:
+                self._displaced.pop(change.partition, None)
+        if self._displaced or self.clocks:
+            self.run_only(self._election, event, self._find_electable())
 
-    def _find_electable(self) -> list[tuple[str, int]]:
-        """On ZooKeeper, a reassignment suspends the balance, and a broker may lack a share of its partitions."""
+    def _find_electable(self) -> list[tuple[int, str]]:
+        """In ZooKeeper mode, a reassignment suspends balancing, and a broker may lack a share of its partitions."""
         partitions, brokers = self.state.metadata.partitions, self.state.metadata.brokers
         found = [
-            (name, first)
+            (first, name)
             for name, state in self._displaced.items()
-            if (first := state.replicas[0]) in brokers and brokers[first].eligible and not self._may_be_deleted(name)
+            if (first := state.replicas[0]) in brokers and brokers[first].eligible
+            if not self.state.is_deletion_requested(name)
         ]
         if not found or not self._zookeepers:
             return found
         if self._shares is None:
-            is_suspended = any(map(_is_moving, partitions.values()))
-            self._shares = Counter(
-                () if is_suspended else [state.replicas[0] for state in partitions.values() if state.replicas]
-            )
-        shares, lacking = self._shares, [first for _, first in found]
-        is_short = {first: 100 * lacking.count(first) > self._percentage * shares[first] for first in shares}
-        return [each for each in found if is_short.get(each[1])]
+            counted = () if any(map(_is_moving, partitions.values())) else partitions.values()
+            self._shares = Counter(state.replicas[0] for state in counted if state.replicas)
+        shares, lacking = self._shares, Counter(first for first, _ in found)
+        too_few = {first for first in shares if 100 * lacking[first] > self._percentage * shares[first]}
+        return [(first, name) for first, name in found if first in too_few]
 
-    def _check(self, claim: Event, event: Event) -> None:
-        self._due_us = event.time_us + self._limit_us
-        for (name, first), since in list(self._electable.items()):
-            leader, due_us = self._displaced[name].leader, max(since.time_us, claim.time_us) + self._limit_us
-            self._due_us = min(self._due_us, due_us)
-            if event.time_us <= due_us or first in self._stopping or self.state.offline.has(name, first):
-                continue
+    def _election_needs(self, clock: Clock) -> Iterator[Needs]:
+        claim, faults = self._claim, self.state.faults
+        # In ZooKeeper mode, the metadata does not show a controlled shutdown.
+        stop = self.state.timeline.last(NOW, ev.NodeStopped, node=clock.node)
+        shutdowns = self.state.timeline.later(stop.index if stop else -1, ev.ControlledShutdown)
+        if claim is None or any(shutdown.broker == clock.node for shutdown in shutdowns):
+            return
+        if not faults.is_offline(clock.key, clock.node) and (clock.node, clock.key) in self._find_electable():
             servers = self._zookeepers or self.state.voters.known
-            healthy_us = self.state.faults.healthy_since((*servers, claim.node or 0, first, leader))
-            if healthy_us:
-                due_us = max(due_us, healthy_us + self.header["recovery_us"]["connections"] + self._limit_us)
-            if event.time_us > due_us and (name, first) in self._find_electable():
-                del self._electable[name, first]
-                key = name.partition("/")[0]
-                self.report(
-                    PREFERRED,
-                    f"Broker {first}, the preferred replica of {key}, has been in sync since "
-                    f"{seconds(since.time_us)}. Controller {claim.node} was healthy, and should have elected it by "
-                    f"{seconds(due_us)}. At {seconds(event.time_us)} broker {leader} still led",
-                    event,
-                    (since.index, claim.index),
-                    claim.node,
-                    key,
-                )
-
-    def _may_be_deleted(self, name: str) -> bool:
-        key, _, topic_id = name.partition("/")
-        created = self.state.metadata.created.get(topic_id, 0)
-        return self.state.ledger.requests.is_deletion_requested(key.rpartition("-")[0], topic_id, created)
+            nodes = (*servers, claim.node, clock.node, self._displaced[clock.key].leader)
+            yield Needs(nodes, settle_us=self.header["recovery_us"]["connections"], not_before_us=claim.time_us)
 
 
 def _is_moving(state: PartitionMetadata) -> bool:
     return bool(state.adding or state.removing)
+
+
+def _is_displaced(state: PartitionMetadata) -> bool:
+    if not state.replicas or state.leader in (NO_LEADER, state.replicas[0]):
+        return False
+    return state.replicas[0] in state.isr and not _is_moving(state)

@@ -4,47 +4,33 @@ An operation is late if it begins in the second half of the recovery period or a
 recovered. For each kind of operation and each key (a partition, group or topic), one late success is enough. Example of
 a violation: a coordinator never completes a join, while its existing members continue normally.
 
-A permanent refusal, such as a denial, counts as a success. These do not count as failures:
-
-- a client's first error of each kind in `STALE`;
-- an operation that is still open at the end, within the client's timeout;
-- an operation that began before its topic was created.
+The package's docstring lists what does not count as a failure.
 """
 
+from collections import Counter, defaultdict
 from collections.abc import Iterator
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
-from fencepost.histories.event import COMPLETIONS, INVOKE, OK, Event
+from fencepost.checkers.core.routing import Consumer, Handler, handles
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.deadlines import timed_rule
+from fencepost.checkers.state.metadata_view import topic_of
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE, OK, Event
 
-WRITTEN = Rule(
-    "EventuallyWriteAcked",
-    "After the faults, each partition acknowledges a write with `acks=all`.",
-    "manual",
-    assumes=INTACT_CLOCKS,
-)
-READABLE = Rule("EventuallyReadable", "After the faults, each partition can be read.", "manual", assumes=INTACT_CLOCKS)
-JOINED = Rule("GroupEventuallyJoined", "After the faults, each group can be joined.", "manual", assumes=INTACT_CLOCKS)
-COMMITTED = Rule(
-    "CommitEventuallyAccepted", "After the faults, each group can commit offsets.", "manual", assumes=INTACT_CLOCKS
-)
-FETCHED = Rule(
-    "CommitEventuallyReadable",
-    "After the faults, each group can fetch its committed offsets.",
-    "manual",
-    assumes=INTACT_CLOCKS,
-)
-ADMINISTERED = Rule(
+WRITTEN = timed_rule("EventuallyWriteAcked", "After the faults, each partition acknowledges a write with `acks=all`.")
+READABLE = timed_rule("EventuallyReadable", "After the faults, each partition can be read.")
+JOINED = timed_rule("GroupEventuallyJoined", "After the faults, each group can be joined.")
+COMMITTED = timed_rule("CommitEventuallyAccepted", "After the faults, each group can commit offsets.")
+FETCHED = timed_rule("CommitEventuallyReadable", "After the faults, each group can fetch its committed offsets.")
+ADMINISTERED = timed_rule(
     "EventuallyAdministered",
     "After the faults, clients can create and delete topics, create ACLs, and change settings.",
-    "manual",
-    assumes=INTACT_CLOCKS,
 )
-CONSUMED = Rule(
-    "EventuallyConsumed",
-    "After the faults, consumers get records from every partition that was written.",
-    "manual",
-    assumes=INTACT_CLOCKS,
+CONSUMED = timed_rule(
+    "EventuallyConsumed", "After the faults, consumers get records from every partition that was written."
 )
 
 #: Permanent refusals, which say nothing about recovery.
@@ -102,6 +88,7 @@ SERVICES = {
 SERVICE_RULES = tuple(dict.fromkeys(service.rule for service in SERVICES.values()))
 
 
+@dataclass(slots=True)
 class Attempts:
     """The late operations of one kind on one key.
 
@@ -111,26 +98,22 @@ class Attempts:
     replicas: the replication factor, for `create-topic`.
     """
 
-    __slots__ = ("answered", "error", "event", "failed", "loading", "open", "replicas", "stale_errors")
-
-    def __init__(self) -> None:
-        self.answered = False
-        self.open: dict[int, int] = {}
-        self.failed: list[int] = []
-        self.loading: list[int] = []
-        self.stale_errors: dict[tuple[int, str], bool] = {}
-        self.error: str | None = None
-        self.event = 0
-        self.replicas = 0
+    answered: bool = False
+    open: dict[int | None, int] = field(default_factory=dict)
+    failed: list[int] = field(default_factory=list)
+    loading: list[int] = field(default_factory=list)
+    stale_errors: set[tuple[int, str]] = field(default_factory=set)
+    error: str | None = None
+    event: int = 0
+    replicas: int = 0
 
     def complete(self, event: Event, client: int) -> None:
-        assert event.process is not None
         began_us = self.open.pop(event.process)
         error = event.error or ""
         if event.type == OK or error.endswith(FINAL_ERRORS):
             self.answered = True
         elif error in STALE and (client, error) not in self.stale_errors:
-            self.stale_errors[client, error] = True
+            self.stale_errors.add((client, error))
         else:
             self.failed.append(began_us)
             self.error, self.event = error, event.index
@@ -147,86 +130,80 @@ class Attempts:
         return failed, sum(created_us <= began_us <= until_us for began_us in self.open.values())
 
 
-class LateOperations:
-    """Collects the operations that begin at `late_us` or later. `late_us` is None before the heal.
+class LateOperations(Consumer):
+    """Collects the late operations. clients: a process id modulo this number is its client."""
 
-    clients: a process id modulo this number is its client.
-    """
+    consumes = frozenset({"poll", *SERVICES})
 
-    def __init__(self, clients: int) -> None:
-        self.late_us: int | None = None
-        self._clients = clients
-        #: process -> its open late operation; (operation, key) -> attempts
-        self._open: dict[int, Attempts] = {}
-        self._attempts: dict[tuple[str, str], Attempts] = {}
-        #: process -> the event that began its late poll; partition -> the first late write that was acknowledged
-        self._polls: dict[int, Event] = {}
+    def __init__(self, state: SharedState, clients: int) -> None:
+        self._state, self._clients = state, clients
+        #: process -> the invocation of its open late operation; (operation, key) -> attempts
+        self._open: dict[int | None, tuple[Event, Attempts | None]] = {}
+        self._attempts: dict[tuple[str, str], Attempts] = defaultdict(Attempts)
+        #: partition -> the first late write that was acknowledged
         self._written: dict[str, Event] = {}
         #: partition -> client -> the number of its successful polls that began after that write
-        self._polled: dict[str, dict[int, int]] = {}
+        self._polled: dict[str, Counter[int]] = defaultdict(Counter)
         #: partition -> the number of those polls that fetched it, if consumers report their partitions
         self._read_by_owners: dict[str, int] = {}
         #: The clients that poll late, and the partitions from which these polls returned records.
         self._consumers: dict[int, None] = {}
-        self._consumed: dict[str, None] = {}
-        #: Topics that some client may not read.
-        self._denied: dict[str, None] = {}
-        #: The topics that groups read.
-        self._subscribed: dict[str, None] = {}
+        self._consumed: set[str] = set()
+        #: The topics that groups read, and those that some client may not read. Empty polls prove nothing for these.
+        self._subscribed: set[str] = set()
+        self._denied: set[str] = set()
 
-    def take(self, event: Event) -> None:
-        """Record an invocation or a completion."""
-        process = event.process
-        assert process is not None
-        if event.type == INVOKE:
-            if self.late_us is None or event.time_us < self.late_us:
-                return
-            if event.f == "poll":
-                self._polls[process] = event
-                self._consumers[process % self._clients] = None
-            elif event.f in SERVICES and event.key is not None and _shows_recovery(event):
-                self._begin(event, process)
-        elif event.type in COMPLETIONS:
-            attempts = self._open.pop(process, None)
+    def handler_for(self, event: Event) -> Handler | None:
+        if event.process is None:
+            return super().handler_for(event)
+        return self._on_invocation if event.type == INVOKE else self._on_completion
+
+    def _on_completion(self, event: ev.Operation) -> None:
+        if event.process in self._open:
+            invocation, attempts = self._open.pop(event.process)
             if attempts is not None:
-                attempts.complete(event, process % self._clients)
-                if event.f == "produce" and event.type == OK:
-                    self._written.setdefault(event.key or "", event)
-                if event.f == "delete-topic" and event.type == OK:  # its next creation is another test
-                    self._attempts.pop(("create-topic", event.key or ""), None)
-            poll = self._polls.pop(process, None) if event.f == "poll" else None
-            if poll is not None and event.type == OK:
-                self._take_poll(poll, event)
+                attempts.complete(event, event.process % self._clients)
+            if event.type == OK and isinstance(event, ev.Poll):
+                self._take_poll(invocation, event)
+            elif event.type == OK and event.f == "produce":
+                self._written.setdefault(event.key or "", event)
+            elif event.type == OK and event.f == "delete-topic":  # its next creation is another test
+                self._attempts.pop(("create-topic", event.key or ""), None)
 
-    def note_generation(self, event: Event) -> None:
-        """Count a new generation as a successful join, even if a client timed out while it waited for the others."""
-        if self.late_us is not None and event.time_us >= self.late_us:
-            self._attempts.setdefault(("subscribe", event.key or ""), Attempts()).answered = True
+    @handles()
+    def _observe(self, event: ev.GroupGeneration | ev.Authorised) -> None:
+        """A new generation counts as a successful join, even if a client timed out while it waited for the others."""
+        late_us = self._state.faults.late_us
+        if late_us is None or event.time_us < late_us:
+            return
+        if isinstance(event, ev.GroupGeneration):
+            self._attempts["subscribe", event.key].answered = True
+        elif not event.allowed:
+            self._denied.add(event.key.removeprefix("topic:"))
 
-    def note_decision(self, event: Event) -> None:
-        """Record a denial. Empty polls prove nothing if a client may not read the topic."""
-        if self.late_us is not None and event.time_us >= self.late_us and not event.value["allowed"]:
-            self._denied[(event.key or "").removeprefix("topic:")] = None
+    def _on_invocation(self, event: ev.Operation) -> None:
+        late_us = self._state.faults.late_us
+        if late_us is None or event.time_us < late_us:
+            return
+        if event.f == "poll":
+            self._open[event.process] = event, None
+            self._consumers[event.process % self._clients] = None
+        elif event.key is not None and _shows_recovery(event):
+            attempts = self._attempts[event.f, event.key]
+            attempts.open[event.process], attempts.event = event.time_us, event.index
+            self._open[event.process] = event, attempts
+            if isinstance(event, ev.CreateTopic):
+                attempts.replicas = event.replication_factor
+            elif isinstance(event, ev.Subscribe):
+                self._subscribed.update(event.topics)
 
-    def _begin(self, event: Event, process: int) -> None:
-        attempts = self._attempts.setdefault((event.f, event.key or ""), Attempts())
-        attempts.open[process] = event.time_us
-        if event.f == "create-topic":
-            attempts.replicas = event.value["replication_factor"]
-        if event.f == "subscribe":
-            self._subscribed.update(dict.fromkeys(event.value["topics"]))
-        attempts.event = event.index
-        self._open[process] = attempts
-
-    def _take_poll(self, poll: Event, answer: Event) -> None:
-        self._consumed.update(dict.fromkeys(answer.value["records"]))
-        owned = answer.value.get("partitions")
+    def _take_poll(self, invocation: Event, poll: ev.Poll) -> None:
+        self._consumed.update(poll.records)
         for key, written in self._written.items():
-            if written.index < poll.index and owned is not None:
-                self._read_by_owners[key] = self._read_by_owners.get(key, 0) + (key in owned)
-            if written.index < poll.index:
-                polled, client = self._polled.setdefault(key, {}), (answer.process or 0) % self._clients
-                polled[client] = polled.get(client, 0) + 1
+            if written.index < invocation.index:
+                self._polled[key][poll.process % self._clients] += 1
+                if poll.partitions is not None:
+                    self._read_by_owners[key] = self._read_by_owners.get(key, 0) + (key in poll.partitions)
 
     def unanswered(self) -> Iterator[tuple[str, str, Attempts]]:
         """Yield (operation, key, attempts) where no attempt succeeded."""
@@ -241,12 +218,12 @@ class LateOperations:
         too. So must its owner, if that is known; `GroupEventuallyConverges` checks that there is one.
         """
         for key, written in sorted(self._written.items()):
-            topic = key.rpartition("-")[0]
+            topic = topic_of(key)
             if topic not in self._subscribed or topic in self._denied or self._read_by_owners.get(key, 2) < 2:
                 continue
-            polled = self._polled.get(key, {})
-            if key not in self._consumed and all(polled.get(client, 0) >= 2 for client in self._consumers):
-                yield key, written, sum(polled.values())
+            polled = self._polled[key]
+            if key not in self._consumed and all(polled[client] >= 2 for client in self._consumers):
+                yield key, written, polled.total()
 
 
 def _shows_recovery(invocation: Event) -> bool:
@@ -254,6 +231,6 @@ def _shows_recovery(invocation: Event) -> bool:
 
     Only the deletion that tests the service counts. In ZooKeeper mode, others may wait for a reassignment.
     """
-    if invocation.f == "delete-topic":
-        return (invocation.value or {}).get("quiet") == "service"
-    return invocation.f != "produce" or bool(invocation.value.get("acks") == -1)
+    if isinstance(invocation, ev.DeleteTopic):
+        return invocation.quiet == "service"
+    return not isinstance(invocation, ev.Produce) or invocation.acks == ev.ACKS_ALL

@@ -4,34 +4,23 @@ A cluster can look healthy although it has ignored a request: a partition that w
 full ISR. These rules are checked only at `quiet-end`, and only if no permanent fault remains.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.routing import Handler
-from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
-from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.core.routing import handles
+from fencepost.checkers.core.rule import Rule
+from fencepost.checkers.kafka.deadlines import RecoveryChecker, timed_rule
 from fencepost.checkers.state.metadata_view import PartitionMetadata, identity
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
 
 REASSIGNMENT = Rule("ReassignmentTakesEffect", "An acknowledged reassignment is committed.", "KIP-455")
-RESIGNS = Rule(
-    "CoordinatorResigns",
-    "A broker unloads the groups of a partition that it no longer leads.",
-    "manual",
-    assumes=INTACT_CLOCKS,
-)
-REBALANCE = Rule(
-    "RebalanceCompletes",
-    "After the faults, a group that keeps rebalancing gets an assignment.",
-    "manual",
-    assumes=INTACT_CLOCKS,
-)
-ANSWERED = Rule(
-    "RequestAnswered", "A running server answers every request, even if too late.", "manual", assumes=INTACT_CLOCKS
-)
+RESIGNS = timed_rule("CoordinatorResigns", "A broker unloads the groups of a partition that it no longer leads.")
+REBALANCE = timed_rule("RebalanceCompletes", "After the faults, a group that keeps rebalancing gets an assignment.")
+ANSWERED = timed_rule("RequestAnswered", "A running server answers every request, even if too late.")
 
 #: Work that began less than this before the end may be unfinished. A coordinator's thread can be busy for a second.
 _GRACE_US = 2_000_000
@@ -43,156 +32,101 @@ class _Reassignment(NamedTuple):
     """A request, and each (partition, target replicas) that was committed at or after its invocation."""
 
     invocation: Event
+    replicas: Sequence[int]
     targets: set[tuple[str, frozenset[int]]]
 
+    def is_committed(self, response: ev.Reassign) -> bool:
+        return (identity(response.key, response.topic_id or ""), frozenset(self.replicas)) in self.targets
 
-class UnfinishedWork(BaseChecker):
-    """Checks the rules of this module."""
+
+class UnfinishedWork(RecoveryChecker):
+    """Follows the reassignments, and looks up everything else in the timeline at the end."""
 
     name = "unfinished-work"
     rules = (REASSIGNMENT, RESIGNS, REBALANCE, ANSWERED)
-    consumes = frozenset(
-        {
-            "heal",
-            "recovered",
-            "quiet-end",
-            "reassign",
-            "metadata-applied",
-            "group-generation",
-            "group-assignment",
-            "coordinator-loaded",
-            "coordinator-unloaded",
-            "leader-start",
-            "follower-start",
-            "replica-stopped",
-            "node-stopped",
-            "request-unanswered",
-            "consumer-group-changed",
-        }
-    )
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        #: The start of the second half of the recovery period. None before the heal, and if a permanent fault remains.
-        self._late_us: int | None = None
-        self._is_checked = False
-        self._heal_us = 0
         #: process -> its open reassignment
         self._open: dict[int, _Reassignment] = {}
-        self._acknowledged: list[tuple[_Reassignment, Event]] = []
-        #: (broker, partition) -> the load of its groups; -> the end of its leadership
-        self._loaded: dict[tuple[int | None, str | None], Event] = {}
-        self._deposed: dict[tuple[int | None, str | None], Event] = {}
-        #: group -> its generations with members since the heal; None once it has had an assignment
-        self._generations: dict[str | None, list[Event] | None] = {}
+        self._acknowledged: list[tuple[_Reassignment, ev.Reassign]] = []
 
-    def handler_for(self, event: Event) -> Handler | None:
-        return self._on_applied if event.process is None and event.f == "metadata-applied" else self._on_other
-
-    def _on_other(self, event: Event) -> None:
-        if event.process is not None:
-            self._on_reassign(event, event.process)
-        elif event.f == "heal":
-            value = event.value or {}
-            self._late_us = None if value.get("outside") else event.time_us + int(value.get("quiet_us", 0)) // 2
-            self._generations.clear()
-            self._heal_us = event.time_us
-        elif event.f == "recovered":
-            self._late_us = None if self._late_us is None else event.time_us
-        elif event.f == "quiet-end":
-            self._on_end(event)
-        elif event.f == "request-unanswered":
-            self._on_unanswered(event)
-        elif event.f in ("group-assignment", "consumer-group-changed"):
-            self._generations[event.key] = None
-        elif event.f == "group-generation":
-            generations = self._generations.setdefault(event.key, [])
-            if generations is not None and event.value["members"]:
-                generations.append(event)
+    @handles()
+    def _on_end(self, event: ev.RequestUnanswered | ev.QuietEnd) -> None:
+        heal = self.state.faults.heal
+        if heal is None or heal.outside:
+            return
+        if isinstance(event, ev.RequestUnanswered):
+            self._check_answer(event, heal)
         else:
-            self._on_role(event)
+            self._check_reassignments(event)
+            self._check_coordinators(event)
+            self._check_rebalances(event, heal)
 
     def finish(self) -> Result:
-        return super().finish() if self._is_checked else self.not_applicable()
+        faults = self.state.faults
+        return super().finish() if faults.heal and faults.end and not faults.failed else self.not_applicable()
 
-    def _on_reassign(self, event: Event, process: int) -> None:
-        if event.type == INVOKE:
-            if event.value.get("replicas") is not None:
-                self._open[process] = _Reassignment(event, _targets(self.state.metadata.partitions.items()))
-        elif (request := self._open.pop(process, None)) is not None and event.type == OK:
+    @handles()
+    def _on_reassign(self, event: ev.Reassign) -> None:
+        if event.type == INVOKE and event.replicas is not None:
+            targets = _targets(self.state.metadata.partitions.items())
+            self._open[event.process] = _Reassignment(event, event.replicas, targets)
+        elif (request := self._open.pop(event.process, None)) is not None and event.type == OK:
             self._acknowledged.append((request, event))
 
-    def _on_applied(self, event: Event) -> None:
-        changes = self.state.metadata.changes
-        if changes is None or not (self._open or self._acknowledged):
-            return
-        targets = _targets((one.partition, one.after) for one in changes.partitions if one.after is not None)
-        for request in (*self._open.values(), *(request for request, _ in self._acknowledged)):
-            request.targets.update(targets)
-        self._acknowledged = [one for one in self._acknowledged if not _is_committed(*one)]
+    @handles()
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
+        if (self._open or self._acknowledged) and (changes := self.state.metadata.changes) is not None:
+            targets = _targets((one.partition, one.after) for one in changes.partitions if one.after is not None)
+            for request in (*self._open.values(), *(request for request, _ in self._acknowledged)):
+                request.targets.update(targets)
+            self._acknowledged = [one for one in self._acknowledged if not one[0].is_committed(one[1])]
 
-    def _on_role(self, event: Event) -> None:
-        replica = event.node, event.key
-        if event.f == "coordinator-loaded":
-            self._loaded[replica] = event
-        elif event.f == "coordinator-unloaded":
-            self._loaded.pop(replica, None)
-        elif event.f == "node-stopped":
-            self._loaded = {other: load for other, load in self._loaded.items() if other[0] != event.node}
-        elif event.f == "leader-start":
-            self._deposed.pop(replica, None)
-        else:
-            self._deposed.setdefault(replica, event)
-
-    def _on_unanswered(self, event: Event) -> None:
+    def _check_answer(self, event: ev.RequestUnanswered, heal: Event) -> None:
         """A request that timed out before the heal has had the whole recovery period to complete or fail."""
-        value = event.value
-        if self._late_us is not None and value["timed_out_us"] <= self._heal_us:
-            self.report(
-                ANSWERED,
-                f"Node {event.node} received a {value['request']} from node {value['from']}, which gave up "
-                f"at {seconds(value['timed_out_us'])}. The process has run ever since, but never responded",
-                event,
+        if event.timed_out_us <= heal.time_us:
+            message = (
+                f"Node {event.node} received a {event.request} from node {event.from_}, which gave up at "
+                f"{seconds(event.timed_out_us)}. The process has run ever since, but never responded"
             )
+            self.report(ANSWERED, message, event)
 
-    def _on_end(self, end: Event) -> None:
-        if self._late_us is None:
-            return
-        self._is_checked = True
-        due_us = end.time_us - _GRACE_US
+    def _check_reassignments(self, end: Event) -> None:
         for request, response in self._acknowledged:
-            if response.time_us <= due_us and not _is_committed(request, response):
-                self.report(
-                    REASSIGNMENT,
-                    f"The reassignment of {response.key} to {request.invocation.value['replicas']} was "
-                    f"acknowledged at {seconds(response.time_us)}, but the committed metadata never had these replicas",
-                    end,
-                    (request.invocation.index, response.index),
-                    key=response.key,
+            if response.time_us <= end.time_us - _GRACE_US and not request.is_committed(response):
+                what = (
+                    f"the committed metadata has never had the replicas {request.replicas} for {response.key}, "
+                    f"although that reassignment was acknowledged at {seconds(response.time_us)}"
                 )
-        for replica, load in self._loaded.items():
-            deposed = self._deposed.get(replica)
-            if deposed is not None and max(deposed.time_us, load.time_us) <= due_us:
-                self.report(
-                    RESIGNS,
-                    f"Broker {load.node} stopped leading {load.key} at {seconds(deposed.time_us)}, but it "
-                    "still has the groups of that partition loaded",
-                    end,
-                    (load.index, deposed.index),
-                    *replica,
-                )
-        for group, generations in self._generations.items():
-            due = [generation for generation in generations or () if generation.time_us <= due_us]
-            if len(due) >= _FRUITLESS_GENERATIONS and due[-1].time_us >= self._late_us:
-                self.report(
-                    REBALANCE,
-                    f"Group {group} completed {len(due)} joins after the faults had ended, but its members "
-                    "never got an assignment",
-                    end,
-                    (due[0].index, due[-1].index),
-                    due[-1].node,
-                    group,
-                )
+                self.report_unrecovered(REASSIGNMENT, what, request.invocation.index, response.index, key=response.key)
+
+    def _check_coordinators(self, end: Event) -> None:
+        timeline = self.state.timeline
+        for load in {(one.node, one.key): one for one in timeline.all(ev.CoordinatorLoaded)}.values():
+            node, key = load.node, load.key
+            if timeline.following(load, ev.CoordinatorUnloaded, key=key) or timeline.following(load, ev.NodeStopped):
+                continue
+            start = timeline.last(end.index, ev.LeaderStart, node=node, key=key)
+            stops = timeline.later(
+                start.index if start else -1, ev.FollowerStart, ev.ReplicaStopped, node=node, key=key
+            )
+            if (deposed := next(stops, None)) and max(deposed.time_us, load.time_us) <= end.time_us - _GRACE_US:
+                what = f"broker {node} has the groups of {key} loaded. It stopped leading at {seconds(deposed.time_us)}"
+                self.report_unrecovered(RESIGNS, what, load.index, deposed.index, node=node, key=key)
+
+    def _check_rebalances(self, end: Event, heal: Event) -> None:
+        timeline = self.state.timeline
+        joins: dict[str, list[Event]] = {}
+        for one in timeline.later(heal.index, ev.GroupGeneration):
+            if one.members and one.time_us <= end.time_us - _GRACE_US:
+                joins.setdefault(one.key, []).append(one)
+        for group, due in joins.items():
+            is_assigned = any(timeline.later(heal.index, ev.GroupAssignment, ev.ConsumerGroupChanged, key=group))
+            is_late = due[-1].time_us >= (self.state.faults.late_us or 0)
+            if len(due) >= _FRUITLESS_GENERATIONS and is_late and not is_assigned:
+                what = f"group {group} has completed {len(due)} joins since the faults, but never got an assignment"
+                self.report_unrecovered(REBALANCE, what, due[0].index, due[-1].index, node=due[-1].node, key=group)
 
 
 def _targets(partitions: Iterable[tuple[str, PartitionMetadata]]) -> set[tuple[str, frozenset[int]]]:
@@ -206,8 +140,3 @@ def _targets(partitions: Iterable[tuple[str, PartitionMetadata]]) -> set[tuple[s
         for name, state in partitions
         for removing in (state.removing, ())
     }
-
-
-def _is_committed(request: _Reassignment, response: Event) -> bool:
-    partition = identity(response.key or "", response.value["topic_id"])
-    return (partition, frozenset(request.invocation.value["replicas"])) in request.targets

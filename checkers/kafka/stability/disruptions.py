@@ -1,35 +1,36 @@
 """NoNeedlessDisruption: a healthy member is not expelled, fenced or deposed.
 
-A disruption is needless if the member, the node that it reports to, and the quorum or the ensemble are all settled (see
-`health`). Faults on other nodes do not matter. Example: a follower of the quorum does not restart its fetch timeout,
-and gives up its leader five times a second. Every service still works at the end of the run.
+A disruption is needless if the member, the node that it reports to, and the quorum or the ensemble are all settled:
+nothing has ever affected them, or they have had the time to recover (`recovery_us` in the header). Faults on other
+nodes do not matter. Example: a follower of the quorum does not restart its fetch timeout, and gives up its leader five
+times a second. Every service still works at the end of the run.
 
 A kind of member is not checked if its timeout is too close to its heartbeat interval, and nothing is checked if the run
 simulates processing times: an overloaded cluster may miss its timeouts.
 """
 
+from collections.abc import Collection
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
-from fencepost.checkers.core.routing import Handler
-from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
+from fencepost.checkers.core.routing import Handler, handles
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.stability.health import Health, has_slack
-from fencepost.checkers.kafka.stability.timeouts import MEMBER_EXPIRED
-from fencepost.checkers.state.metadata_view import BrokerChange, PartitionChange
+from fencepost.checkers.kafka.deadlines import has_known_timing, timed_rule
+from fencepost.checkers.state.metadata_view import BrokerChange, PartitionChange, key_of
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import FAULT, Event
+from fencepost.histories.event import Event
 
-NEEDLESS = Rule(
+NEEDLESS = timed_rule(
     "NoNeedlessDisruption",
     "Without a fault that explains it, no member, broker, session, leader or controller is "
     "expelled, fenced or deposed.",
-    "manual",
-    assumes=INTACT_CLOCKS,
 )
 
 _ESTABLISHED = ("leader", "follower", "leading", "following")
+#: A timeout must exceed twice its heartbeat interval by this much. Otherwise ordinary latency can make it expire.
+_MARGIN_US = 50_000
 
 
 class Disruptions(BaseChecker):
@@ -37,97 +38,67 @@ class Disruptions(BaseChecker):
 
     name = "disruptions"
     rules = (NEEDLESS,)
-    consumes_faults = True
-    consumes = Health.CONSUMES | {
-        "raft-state",
-        "zk-state",
-        "controller-claimed",
-        "controller-renounced",
-        "broker-registered",
-        "zk-session-expired",
-        "metadata-applied",
-        "group-heartbeats",
-        MEMBER_EXPIRED,
-        "unregister-broker",
-        "add-controller",
-        "remove-controller",
-    }
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._health = Health(header, state)
         self._zookeepers: tuple[int, ...] = tuple(header.get("zookeepers") or ())
         self._slack = _slack(header) if has_known_timing(header) else {}
         #: The time for which a new leader of the quorum or the ensemble can still lose to a concurrent election.
         self._election_us: int = header["recovery_us"]["quorum"] // 3 if self._slack else 0
-        #: node -> the state of its process in the quorum or the ensemble; -> the session of its registration
-        self._states: dict[int | None, Event] = {}
-        self._sessions: dict[int | None, int] = {}
-        #: The claims of all active controllers so far.
-        self._controllers: list[Event] = []
+        #: The brokers that are shutting down. That can outlast the fault that asked for it.
+        self._stopping: set[int] = set()
+        #: The time of the last request or step of a migration after which all nodes need time to recover.
+        self._requested_us = 0
+        #: node -> the state of its process in the quorum or the ensemble
+        self._states: dict[int, ev.RaftState | ev.ZkState] = {}
         #: (group, member) -> the event since which its client sends heartbeats
-        self._members: dict[tuple[str | None, str], Event] = {}
+        self._members: dict[tuple[str, str], ev.GroupHeartbeats] = {}
 
     def finish(self) -> Result:
         return super().finish() if self._slack else self.not_applicable()
 
     def handler_for(self, event: Event) -> Handler | None:
-        if not self._slack:
-            return None
-        if event.type == FAULT or event.f in Health.CONSUMES:
-            return self._on_health
-        if event.f == "metadata-applied":
-            return self._on_metadata
-        return self._on_state if event.f in ("raft-state", "zk-state") else self._on_other
+        return super().handler_for(event) if self._slack else None
 
-    def _on_health(self, event: Event) -> None:
-        self._health.take(event)
-        if event.f == "node-started":
+    @handles()
+    def _on_lifecycle(self, event: ev.BrokerState | ev.NodeStarted) -> None:
+        if isinstance(event, ev.NodeStarted):
+            self._stopping.discard(event.node)
             self._states.pop(event.node, None)
-            self._sessions.pop(event.node, None)
+        elif event.state in ("PENDING_CONTROLLED_SHUTDOWN", "SHUTTING_DOWN"):
+            self._stopping.add(event.node)
 
-    def _on_metadata(self, event: Event) -> None:
-        changes = self.state.metadata.changes
-        if changes is not None:
-            for change in changes.order:
-                if isinstance(change, BrokerChange):
-                    self._on_broker(event, change)
-                else:
-                    self._on_partition(event, change)
+    @handles()
+    def _on_request(
+        self,
+        event: ev.UnregisterBroker | ev.AddController | ev.RemoveController | ev.MigrationStep | ev.MigrationClaimed,
+    ) -> None:
+        self._requested_us = event.time_us
 
-    def _on_other(self, event: Event) -> None:
-        if event.f == "controller-claimed":
-            self._controllers.append(event)
-        elif event.f == "controller-renounced":
-            self._on_renounced(event)
-        elif event.f == "broker-registered":
-            self._sessions[event.node] = event.value["session"]
-        elif event.f == "zk-session-expired":
-            self._on_session_expired(event)
-        elif event.f in ("group-heartbeats", MEMBER_EXPIRED):
-            self._on_member(event)
-        else:
-            self._health.disturb(event.time_us)  # An administrator has asked for a change of brokers or voters.
+    def _are_settled(self, nodes: Collection[int], event: Event, *parts: str) -> bool:
+        """Whether nothing has ever affected the nodes, or they have had the time for these parts of a recovery."""
+        since_us = max(self.state.faults.undisturbed_since(nodes), self._requested_us)
+        if since_us > event.time_us or not self._stopping.isdisjoint(nodes):
+            return False
+        limits_us: dict[str, int] = self.header["recovery_us"]
+        return since_us == 0 or event.time_us > since_us + sum(limits_us[part] for part in ("connections", *parts))
 
     # --- the quorum, the ensemble and controllers -------------------------------------------------------------------
 
-    def _on_state(self, event: Event) -> None:
+    @handles()
+    def _on_state(self, event: ev.RaftState | ev.ZkState) -> None:
         before, self._states[event.node] = self._states.get(event.node), event
-        if before is None or before.value["state"] not in _ESTABLISHED or not before.value.get("voter", True):
-            return
-        if event.time_us - before.time_us < self._election_us:
+        if before is None or before.state not in _ESTABLISHED or event.time_us - before.time_us < self._election_us:
             return
         servers = self._zookeepers if event.f == "zk-state" else self.state.voters.known
-        if self._slack[event.f] and self._health.is_settled(servers, event.time_us, "quorum"):
-            self._report(
-                event,
-                f"node {event.node} went from {before.value['state']} to {event.value['state']}",
-                event.node,
-                before.index,
-            )
+        is_observer = isinstance(before, ev.RaftState) and not before.voter
+        if self._slack[event.f] and not is_observer and self._are_settled(servers, event, "quorum"):
+            what = f"node {event.node} went from {before.state} to {event.state}"
+            self._report(event, what, event.node, before.index)
 
-    def _on_renounced(self, event: Event) -> None:
-        claim = next((claim for claim in reversed(self._controllers) if claim.node == event.node), None)
+    @handles()
+    def _on_renounced(self, event: ev.ControllerRenounced) -> None:
+        claim = self.state.timeline.last(event.index, ev.ControllerClaimed, node=event.node)
         if claim is not None and event.time_us - claim.time_us >= self._election_us and self._is_settled(event):
             self._report(event, f"the active controller {event.node} resigned", event.node, claim.index)
 
@@ -137,20 +108,33 @@ class Disruptions(BaseChecker):
     def _is_settled(self, event: Event, *nodes: int, parts: tuple[str, ...] = ()) -> bool:
         """Whether these nodes, the quorum or the ensemble, and every recent controller are settled."""
         servers = self._servers()
-        controllers = [claim.node or 0 for claim in self._controllers[-2:]]
+        controllers = [claim.node for claim in self.state.timeline.all(ev.ControllerClaimed)[-2:]]
         return (
             self._slack["zk-state" if self._zookeepers else "raft-state"]
             and self._slack["broker"]
-            and self._health.is_settled(servers, event.time_us, "quorum", "brokers", *parts)
-            and self._health.is_settled((*servers, *controllers, *nodes), event.time_us, "brokers", *parts)
+            and self._are_settled(servers, event, "quorum", "brokers", *parts)
+            and self._are_settled((*servers, *controllers, *nodes), event, "brokers", *parts)
         )
 
     # --- brokers and partitions -------------------------------------------------------------------------------------
 
-    def _on_session_expired(self, event: Event) -> None:
-        for broker, session in self._sessions.items():
-            if session == event.value["session"] and self._is_settled(event, broker or 0):
+    @handles()
+    def _on_session_expired(self, event: ev.ZkSessionExpired) -> None:
+        timeline = self.state.timeline
+        for broker in {one.node: None for one in timeline.all(ev.BrokerRegistered) if one.session == event.session}:
+            last = timeline.last(event.index, ev.BrokerRegistered, ev.NodeStarted, node=broker)
+            is_current = isinstance(last, ev.BrokerRegistered) and last.session == event.session
+            if is_current and self._is_settled(event, broker):
                 self._report(event, f"the ZooKeeper session of broker {broker} expired", broker)
+
+    @handles()
+    def _on_metadata(self, event: ev.MetadataApplied) -> None:
+        changes = self.state.metadata.changes
+        for change in () if changes is None else changes.order:
+            if isinstance(change, BrokerChange):
+                self._on_broker(event, change)
+            else:
+                self._on_partition(event, change)
 
     def _on_broker(self, event: Event, change: BrokerChange) -> None:
         was_eligible = change.before is not None and change.before.eligible
@@ -165,7 +149,7 @@ class Disruptions(BaseChecker):
         is_deposed = after.leader != before.leader and after.leader != after.replicas[0]
         if not (removed or is_deposed) or self._is_requested(change):
             return
-        name = change.partition.partition("/")[0]
+        name = key_of(change.partition)
         if is_deposed and self._is_settled(event, before.leader):
             self._report(event, f"broker {before.leader} lost the leadership of {name}", before.leader)
         for member in removed:
@@ -178,50 +162,43 @@ class Disruptions(BaseChecker):
             return True
         if change.before and change.after and not {*change.before.isr} <= {*change.after.replicas}:
             return True
-        name, _, topic_id = change.partition.partition("/")
-        created = self.state.metadata.created.get(topic_id, 0)
-        return self.state.ledger.requests.is_deletion_requested(name.rpartition("-")[0], topic_id, created)
+        return self.state.is_deletion_requested(change.partition)
 
     # --- groups -----------------------------------------------------------------------------------------------------
 
-    def _on_member(self, event: Event) -> None:
-        member = event.value["member"]
-        sending = self._members.pop((event.key, member), None)
-        if event.value.get("sending"):
-            self._members[event.key, member] = event
-        elif sending is not None and event.value.get("timer") == "session" and self._slack["member"]:
+    @handles()
+    def _on_member(self, event: ev.GroupHeartbeats | ev.GroupMemberExpired) -> None:
+        sending = self._members.pop((event.key, event.member), None)
+        if isinstance(event, ev.GroupHeartbeats):
+            if event.sending:
+                self._members[event.key, event.member] = event
+        elif sending is not None and event.timer == "session" and self._slack["member"]:
             # A client may ask any broker for its coordinator.
-            nodes = (sending.node or 0, *self.state.metadata.brokers, *self.header["brokers"], *self._servers())
-            if self._is_members_coordinator(event) and self._health.is_settled(nodes, event.time_us, "groups"):
-                self._report(event, f"member {member} was expelled from group {event.key}", event.node, sending.index)
+            nodes = (sending.node, *self.state.metadata.brokers, *self.header["brokers"], *self._servers())
+            if self._is_members_coordinator(event) and self._are_settled(nodes, event, "groups"):
+                what = f"member {event.member} was expelled from group {event.key}"
+                self._report(event, what, event.node, sending.index)
 
-    def _is_members_coordinator(self, event: Event) -> bool:
+    def _is_members_coordinator(self, event: ev.GroupMemberExpired) -> bool:
         """Whether the node is the coordinator and has had a heartbeat of the member.
 
         A former coordinator's expulsions have no effect. A member may find a new one too late, if its session is short.
         """
-        prefix = f"{event.value['partition']}/"
-        return event.value["waited_us"] < event.time_us and any(
-            name.startswith(prefix) and state.leader == event.node
-            for name, state in self.state.metadata.partitions.items()
-        )
+        partitions = self.state.metadata.partitions.items()
+        leads = any(key_of(name) == event.partition and state.leader == event.node for name, state in partitions)
+        return leads and event.waited_us < event.time_us
 
-    def _report(self, event: Event, what: str, node: int | None, *others: int) -> None:
-        self.report(
-            NEEDLESS,
+    def _report(self, event: Event, what: str, node: int, *others: int) -> None:
+        message = (
             f"At {seconds(event.time_us)} {what}, although no recent fault affected the nodes involved. "
-            f"Active faults elsewhere: {self.state.faults.describe(event.time_us)}.",
-            event,
-            others,
-            node,
+            f"Active faults elsewhere: {self.state.faults.describe(event.time_us)}"
         )
+        self.report(NEEDLESS, message, event, others, node)
 
 
-def has_known_timing(header: dict[str, Any]) -> bool:
-    """Whether a healthy node acts on time: no simulated work delays it. Older histories keep their verdicts."""
-    settings = {**(header.get("properties") or {}), **(header.get("zookeeper_properties") or {})}
-    has_work = any(name.startswith("fencepost.work.") and value != "0" for name, value in settings.items())
-    return MEMBER_EXPIRED in (header.get("observations") or ()) and "recovery_us" in header and not has_work
+def _has_slack(timeout_us: int, interval_us: int) -> bool:
+    """Whether a healthy member that reports every `interval_us` is certain to meet the timeout."""
+    return timeout_us >= 2 * interval_us + _MARGIN_US
 
 
 def _slack(header: dict[str, Any]) -> dict[str, bool]:
@@ -230,22 +207,22 @@ def _slack(header: dict[str, Any]) -> dict[str, bool]:
     zookeeper = header.get("zookeeper_properties") or {}
     tick_us = _us(zookeeper.get("tickTime", "0"))
     return {
-        "raft-state": has_slack(timing["controller_quorum_fetch_timeout_us"], timing["raft_max_fetch_wait_us"])
-        and has_slack(timing["controller_quorum_request_timeout_us"], timing["raft_max_fetch_wait_us"]),
-        "zk-state": has_slack(int(zookeeper.get("syncLimit", 0)) * tick_us, tick_us // 2),
-        "broker": (not zookeeper or has_slack(timing["zookeeper_session_timeout_us"], 2 * tick_us))
+        "raft-state": _has_slack(timing["controller_quorum_fetch_timeout_us"], timing["raft_max_fetch_wait_us"])
+        and _has_slack(timing["controller_quorum_request_timeout_us"], timing["raft_max_fetch_wait_us"]),
+        "zk-state": _has_slack(int(zookeeper.get("syncLimit", 0)) * tick_us, tick_us // 2),
+        "broker": (not zookeeper or _has_slack(timing["zookeeper_session_timeout_us"], 2 * tick_us))
         and (
             header["mode"] == "zk"
-            or has_slack(timing["broker_session_timeout_us"], timing["broker_heartbeat_interval_us"])
+            or _has_slack(timing["broker_session_timeout_us"], timing["broker_heartbeat_interval_us"])
         ),
-        "replica": has_slack(
+        "replica": _has_slack(
             min(timing["replica_lag_time_max_us"], timing["replica_socket_timeout_us"]),
             timing["replica_fetch_wait_max_us"] + timing["replica_fetch_backoff_us"],
         ),
-        "member": has_slack(_us(properties["session.timeout.ms"]), _us(properties["heartbeat.interval.ms"]))
+        "member": _has_slack(_us(properties["session.timeout.ms"]), _us(properties["heartbeat.interval.ms"]))
         and (
             not header.get("reports_rebalances")
-            or has_slack(timing["group_consumer_session_timeout_us"], timing["group_consumer_heartbeat_interval_us"])
+            or _has_slack(timing["group_consumer_session_timeout_us"], timing["group_consumer_heartbeat_interval_us"])
         ),
     }
 

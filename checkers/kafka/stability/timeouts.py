@@ -7,106 +7,70 @@ because it did not restart the sessions. `NoSpuriousFencing` and `ZkSessionKept`
 
 from typing import Any
 
-from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, View
-from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.kafka.deadlines import timed_rule
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import FAULT, Event
-from fencepost.histories.fault_traits import Trait, kinds_with
 
-EARLY = Rule(
-    "NoEarlyTimeout",
-    "A member is expelled only after a whole timeout, which each new leader restarts.",
-    "manual",
-    assumes=INTACT_CLOCKS,
-)
-
-MEMBER_EXPIRED = "group-member-expired"
+EARLY = timed_rule("NoEarlyTimeout", "A member is expelled only after a whole timeout, which each new leader restarts.")
 
 
 class Timeouts(BaseChecker):
-    """Constant time for each event."""
+    """Looks up when the node took its role, for each expulsion."""
 
     name = "timeouts"
     rules = (EARLY,)
     views = (View.WHOLE,)
-    consumes = frozenset(
-        {
-            MEMBER_EXPIRED,
-            "coordinator-loading",
-            "broker-changed",
-            "controller-claimed",
-            "zk-session-expired",
-            "zk-state",
-            "isr-proposed",
-            "isr-changed",
-            "leader-start",
-            *kinds_with(Trait.MOVES_CLOCK),
-        }
-    )
+    #: With these a timeout starts, so a run that has them is checked.
+    consumes = frozenset({"coordinator-loading", "controller-claimed", "zk-state", "leader-start"})
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
         """Older histories keep their verdicts."""
-        return MEMBER_EXPIRED in (header.get("observations") or (MEMBER_EXPIRED,))
+        return ev.GroupMemberExpired.F in (header.get("observations") or (ev.GroupMemberExpired.F,))
 
-    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
-        super().__init__(header, state)
-        self._timing: dict[str, int] = header.get("timing") or {}
-        #: (the event's name, node, key) -> the last event with which the node took that role
-        self._roles: dict[tuple[str, int | None, str | None], Event] = {}
-        #: (leader, partition) -> the members that have been in its ISR since its epoch began
-        self._first_members: dict[tuple[int | None, str | None], set[int]] = {}
-        #: The nodes whose wall clock was moved. The lag of followers is measured with it.
-        self._moved_clocks: set[int] = set()
+    @handles()
+    def _on_member_expired(self, event: ev.GroupMemberExpired) -> None:
+        who = f"member {event.member} of group {event.key}"
+        if event.waited_us >= event.timeout_us:
+            self._check(event, who, event.timeout_us, ev.CoordinatorLoading, event.partition)
+            return
+        message = (
+            f"At {seconds(event.time_us)} node {event.node} expelled {who} after {seconds(event.waited_us)} of its "
+            f"{event.timer} timeout of {seconds(event.timeout_us)}"
+        )
+        self.report(EARLY, message, event)
 
-    def feed(self, event: Event) -> None:
-        value = event.value
-        if event.type == FAULT:
-            self._moved_clocks.update(value.get("nodes", ()))
-        elif event.f == MEMBER_EXPIRED:
-            self._on_member_expired(event, f"member {value['member']} of group {event.key}", value["timeout_us"])
-        elif event.f == "broker-changed":
-            if value["state"] == "FENCED":
-                timeout_us = self._timing["broker_session_timeout_us"]
-                self._check_role(event, f"broker {value['broker']}", "controller-claimed", None, timeout_us)
-        elif event.f == "zk-session-expired":
-            self._check_role(event, f"session {value['session']}", "zk-state", None, value["timeout_us"])
-        elif event.f == "isr-proposed":
-            self._on_isr_proposed(event)
-        elif event.f == "isr-changed":
-            self._first_members.get((event.node, event.key), set()).intersection_update(value["isr"])
-        else:
-            self._roles[event.f, event.node, event.key] = event
-            if event.f == "leader-start":
-                self._first_members[event.node, event.key] = set(value["isr"])
+    @handles()
+    def _on_broker_changed(self, event: ev.BrokerChanged) -> None:
+        if event.state == "FENCED":
+            timeout_us = self.header["timing"]["broker_session_timeout_us"]
+            self._check(event, f"broker {event.broker}", timeout_us, ev.ControllerClaimed)
 
-    def _on_member_expired(self, event: Event, who: str, timeout_us: int) -> None:
-        waited_us = event.value["waited_us"]
-        if waited_us < timeout_us:
-            self.report(
-                EARLY,
-                f"At {seconds(event.time_us)} node {event.node} expelled {who} after {seconds(waited_us)} of "
-                f"its {event.value['timer']} timeout of {seconds(timeout_us)}.",
-                event,
-            )
-        else:
-            self._check_role(event, who, "coordinator-loading", event.value["partition"], timeout_us)
+    @handles()
+    def _on_session_expired(self, event: ev.ZkSessionExpired) -> None:
+        self._check(event, f"session {event.session}", event.timeout_us, ev.ZkState)
 
-    def _on_isr_proposed(self, event: Event) -> None:
-        removed = self._first_members.get((event.node, event.key), set()).difference(event.value["isr"])
-        if removed and event.node not in self._moved_clocks:
-            who = f"{sorted(removed)} from the ISR of {event.key}"
-            self._check_role(event, who, "leader-start", event.key, self._timing["replica_lag_time_max_us"])
+    @handles()
+    def _on_isr_proposed(self, event: ev.IsrProposed) -> None:
+        """Only members since the epoch began count. The lag of followers is measured with the wall clock."""
+        timeline, node, key = self.state.timeline, event.node, event.key
+        start = timeline.last(event.index, ev.LeaderStart, node=node, key=key)
+        if start is None or node in self.state.faults.clocks.until_us:
+            return
+        isrs = [change.isr for change in timeline.later(start.index, ev.IsrChanged, node=node, key=key)]
+        if removed := set(start.isr).intersection(*isrs).difference(event.isr):
+            timeout_us = self.header["timing"]["replica_lag_time_max_us"]
+            self._check(event, f"{sorted(removed)} from the ISR of {key}", timeout_us, ev.LeaderStart, key)
 
-    def _check_role(self, event: Event, who: str, role: str, key: str | None, timeout_us: int) -> None:
-        began = self._roles.get((role, event.node, key))
+    def _check(
+        self, event: ev.Observation, who: str, timeout_us: int, role: type[ev.Observation], key: str | None = None
+    ) -> None:
+        began = self.state.timeline.last(event.index, role, node=event.node, key=key)
         if began is not None and event.time_us - began.time_us < timeout_us:
-            self.report(
-                EARLY,
+            message = (
                 f"At {seconds(event.time_us)} node {event.node} expelled {who}, only "
-                f"{seconds(event.time_us - began.time_us)} after it took over (event {began.index}). The timeout is "
-                f"{seconds(timeout_us)}.",
-                event,
-                (began.index,),
+                f"{seconds(event.time_us - began.time_us)} after it took over. The timeout is {seconds(timeout_us)}"
             )
+            self.report(EARLY, message, event, (began.index,))

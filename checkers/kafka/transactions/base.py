@@ -7,11 +7,11 @@ from fencepost.checkers.core.observations import ACKS_ALL, NEVER, has_transactio
 from fencepost.checkers.core.rule import INTACT_CLOCKS, INTACT_RECORDS, Assumption, Rule
 from fencepost.checkers.kafka.black_box.settings import setting_that_permits_loss
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.kafka.transactions.losses import Subject, loss_behind, over_by
 from fencepost.checkers.kafka.transactions.version_1 import known_flaw
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.shared import SharedState
+from fencepost.checkers.state.transaction_losses import Subject, loss_behind, over_by
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC

@@ -19,9 +19,8 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.observations import is_read_committed, polls_of
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
-from fencepost.checkers.kafka.guarantees.rules import ORDER
+from fencepost.checkers.kafka.record_rules import ORDER
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, FENCING, PRECOMMITTED, TransactionChecker
-from fencepost.checkers.kafka.transactions.clocks import ClockError
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import (
@@ -33,7 +32,7 @@ from fencepost.checkers.state.transaction_logs import (
 )
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories.durations import seconds
-from fencepost.histories.event import COMPLETIONS, FAIL, OK, Event
+from fencepost.histories.event import COMPLETIONS, FAIL, OK
 from fencepost.histories.vocabulary import LogAppend, Poll, Txn, TxnOffsetsAccepted, TxnStateWritten
 
 DECISION = Rule(
@@ -51,19 +50,12 @@ class Markers(TransactionChecker):
     name = "transaction-markers"
     rules = (DECISION, OWN, FENCING, ORDER, PRECOMMITTED, ATOMICITY)
     needs = frozenset({"txn-state-written"})
-    consumes = ClockError.CONSUMES
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._clocks = ClockError()
         self._expiration_us = (header.get("timing") or {}).get("producer_id_expiration_us", 1 << 62)
         #: (transactional id, offsets) -> the last record of each commit of these offsets
         self._offsets: dict[tuple[str, str], list[Appended]] = {}
-
-    @handles()
-    def _on_any(self, event: Event) -> None:
-        if event.f in ClockError.CONSUMES:
-            self._clocks.take(event)
 
     def _cause(self, *written: Appended) -> Cause:
         ids = self.state.transaction_logs.ids
@@ -86,7 +78,7 @@ class Markers(TransactionChecker):
         previous = new.previous
         if previous is not None and (
             previous.verdict is None
-            or (new.event.time_us - previous.event.time_us + self._clocks.bound_us < self._expiration_us)
+            or (new.event.time_us - previous.event.time_us + self.state.faults.clock_error_us < self._expiration_us)
         ):
             self._check_epochs(new, previous, words)
         if new.verdict is not None:

@@ -24,7 +24,7 @@ def led_alone_for(duration_us: int, voters: int = 3, **header: object) -> Writte
 def test_a_leader_without_fetches():
     (violation,) = led_alone_for(500 * MS).violations(RULE)
     assert violation.node == 1
-    assert "has led epoch 5 of the metadata quorum without a majority since 0.000 s" in violation.message
+    assert "by 0.450 s. It has had no fetches from a majority of the voters since 0.000 s" in violation.message
 
 
 def test_a_leader_that_resigns_in_time_is_valid():

@@ -316,12 +316,12 @@ def test_nodes_are_healthy_together_since_the_last_fault_between_them_ended() ->
     history.observe("node-stopped", 4, {"how": "kill"}, at_us=5 * SECOND)
     disturbances = FaultWindows(VoterSets({}))
     for event in history.recorder.events:
-        disturbances.take(event)
+        disturbances.feed(event)
     assert disturbances.healthy_since([1]) == disturbances.healthy_since([2]) == 0
     assert disturbances.healthy_since([1, 2]) == 2 * SECOND
     assert disturbances.healthy_since([1, 3]) == 4_500_000
     assert disturbances.healthy_since([1, 4]) == FOREVER_US
-    assert disturbances.earliest_majority((1, 2, 3)) == (2 * SECOND, (1, 2))
+    assert disturbances.majorities_since([(1, 2, 3)], ()) == 2 * SECOND
 
 
 # --- commits ----------------------------------------------------------------------------------------------------------

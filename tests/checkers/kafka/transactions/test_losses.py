@@ -3,7 +3,7 @@
 import pytest
 from partition_history import KEY, PartitionHistory
 
-from fencepost.checkers.kafka.recovery.blocking_transactions import blocked_by_transaction
+from fencepost.checkers.kafka.recovery.remaining_faults import RemainingFaults
 from fencepost.checkers.kafka.recovery.services import CONSUMED, JOINED
 from fencepost.checkers.kafka.transactions.reads import TransactionReads
 from fencepost.checkers.policy.causes import LOST_WITH_LOG
@@ -169,5 +169,5 @@ def test_a_blocked_group_is_expected_only_if_the_blocking_transaction_lost_its_s
     logs.record("billing")
     logs.lose(STATES, victim)
     logs.transaction("billing", INFO, "TIMED_OUT")
-    cause = blocked_by_transaction(logs.shared_state(), rule, f"{KEY}/orders@1f", 0, False)
+    cause = RemainingFaults({}, logs.shared_state()).cause_of_outage(rule, f"{KEY}/orders@1f")
     assert (cause.reason, "still open" in cause.explanation) == (reason, rule is CONSUMED)

@@ -6,7 +6,6 @@ import pytest
 from written_history import WrittenHistory
 
 from fencepost.checkers.state.fault_windows import FaultWindows
-from fencepost.checkers.state.offline_replicas import OfflineReplicas
 from fencepost.checkers.state.voters import VoterSets
 
 SECOND = 1_000_000
@@ -22,7 +21,7 @@ def with_fault(kind: str, **more: Any) -> WrittenHistory:
 def windows_of(history: WrittenHistory) -> FaultWindows:
     windows = FaultWindows(VoterSets({}))
     for event in history.recorder.events:
-        windows.take(event)
+        windows.feed(event)
     return windows
 
 
@@ -44,10 +43,8 @@ def test_the_effect_of_a_fault_outlasts_its_early_end() -> None:
 
 @pytest.mark.parametrize("ended", [0, 1])
 def test_a_log_directory_is_repaired_at_the_early_end(ended: int) -> None:
-    history, offline = with_fault("log-directory-failure", partitions=["a-0"]), OfflineReplicas()
+    history = with_fault("log-directory-failure", partitions=["a-0"])
     history.fault("ended-early", {"ended": ended}, at_us=3 * SECOND)
     history.start(1)
-    for event in history.recorder.events:
-        offline.take(event)
-    assert offline.has("a-0/id", 1) == bool(ended)
-    assert windows_of(history).directory_repaired_us == {1: (9 if ended else 3) * SECOND}
+    assert windows_of(history).is_offline("a-0/id", 1) == bool(ended)
+    assert windows_of(history).directories.until_us == {1: (9 if ended else 3) * SECOND}

@@ -1,4 +1,4 @@
-"""The rules about the records of simulated clients and real clusters."""
+"""The rules about the records of clients. `guarantees` checks them, and `transactions` reports one of them too."""
 
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 

@@ -1,0 +1,198 @@
+"""Deadlines: what must happen, from when, within what time, and which nodes it needs.
+
+A checker starts a clock when something becomes due, and stops it when that has happened. `FaultWindows` decides what
+faults excuse: a clock counts only from when the nodes that it needs are healthy. Example: the limit is 2 s, the clock
+starts at 5 s, and a needed node is paused from 6 s to 9 s. The deadline is 11 s.
+
+The rules that begin with "After the faults" share one clock: it starts at the heal, and ends with the recovery period.
+"""
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, ClassVar, NamedTuple
+
+from fencepost.checkers.core.findings import Result
+from fencepost.checkers.core.rule import INTACT_CLOCKS, Rule
+from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.policy.causes import NO_CAUSE, Cause
+from fencepost.checkers.state.fault_windows import FOREVER_US, Needs
+from fencepost.checkers.state.shared import SharedState
+from fencepost.histories.durations import seconds
+from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import NodeStopped
+
+NO_NODE = -1
+
+#: Defines a `Rule` with a time limit, which holds only while the clocks are roughly right.
+timed_rule = partial(Rule, source="manual", assumes=INTACT_CLOCKS)
+
+
+class Clock(NamedTuple):
+    """A running clock: the node and the key (such as a partition) that it is about, and the event that began it."""
+
+    node: int
+    key: str
+    start: Event
+
+
+@dataclass(slots=True, eq=False)
+class Deadline:
+    """The time limit of a rule.
+
+    expected, actual: for the message, what must happen and what is the case until then. Both may use {node} and {key}.
+    needs: returns alternatives, of which one must be healthy. Without any, the rule does not apply at the moment.
+        By default, only the clock's own node is needed.
+    """
+
+    rule: Rule
+    within_us: int
+    expected: str
+    actual: str = "It has been due"
+    needs: Callable[[Clock], Iterable[Needs]] = lambda clock: [Needs((clock.node,))]
+
+
+class DeadlineChecker(BaseChecker):
+    """Reports each clock that runs past its deadline, once. A subclass calls `start` and `stop`.
+
+    It also gets all faults and process events, so that a fault does not excuse a deadline that had already passed.
+    """
+
+    consumes = frozenset({"node-started", "node-stopped", "node-paused", "node-resumed"})
+    consumes_faults = True
+    #: For speed: events that change no result of `Deadline.needs`, unless their handler calls `reconsider`.
+    frequent: ClassVar[frozenset[str]] = frozenset()
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        #: (deadline, node, key) -> the event at which its clock last started
+        self.clocks: dict[tuple[Deadline, int, str], Event] = {}
+        self._missed: set[tuple[Deadline, int, str, int]] = set()
+        #: No deadline is before `_next_us`. None would be before `_earliest_us` even if nothing excused a node.
+        self._next_us = self._earliest_us = FOREVER_US
+        self._last: Event | None = None
+
+    def start(self, deadline: Deadline, event: Event, node: int = NO_NODE, key: str = "") -> None:
+        """Start a clock at this event, unless it is running."""
+        if (deadline, node, key) not in self.clocks:
+            self.clocks[deadline, node, key] = event
+            due_us = event.time_us + deadline.within_us
+            if due_us < self._next_us:
+                self._next_us = due_us
+            if due_us < self._earliest_us:
+                self._earliest_us = due_us
+
+    def stop(self, deadline: Deadline, node: int = NO_NODE, key: str = "") -> None:
+        """Stop a clock, if it is running: what was due has happened, or is no longer required."""
+        self.clocks.pop((deadline, node, key), None)
+
+    def stop_all(self, node: int) -> None:
+        """Stop the clocks of a node, usually because its process has ended."""
+        self.clocks = {clock: start for clock, start in self.clocks.items() if clock[1] != node}
+
+    def restart(self, deadline: Deadline, event: Event, node: int = NO_NODE, key: str = "") -> None:
+        """Give a clock its whole time again, if it is running."""
+        if self.clocks.pop((deadline, node, key), None) is not None:
+            self.start(deadline, event, node, key)
+
+    def require(self, is_due: bool, deadline: Deadline, event: Event, node: int = NO_NODE, key: str = "") -> None:
+        """Start the clock if something is due, and stop it otherwise."""
+        if is_due:
+            self.start(deadline, event, node, key)
+        else:
+            self.clocks.pop((deadline, node, key), None)
+
+    def run_only(self, deadline: Deadline, event: Event, subjects: Iterable[tuple[int, str]]) -> None:
+        """Run the clocks of these (node, key) pairs, and stop all others."""
+        self.clocks = {(deadline, *each): self.clocks.get((deadline, *each), event) for each in subjects}
+        self.reconsider()
+
+    def reconsider(self) -> None:
+        """Note that an event of `frequent` has changed what a deadline needs."""
+        self._next_us = self._earliest_us = 0
+
+    def before(self, event: Event) -> None:
+        self._last = event
+        if event.time_us > self._next_us:
+            self._check_clocks(event)
+        if event.f not in self.frequent:
+            self._next_us = self._earliest_us
+            if isinstance(event, NodeStopped):
+                self.before_stop(event)
+
+    def before_stop(self, event: NodeStopped) -> None:
+        """Override this to look at the state in which a node was when it stopped."""
+
+    @property
+    def now_us(self) -> int:
+        """The time of the last event."""
+        return 0 if self._last is None else self._last.time_us
+
+    def finish(self) -> Result:
+        if self._last is not None:
+            self._check_clocks(self._last)
+        return super().finish()
+
+    def _check_clocks(self, event: Event) -> None:
+        self._next_us = self._earliest_us = FOREVER_US
+        for (deadline, node, key), start in self.clocks.items():
+            if (deadline, node, key, start.time_us) in self._missed:
+                continue
+            due_us = start.time_us + deadline.within_us
+            self._earliest_us = min(self._earliest_us, due_us)
+            if event.time_us > due_us:
+                due_us = self._due_us(deadline, Clock(node, key, start))
+            if event.time_us > due_us:
+                self._missed.add((deadline, node, key, start.time_us))
+                self._report_missed(deadline, Clock(node, key, start), due_us, event)
+            else:
+                self._next_us = min(self._next_us, due_us)
+
+    def _due_us(self, deadline: Deadline, clock: Clock) -> int:
+        ready_since, start_us = self.state.faults.ready_since, clock.start.time_us
+        starts_us = [max(start_us, ready_since(needs)) + needs.extra_us for needs in deadline.needs(clock)]
+        return min(starts_us, default=FOREVER_US) + deadline.within_us
+
+    def _report_missed(self, deadline: Deadline, clock: Clock, due_us: int, event: Event) -> None:
+        key, now = clock.key.partition("/")[0], seconds(event.time_us)
+        faults = self.state.faults.describe(event.time_us)
+        expected, actual = (words.format(node=clock.node, key=key) for words in (deadline.expected, deadline.actual))
+        elsewhere = f"No fault was active at {now}" if faults == "nothing" else f"Faults elsewhere at {now}: {faults}"
+        message = (
+            f"{expected} by {seconds(due_us)}. {actual} since {seconds(clock.start.time_us)}. No fault on the nodes "
+            f"involved explains that. {elsewhere}"
+        )
+        node = None if clock.node == NO_NODE else clock.node
+        shown = (clock.start.index,) if clock.start.node == clock.node else ()
+        self.report(deadline.rule, message, event, shown, node, key or None)
+
+
+class RecoveryChecker(BaseChecker):
+    """Checks what must be true at the end of the recovery period. `state.faults` has the events that delimit it."""
+
+    def report_unrecovered(
+        self,
+        rule: Rule,
+        what: str,
+        *others: int,
+        node: int | None = None,
+        key: str | None = None,
+        cause: Cause = NO_CAUSE,
+    ) -> None:
+        """Report what is still wrong at the end. what: a clause. others: the indexes of the events that show it."""
+        faults = self.state.faults
+        assert faults.heal is not None
+        assert faults.end is not None
+        ended = f"All faults except those on nodes {sorted(faults.failed)}" if faults.failed else "All faults"
+        message = (
+            f"At the end of the recovery period ({seconds(faults.end.time_us)}), {what}. {ended} had ended at "
+            f"{seconds(faults.heal.time_us)}"
+        )
+        self.report(rule, message, faults.end, others, node, key, cause=cause)
+
+
+def has_known_timing(header: dict[str, Any]) -> bool:
+    """Whether a healthy node acts on time: no simulated work delays it. Older histories keep their verdicts."""
+    settings = {**(header.get("properties") or {}), **(header.get("zookeeper_properties") or {})}
+    has_work = any(name.startswith("fencepost.work.") and value != "0" for name, value in settings.items())
+    return "group-member-expired" in (header.get("observations") or ()) and "recovery_us" in header and not has_work
