@@ -23,9 +23,9 @@ V = TypeVar("V")
 
 
 class Selection:
-    """Those events of some growing lists that `accepts` accepts. Calling it returns them in order."""
+    """Those events of some growing lists that `accepts` accepts, or all. Calling it returns them in order."""
 
-    def __init__(self, sources: Sequence[list[Event]], accepts: Callable[[Any], bool]) -> None:
+    def __init__(self, sources: Sequence[list[Event]], accepts: Callable[[Any], bool] | None) -> None:
         self._sources, self._accepts = sources, accepts
         self._lengths = [0] * len(sources)
         self._events: list[Any] = []
@@ -86,7 +86,7 @@ class EventIndex:
         """Return the function that adds an event of this kind."""
         return self._by_kind[type(event)].append
 
-    def select(self, kinds: Sequence[type[E]], accepts: Callable[[E], bool] = lambda _: True) -> Selection:
+    def select(self, kinds: Sequence[type[E]], accepts: Callable[[E], bool] | None = None) -> Selection:
         """Return a new selection from the events of these kinds."""
         return Selection([self._by_kind[kind] for kind in kinds], accepts)
 
@@ -94,7 +94,11 @@ class EventIndex:
         """Return the events of these kinds, in order; if given, only those of one node or key."""
         wanted = kinds, node, key
         if wanted not in self._selections:
-            self._selections[wanted] = self.select(kinds, lambda e: node in (None, e.node) and key in (None, e.key))
+
+            def accepts(event: Event) -> bool:
+                return node in (None, event.node) and key in (None, event.key)
+
+            self._selections[wanted] = self.select(kinds, None if node is None and key is None else accepts)
         return self._selections[wanted]()
 
     def earlier(self, before: int, *kinds: type[E], node: int | None = None, key: str | None = None) -> Iterator[E]:

@@ -106,6 +106,10 @@ class Replica(NamedTuple):
     isr: tuple[int, ...] = ()
     is_coordinator: bool = False
 
+    @property
+    def leads(self) -> bool:
+        return self.role == LEADER
+
     def after(self, event: Event) -> "Replica":
         match event:
             case ev.LeaderStart():

@@ -191,9 +191,10 @@ class Timeline(EventIndex):
         """The faults that were not skipped, in order."""
         return [fault for fault in self.all(ev.Injected) if fault.error is None]
 
-    def fault_end_us(self, fault: ev.Injected) -> int | None:
+    def fault_end_us(self, fault: ev.Injected, with_heal: bool = True) -> int | None:
         """Return when a fault ends: after its duration, at its `until` or at the heal. None if it is permanent."""
         ends_us = [end.time_us for end in self.later(fault.index, ev.EndedEarly) if end.ended == fault.fault]
         if not fault.remains:
-            ends_us += [fault.time_us + fault.duration_us, *(heal.time_us for heal in self.later(fault.index, ev.Heal))]
+            heals = self.later(fault.index, ev.Heal) if with_heal else ()
+            ends_us += [fault.time_us + fault.duration_us, *(heal.time_us for heal in heals)]
         return min(ends_us, default=None)

@@ -1,14 +1,14 @@
 """The coverage of a run: injected faults, protocol events and error codes, counted from its history."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.harness.analysis.skips import reason_class
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.plurals import count
-from fencepost.histories.vocabulary import MARKS
 
 
 @dataclass(slots=True)
@@ -32,16 +32,9 @@ class Coverage:
 
     def add(self, other: "Coverage") -> None:
         """Add another run's counts."""
-        for mine, theirs in (
-            (self.faults, other.faults),
-            (self.operations, other.operations),
-            (self.errors, other.errors),
-            (self.observations, other.observations),
-            (self.skips, other.skips),
-            (self.migrations, other.migrations),
-        ):
-            for name, number in theirs.items():
-                mine[name] = mine.get(name, 0) + number
+        for counts in ("faults", "operations", "errors", "observations", "skips", "migrations"):
+            for name, number in getattr(other, counts).items():
+                _count(getattr(self, counts), name, number)
         self.fail_overs += other.fail_overs
         self.isr_changes += other.isr_changes
         self.leader_changes += other.leader_changes
@@ -86,66 +79,53 @@ def coverage_words(
         f"{len(known_branches) - len(untaken)} of {len(known_branches)} protocol events, "
         f"{len(known_errors) - len(unmet)} of {len(known_errors)} error codes",
     ]
-    for what, names in (
-        ("faults never injected", missing),
-        ("protocol events never seen", untaken),
-        ("error codes never seen", unmet),
-    ):
-        if names:
-            lines.append(f"{what}: {', '.join(names)}")
-    return lines
+    never = {"faults never injected": missing, "protocol events never seen": untaken, "error codes never seen": unmet}
+    return lines + [f"{what}: {', '.join(names)}" for what, names in never.items() if names]
+
+
+def _count(counts: dict[str, int], name: str, number: int = 1) -> None:
+    counts[name] = counts.get(name, 0) + number
 
 
 def coverage(events: Iterable[Event]) -> Coverage:
     """Count the events of one run."""
-    reached = Coverage()
-    claims = 0
-    #: For real clusters: the epochs in which the quorum had a leader, and each partition's latest epoch and ISR.
-    quorum: dict[int, None] = {}
-    partitions: dict[str | None, tuple[int, list[int]]] = {}
+    reached, elections = Coverage(), set()
+    #: For real clusters: each partition's latest report.
+    seen: dict[str, ev.LeaderSeen] = {}
     for event in events:
         if event.type == FAULT:
-            if event.f == "quiet-end" and "operator" in (event.value or {}):
-                reached.migrations[_end_of_migration(event.value, reached.faults)] = 1
-            if event.f in MARKS:
-                continue
-            if event.error is not None:
-                name = f"{event.f}: {reason_class(event.error)}"
-                reached.skips[name] = reached.skips.get(name, 0) + 1
-                continue
-            reached.faults[event.f] = reached.faults.get(event.f, 0) + 1
+            if isinstance(event, ev.QuietEnd) and event.operator is not None:
+                reached.migrations[_end_of_migration(event, event.operator, reached.faults)] = 1
+            elif isinstance(event, ev.Injected) and event.error is None:
+                _count(reached.faults, event.f)
+            elif event.error is not None:
+                _count(reached.skips, f"{event.f}: {reason_class(event.error)}")
             continue
         if event.error is not None:
-            reached.errors[event.error] = reached.errors.get(event.error, 0) + 1
+            _count(reached.errors, event.error)
         if event.type == OBSERVE:
-            reached.observations[event.f] = reached.observations.get(event.f, 0) + 1
-        if event.f == "controller-claimed":
-            claims += 1
-        elif event.f == "isr-changed":
-            reached.isr_changes += 1
-        elif event.f == "leader-start":
-            reached.leader_changes += 1
-        elif event.f == "raft-state" and event.value["state"] == "leader":
-            quorum[(event.epochs or {})["leader_epoch"]] = None
-        elif event.f == "leader-seen":
-            now = (event.epochs or {})["leader_epoch"], event.value["isr"]
-            before = partitions.get(event.key, now)
-            if now[0] >= before[0]:
-                reached.leader_changes += now[0] > before[0]
-                reached.isr_changes += now[1] != before[1]
-                partitions[event.key] = now
+            _count(reached.observations, event.f)
+            if isinstance(event, ev.RaftState) and event.state == "leader":
+                elections.add(event.leader_epoch)
+            elif (
+                isinstance(event, ev.LeaderSeen)
+                and event.leader_epoch >= (before := seen.get(event.key, event)).leader_epoch
+            ):
+                reached.leader_changes += event.leader_epoch > before.leader_epoch
+                reached.isr_changes += event.isr != before.isr
+                seen[event.key] = event
         elif event.process is not None and event.type != INVOKE:
-            outcome = f"{event.f} {event.type}"
-            reached.operations[outcome] = reached.operations.get(outcome, 0) + 1
-    reached.fail_overs = max(0, (claims or len(quorum)) - 1)
+            _count(reached.operations, f"{event.f} {event.type}")
+    reached.isr_changes += reached.observations.get(ev.IsrChanged.F, 0)
+    reached.leader_changes += reached.observations.get(ev.LeaderStart.F, 0)
+    reached.fail_overs = max(0, reached.observations.get(ev.ControllerClaimed.F, len(elections)) - 1)
     return reached
 
 
-def _end_of_migration(state: dict[str, Any], faults: Iterable[str]) -> str:
+def _end_of_migration(end: ev.QuietEnd, operator: Mapping[str, Any], faults: Iterable[str]) -> str:
     """Return the final state of a migration, with the reason if it did not reach KRaft mode."""
-    operator = state["operator"]
     if operator["next"] is not None:
-        down = [name for name, node in state["nodes"].items() if not node["running"] and not node.get("removed")]
+        down = [name for name, node in end.nodes.items() if not node["running"] and not node.get("removed")]
         return f"stuck at {operator['next']}" + (f" (down: {', '.join(down)})" if down else "")
     if operator.get("rolls_back"):
         return f"rolled back ({', '.join(kind for kind in faults if has_trait(kind, Trait.ROLLS_BACK_MIGRATION))})"

@@ -1,74 +1,44 @@
-"""The state of a cluster, reconstructed from its history. Used for runs that the current model cannot replay.
+"""The state of a cluster according to its history. Used for runs that the current model cannot replay.
 
 The result has the format of the model's `describe`, but only the fields that observations contain.
 """
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 from typing import Any
 
-from fencepost.histories.event import OBSERVE, Event
-
-#: The header fields that list servers.
-_NODES = ("brokers", "controllers", "zookeepers")
-_PROCESS = {
-    "node-started": {"running": True, "paused": False},
-    "node-stopped": {"running": False, "paused": False},
-    "node-paused": {"paused": True},
-    "node-resumed": {"paused": False},
-}
-#: Fields of a replica that several observations update.
-_REPLICA_FACTS = ("isr", "high_watermark")
+from fencepost.checkers.state.event_index import NOW
+from fencepost.checkers.state.timeline import Timeline
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
 
 
-def state_at(header: dict[str, Any], events: Iterable[Event]) -> dict[str, Any]:
-    """Return the state of every node after these events."""
-    ids = sorted(node for name in _NODES for node in header.get(name) or ())
-    nodes: dict[int, dict[str, Any]] = {node: {"running": False, "paused": False} for node in ids}
-    for event in events:
-        if event.type == OBSERVE and event.node in nodes:
-            _note(nodes[event.node], event)
-    return {"nodes": {str(node): state for node, state in nodes.items()}}
+def state_at(header: dict[str, Any], events: Sequence[Event]) -> dict[str, Any]:
+    """Return the state of every server after these events."""
+    timeline = Timeline.of(header, events)
+    servers = sorted(node for kind in ("brokers", "controllers", "zookeepers") for node in header.get(kind) or ())
+    return {"nodes": {str(node): _server(timeline, node) for node in servers}}
 
 
-def _note(node: dict[str, Any], event: Event) -> None:
-    """Update a node's state with one observation."""
-    value = event.value if isinstance(event.value, dict) else {}
-    epochs = event.epochs or {}
-    if event.f in _PROCESS:
-        if event.f in ("node-started", "node-stopped"):
-            node.clear()
-        node.update(_PROCESS[event.f])
-    elif event.f in ("raft-state", "raft-high-watermark"):
-        fields = {name: value[name] for name in ("state", "leader", "high_watermark") if name in value}
-        node.setdefault("raft", {}).update(fields, epoch=epochs.get("leader_epoch"))
-    elif event.f in ("controller-claimed", "controller-renounced"):
-        node["controller"] = {"active": event.f == "controller-claimed", **epochs}
-    elif event.f == "broker-state":
-        node.setdefault("broker", {}).update(state=value.get("state"), **epochs)
-    elif event.f == "zk-state":
-        node["zookeeper"] = {**value, **epochs}
-    elif event.key is not None:
-        _note_replica(node.setdefault("broker", {}).setdefault("partitions", {}), event.key, event, value)
-
-
-def _note_replica(replicas: dict[str, Any], partition: str, event: Event, value: dict[str, Any]) -> None:
-    if event.f == "replica-stopped":
-        replicas.pop(partition, None)
-        return
-    if event.f in ("leader-start", "follower-start"):
-        replicas[partition] = {
-            "role": event.f.removesuffix("-start"),
-            **(event.epochs or {}),
-            "log_end_offset": value.get("end_offset"),
-        }
-    replica = replicas.get(partition)
-    if replica is None:
-        return
-    if event.f in ("leader-start", "follower-start", "isr-changed", "high-watermark"):
-        replica.update({name: value[name] for name in _REPLICA_FACTS if name in value})
-    if event.f == "isr-changed":
-        replica.update(event.epochs or {})
-    elif event.f == "log-append":
-        replica["log_end_offset"] = value["base_offset"] + value.get("count", len(value["records"]))
-    elif event.f == "log-truncate":
-        replica["log_end_offset"] = value["end_offset"]
+def _server(timeline: Timeline, node: int) -> dict[str, Any]:
+    state = timeline.node(node).now
+    found: dict[str, Any] = {"running": state.start is not None and not state.is_down, "paused": state.is_paused}
+    if isinstance(state.quorum, ev.ZkState):
+        found["zookeeper"] = {**state.quorum.value, **(state.quorum.epochs or {})}
+    elif state.quorum is not None:
+        found["raft"] = {"state": state.quorum.state, "leader": state.quorum.leader, "epoch": state.quorum_epoch}
+        if mark := timeline.last_of_process(NOW, ev.RaftHighWatermark, node=node):
+            found["raft"]["high_watermark"] = mark.high_watermark
+    if claim := timeline.last_of_process(NOW, ev.ControllerClaimed, ev.ControllerRenounced, node=node):
+        found["controller"] = {"active": state.claim is not None, "controller_epoch": claim.controller_epoch}
+    if broker := timeline.last_of_process(NOW, ev.BrokerState, node=node):
+        found["broker"] = {"state": broker.state, "broker_epoch": broker.broker_epoch}
+    for key in dict.fromkeys(start.key for start in timeline.all(ev.LeaderStart, ev.FollowerStart, node=node)):
+        replica, log = timeline.replicas(key).now[node], timeline.logs(key).now.of(node)
+        change = timeline.last(NOW, ev.LeaderStart, ev.FollowerStart, ev.IsrChanged, node=node, key=key)
+        if replica.role and change is not None:
+            position = {"log_end_offset": log.end, "high_watermark": log.high_watermark}
+            described = {"role": replica.role, **(change.epochs or {}), **position}
+            if replica.isr:
+                described["isr"] = list(replica.isr)
+            found.setdefault("broker", {}).setdefault("partitions", {})[key] = described
+    return found

@@ -1,17 +1,17 @@
 """One sentence for each event or message. The sentences do not include the time."""
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from typing import Any
 
-from fencepost.harness.analysis import transaction_sentences
-from fencepost.harness.analysis.application_sentences import application_sentence
-from fencepost.harness.analysis.describer import Describer
-from fencepost.harness.analysis.group_sentences import group_sentence
+from fencepost.harness.analysis import client_sentences
+from fencepost.harness.analysis.past import Past, fields_of, record_partition, record_topic
 from fencepost.harness.text.fault_words import disk_loss_words
 from fencepost.harness.text.words import NodeNames, joined
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, FAULT, INFO, INVOKE, OBSERVE, Event
 from fencepost.histories.plurals import count
 from fencepost.model.broker.partition_core import record_names
@@ -102,6 +102,7 @@ _SENTENCES = {
     "partition-owned": "group {key}: {partition} belongs to {owner}",
     "marker appended": "{who} appended the marker {verdict} of producer {producer_id} (epoch {producer_epoch}) to "
     "{key} at offset {base_offset}",
+    "txn-state-written": "{who} wrote a state of {key}",
     "txn-coordinator-loaded": "{who} became the transaction coordinator of {key} in epoch {coordinator_epoch}",
     "txn-coordinator-unloaded": "{who} resigned as the transaction coordinator of {key}",
     "txn-offsets-accepted": "{who} accepted the offsets {offsets} of group {key}, pending until their transaction ends",
@@ -123,6 +124,11 @@ _SENTENCES = {
     "migration-written": "{who} wrote the quorum's metadata to ZooKeeper, up to offset {offset}",
     "migration-step": "the operator began the migration step {step} on node {node}",
 }
+_MARKS = {
+    "heal": "all faults are healed, and the recovery period begins",
+    "recovered": "the cluster has recovered: all servers run and agree",
+    "quiet-end": "the run ends",
+}
 _RECORDS = {
     "TopicRecord": "the creation of the topic {topic}",
     "RemoveTopicRecord": "the deletion of the topic {topic}",
@@ -141,40 +147,48 @@ _PARTITION_LISTS = {
 _MAX_ITEMS = 4
 
 
-def event_sentence(event: Event, describer: Describer) -> str:
+def event_sentence(event: Event, past: Past) -> str:
     """Return a sentence that says what happened in an event."""
-    names = describer.names
-    value = event.value if isinstance(event.value, dict) else {}
     if event.type == FAULT:
-        return _fault(event, describer)
-    if event.f in transaction_sentences.OPERATIONS:
-        return transaction_sentences.operation_sentence(event, value)
-    if event.type != OBSERVE:
-        return application_sentence(event, value) or _operation(event, value)
-    who = names(event.node) if event.node is not None else "a node"
-    if event.f == "disk-lost":
-        return disk_loss_words(value, who, str(event.key).partition("/")[0])
-    if event.f == "txn-state-written":
-        return transaction_sentences.state_sentence(who, event)
-    with suppress(KeyError):  # a history from another version may lack a field
-        if (sentence := group_sentence(who, event)) is not None:
-            return sentence
-    if event.f == "metadata-write":
-        value = {**value, "records": records_words(value["records"])}
-    kind = f"{event.f} refused" if event.error else event.f
-    if event.f.startswith("request-") and "current_member_of_instance" in value:
-        kind = "member not fenced"
-    elif event.f == "log-append" and value.get("marker"):
-        kind, (producer_id, epoch, _) = "marker appended", value["producer"]
-        value = {**value, "verdict": value["marker"][0], "producer_id": producer_id, "producer_epoch": epoch}
-    elif event.f == "zk-session-expired" and value.get("session") in describer.session_owners:
-        kind, value = "broker session expired", {"broker": describer.session_owners[value["session"]]}
-    elif event.f == "zk-answered" and value.get("path") is None:
-        value = {**value, "path": "several znodes"}
+        return _fault(event, past)
+    who = past.names(event.node) if event.node is not None else "a node"
+    with suppress(KeyError, TypeError):  # a history from another version may lack a field
+        match event:
+            case ev.TransactionalOperation():
+                return client_sentences.transaction_sentence(event)
+            case ev.AppRequest():
+                return client_sentences.application_sentence(event)
+            case ev.DiskLost():
+                return disk_loss_words(fields_of(event), who, str(event.key).partition("/")[0])
+            case ev.TxnStateWritten():
+                return f"{who} {client_sentences.transaction_state_words(event)}"
+            case ev.ConsumerGroupChanged():
+                return f"{who} {client_sentences.group_change_words(event)}"
+            case ev.ConsumerState() | ev.ConsumerRebalanced():
+                return f"{who} {client_sentences.consumer_words(event)}"
+    return _observation(event, who, past) if event.type == OBSERVE else _operation(event)
+
+
+def _observation(event: Event, who: str, past: Past) -> str:
+    """Fill in the template of an observation."""
+    kind, value = f"{event.f} refused" if event.error else event.f, {**fields_of(event)}
+    with suppress(KeyError, TypeError):
+        match event:
+            case ev.MetadataWrite():
+                value.update(records=records_words(event.records))
+            case ev.CheckedRequest() if "current_member_of_instance" in value:
+                kind = "member not fenced"
+            case ev.LogAppend(marker=[verdict, _], producer=[producer_id, epoch, _]):
+                kind = "marker appended"
+                value.update(verdict=verdict, producer_id=producer_id, producer_epoch=epoch)
+            case ev.ZkSessionExpired() if event.session in past.session_owners:
+                kind, value = "broker session expired", {"broker": past.session_owners[event.session]}
+            case ev.ZkAnswered(path=None):
+                value.update(path="several znodes")
     template = _SENTENCES.get(kind) or _SENTENCES.get(event.f, "{who}: {f}")
     epochs = event.epochs or {}
     texts = _Placeholders(
-        {name: _field(name, field, names) for name, field in {**value, **epochs}.items()},
+        {name: _field(name, field, past.names) for name, field in {**value, **epochs}.items()},
         who=who,
         key=event.key,
         f=event.f.replace("-", " "),
@@ -188,17 +202,19 @@ def without_topic_ids(text: str) -> str:
     return re.sub("@[0-9a-f]{16}", "", text)
 
 
-def record_partition(record: dict[str, Any]) -> str | None:
-    """Return the topic-partition that a metadata record changes, such as "orders-0", if any."""
-    return f"{record_topic(record)}-{record['partition']}" if "partition" in record else None
+def fenced_requests(header: dict[str, Any], events: Sequence[Event]) -> list[str]:
+    """Return one sentence for each request of a ZooKeeper-mode controller that a broker fenced."""
+    names, lines = NodeNames(header), []
+    for event in events:
+        if isinstance(event, ev.RequestFenced) and event.request in ("LeaderAndIsr", "UpdateMetadata", "StopReplica"):
+            is_broker = event.error == "STALE_BROKER_EPOCH"
+            epoch = f"broker epoch {event.broker_epoch}" if is_broker else f"controller epoch {event.controller_epoch}"
+            request = f"{names(event.from_)}'s {event.request} with {epoch}"
+            lines.append(f"{names(event.node)} refused {request} at {seconds(event.time_us)} ({event.error})")
+    return lines
 
 
-def record_topic(record: dict[str, Any]) -> str:
-    """Return the topic that a metadata record changes, or an empty string."""
-    return str(record.get("topic_id", "")).partition("@")[0]
-
-
-def records_words(records: list[tuple[str, dict[str, Any]]]) -> str:
+def records_words(records: Sequence[tuple[str, ev.RecordFields]]) -> str:
     """Describe the records of one write. The partitions of a new topic are left out."""
     created = [record["topic_id"] for kind, record in records if kind == "TopicRecord"]
     texts = [
@@ -260,24 +276,19 @@ class _Placeholders(dict[str, Any]):
         return "?"
 
 
-def _fault(event: Event, describer: Describer) -> str:
-    if event.f == "heal":
-        return "all faults are healed, and the recovery period begins"
-    if event.f == "ended-early":
-        return f"fault {event.value['ended']} ends, because its `until` was reached"
-    if event.f == "recovered":
-        return "the cluster has recovered: all servers run and agree"
-    if event.f == "quiet-end":
-        return "the run ends"
-    if event.error is not None:
-        return f"the fault {event.f} was skipped: {event.error}"
-    return describer.fault_words(event)
+def _fault(event: Event, past: Past) -> str:
+    if isinstance(event, ev.Injected):
+        return past.fault_words(event) if event.error is None else f"the fault {event.f} was skipped: {event.error}"
+    if isinstance(event, ev.EndedEarly):
+        return f"fault {event.ended} ends, because its `until` was reached"
+    return _MARKS[event.f]
 
 
-def _operation(event: Event, value: dict[str, Any]) -> str:
+def _operation(event: Event) -> str:
     what = event.f.replace("-", " ") + (f" {event.key}" if event.key is not None else "")
     who = f"process {event.process}"
-    about = ", ".join(f"{name.replace('_', ' ')} {brief(fact)}" for name, fact in value.items() if fact is not None)
+    given = {name.replace("_", " "): fact for name, fact in fields_of(event).items() if fact is not None}
+    about = ", ".join(f"{name} {brief(fact)}" for name, fact in given.items())
     if event.type == INVOKE:
         return f"{who} invoked {what}" + (f" ({about})" if about else "")
     if event.type == FAIL:
@@ -350,9 +361,8 @@ def _item(item: Any) -> str:
     """Return a short text for one item of a list."""
     if hasattr(item, "topic") and hasattr(item, "partition"):
         leader = getattr(item, "leader", None)
-        return f"{item.topic}-{item.partition}" + (
-            "" if leader is None else f" leader {leader} epoch {item.leader_epoch}"
-        )
+        name = f"{item.topic}-{item.partition}"
+        return name if leader is None else f"{name} leader {leader} epoch {item.leader_epoch}"
     if isinstance(item, RecordBatch):
         return " ".join(record_names(item)["records"][:_MAX_ITEMS]) or "an empty batch"
     if _is_record(item):

@@ -4,8 +4,9 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import duration
-from fencepost.histories.event import FAULT, Event
+from fencepost.histories.event import Event
 
 
 def skipped_faults(
@@ -17,15 +18,15 @@ def skipped_faults(
     heal_us: the end of the fault period.
     ended: whether the run reached its end. If it did not, untriggered faults are left out.
     """
-    fault_events = [event for event in events if event.type == FAULT and isinstance(event.value, dict)]
+    fault_events = [event for event in events if isinstance(event, ev.Injected)]
     skipped = [
-        {"fault": event.value["fault"], "kind": event.f, "time_us": event.time_us, "why": event.error}
+        {"fault": event.fault, "kind": event.f, "time_us": event.time_us, "why": event.error}
         for event in fault_events
         if event.error is not None
     ]
     if not ended:
         return skipped
-    begun = {event.value.get("fault") for event in fault_events}
+    begun = {event.fault for event in fault_events}
     never = [
         {"fault": index, "kind": fault["kind"], "time_us": None, "why": _untriggered_reason(fault, heal_us)}
         for index, fault in enumerate(schedule)

@@ -12,28 +12,16 @@ states. Examples:
 - `isr-changed 2^5`: the order of magnitude of an event's count.
 """
 
+from collections import Counter
 from collections.abc import Iterable
-from typing import Any
 
+from fencepost.harness.analysis.past import RECORD_TRAFFIC, ROUTINE, state_of
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
 
 #: Frequent events, which are left out of sequences.
-_COMMON = (
-    "raft-high-watermark",
-    "raft-append",
-    "raft-fetch",
-    "metadata-applied",
-    "log-append",
-    "high-watermark",
-    "authorised",
-    "produce-answered",
-    "metadata-write",
-    "derived-state",
-    "promise",
-    "group-heartbeats",
-    "group-member-expired",
-    "member-epoch-sent",
-)
+_COMMON = {one for one in ROUTINE if not one.startswith("zk-")} | RECORD_TRAFFIC
+_COMMON |= {"metadata-write", "group-member-expired", "member-epoch-sent"}
 _ROLES = ("leader", "candidate", "prospective")
 
 
@@ -69,11 +57,10 @@ class States:
             self._reach(f"{event.f} {event.error}")
         if event.epochs is not None:
             self._add_epochs(event.f, event.key, event.epochs)
-        if isinstance(event.value, dict):
-            if event.node is not None and isinstance(event.value.get("state"), str):
-                self._add_transition(event.f, event.node, event.value["state"])
-            if event.f == "isr-changed":
-                self._add_isr(event.node, event.value)
+        if event.node is not None and (state := state_of(event)) is not None:
+            self._add_transition(event.f, event.node, state)
+        if isinstance(event, ev.IsrChanged):
+            self._reach(f"isr {len(event.isr)}{'' if event.node in event.isr else ' without its leader'}")
         if event.f in _COMMON:
             return
         what = f"{event.f} {event.error}" if event.error else event.f
@@ -100,18 +87,9 @@ class States:
         before = self._state_of_node.get((f, node), "nothing")
         self._state_of_node[f, node] = state
         self._reach(f"{f} {before} > {state}")
-        counts: dict[str, int] = {}
-        for (kind, _), held in self._state_of_node.items():
-            if kind == f and held in _ROLES:
-                counts[held] = counts.get(held, 0) + 1
+        counts = Counter(held for (kind, _), held in self._state_of_node.items() if kind == f and held in _ROLES)
         if counts != {"leader": 1}:
             self._reach(f"{f} " + " ".join(f"{held} {count}" for held, count in sorted(counts.items())))
-
-    def _add_isr(self, leader: int | None, value: dict[str, Any]) -> None:
-        isr, replicas = value.get("isr"), value.get("replicas")
-        if isinstance(isr, list):
-            of = f" of {len(replicas)}" if isinstance(replicas, list) else ""
-            self._reach(f"isr {len(isr)}{of}{'' if leader in isr else ' without its leader'}")
 
     def _reach(self, state: str) -> None:
         self.reached.setdefault(state)

@@ -4,7 +4,9 @@ from collections.abc import Callable
 from typing import Any
 
 from fencepost.harness.compare import assumptions
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import FencepostError
+from fencepost.histories.event import CLASSES, OBSERVE, Event
 from fencepost.histories.recorder import Recorder
 from fencepost.model.broker.partition_core import LEADER
 from fencepost.model.cluster.initial_topics.ensemble import write_zookeeper_topics
@@ -29,9 +31,6 @@ TIMEOUT_US = 7_200 * SECOND_US
 REST_US = 30 * SECOND_US
 PROBE_ID = 2001
 
-#: Called with (virtual time in microseconds, node id, key, value).
-Listener = Callable[[int, int | None, str | None, Any], None]
-
 
 def modes_of(what: str) -> tuple[str, ...]:
     """Return the modes in which a measurement is made."""
@@ -39,11 +38,11 @@ def modes_of(what: str) -> tuple[str, ...]:
 
 
 class ListeningRecorder(Recorder):
-    """A recorder that stores nothing and passes observations to listeners."""
+    """A recorder that stores nothing and passes each observation to the listener for its class."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.listeners: dict[str, Listener] = {}
+        self.listeners: dict[type[Event], Callable[[Any], None]] = {}
 
     def observe(
         self,
@@ -55,9 +54,9 @@ class ListeningRecorder(Recorder):
         error: str | None,
         epochs: dict[str, int] | None,
     ) -> None:
-        listener = self.listeners.get(f)
+        listener = self.listeners.get(CLASSES.get(f, Event))
         if listener is not None:
-            listener(time_us, node, key, value)
+            listener(Event(0, time_us, OBSERVE, f, None, node, key, value, error, epochs))
 
 
 class Probe(Node):
@@ -73,31 +72,18 @@ class Probe(Node):
 
     def administer(self, broker_id: int, operation: str, arguments: Callable[[int], dict[str, Any]]) -> None:
         """Send an operation to a broker until it succeeds. arguments: called with the attempt's number, from 0."""
-        self.answered_us = None
-        self._ask(broker_id, operation, arguments, 0)
+        self.answered_us, self._broker_id, self._operation, self._arguments = None, broker_id, operation, arguments
+        self._ask(0)
 
-    def _ask(
-        self,
-        broker_id: int,
-        operation: str,
-        arguments: Callable[[int], dict[str, Any]],
-        attempt: int,
-    ) -> None:
-        request = AdminRequest(operation, arguments(attempt))
-        self.request(broker_id, "probe", request, TIMEOUT_US, self._on_answer, broker_id, operation, arguments, attempt)
+    def _ask(self, attempt: int) -> None:
+        request = AdminRequest(self._operation, self._arguments(attempt))
+        self.request(self._broker_id, "probe", request, TIMEOUT_US, self._on_answer, attempt)
 
-    def _on_answer(
-        self,
-        response: Any,
-        broker_id: int,
-        operation: str,
-        arguments: Callable[[int], dict[str, Any]],
-        attempt: int,
-    ) -> None:
+    def _on_answer(self, response: Any, attempt: int) -> None:
         if response is not None and response.error is None:
             self.answered_us = self.now_us
         else:
-            self.schedule(self.RETRY_US, self._ask, broker_id, operation, arguments, attempt + 1)
+            self.schedule(self.RETRY_US, self._ask, attempt + 1)
 
 
 class Benchmark:
@@ -112,7 +98,7 @@ class Benchmark:
         self.reload_us = 0
         self._claimed_us = 0
         self.watch = ListeningRecorder()
-        self.watch.listeners.update({"controller-claimed": self._on_claimed, "controller-ready": self._on_ready})
+        self.watch.listeners = {ev.ControllerClaimed: self._on_claimed, ev.ControllerReady: self._on_ready}
         self.cluster = _make_cluster(mode, partitions, seed, self.watch)
         self.probe = Probe(PROBE_ID, "probe", self.cluster.simulation, self.cluster.network)
 
@@ -123,11 +109,11 @@ class Benchmark:
         self.wait_for(self._is_led)
         self.run(REST_US)
 
-    def _on_claimed(self, time_us: int, node: int | None, key: str | None, value: Any) -> None:
-        self._claimed_us = time_us
+    def _on_claimed(self, event: ev.ControllerClaimed) -> None:
+        self._claimed_us = event.time_us
 
-    def _on_ready(self, time_us: int, node: int | None, key: str | None, value: Any) -> None:
-        self.reload_us = time_us - self._claimed_us
+    def _on_ready(self, event: ev.ControllerReady) -> None:
+        self.reload_us = event.time_us - self._claimed_us
 
     def _is_led(self) -> bool:
         return len(self.controllers()) == 1 and sum(map(len, map(self.led_by, self.cluster.brokers))) == self.partitions
@@ -173,12 +159,8 @@ class Benchmark:
 
 def _make_cluster(mode: str, partitions: int, seed: int, watch: ListeningRecorder) -> SimulatedCluster:
     kafka, client, world = assumptions.kafka_config(), ClientConfig(), assumptions.world()
-    topics = striped_topics(
-        partitions,
-        assumptions.PARTITIONS_PER_TOPIC,
-        tuple(range(1, 1 + assumptions.BROKERS)),
-        assumptions.REPLICATION_FACTOR,
-    )
+    brokers = tuple(range(1, 1 + assumptions.BROKERS))
+    topics = striped_topics(partitions, assumptions.PARTITIONS_PER_TOPIC, brokers, assumptions.REPLICATION_FACTOR)
     if mode == "zk":
         shape = Shape(brokers=assumptions.BROKERS, clients=0, zookeepers=assumptions.VOTERS)
         on_zookeeper = ZkCluster(

@@ -1,13 +1,16 @@
 """The four measurements. Each acts on one benchmark cluster and returns figures in virtual microseconds."""
 
 from collections.abc import Callable
-from typing import Any
+from typing import Any, TypeVar
 
 from fencepost.harness.compare import assumptions
 from fencepost.harness.compare.benchmark import Benchmark
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import Event
 
 #: A measurement's figures by name, in microseconds.
 Figures = dict[str, int]
+E = TypeVar("E", bound=Event)
 
 #: How many topics are created and deleted.
 _TOPICS = 5
@@ -20,12 +23,12 @@ class _NewLeaders:
         self._orphans = dict.fromkeys(benchmark.led_by(broker_id))
         self._broker_id = broker_id
         self.last_us: int | None = None
-        benchmark.watch.listeners["leader-start"] = self._on_leader
+        benchmark.watch.listeners[ev.LeaderStart] = self._on_leader
 
-    def _on_leader(self, time_us: int, node: int | None, key: str | None, value: Any) -> None:
-        if node != self._broker_id and key in self._orphans:
-            del self._orphans[key]
-            self.last_us = time_us
+    def _on_leader(self, event: ev.LeaderStart) -> None:
+        if event.node != self._broker_id and event.key in self._orphans:
+            del self._orphans[event.key]
+            self.last_us = event.time_us
 
     @property
     def complete(self) -> bool:
@@ -34,16 +37,16 @@ class _NewLeaders:
 
 
 class _First:
-    """Records the time of the first observation `f` that `matches` accepts. at_us: None until then."""
+    """Records the time of the first observation of a kind that `matches` accepts. at_us: None until then."""
 
-    def __init__(self, benchmark: Benchmark, f: str, matches: Callable[[int | None, Any], bool]) -> None:
+    def __init__(self, benchmark: Benchmark, kind: type[E], matches: Callable[[E], bool]) -> None:
         self._matches = matches
         self.at_us: int | None = None
-        benchmark.watch.listeners[f] = self._on_observation
+        benchmark.watch.listeners[kind] = self._on_observation
 
-    def _on_observation(self, time_us: int, node: int | None, key: str | None, value: Any) -> None:
-        if self.at_us is None and self._matches(node, value):
-            self.at_us = time_us
+    def _on_observation(self, event: Any) -> None:
+        if self.at_us is None and self._matches(event):
+            self.at_us = event.time_us
 
 
 def failover(benchmark: Benchmark) -> Figures:
@@ -57,7 +60,7 @@ def failover(benchmark: Benchmark) -> Figures:
     """
     (controller,) = benchmark.controllers()
     reload_us = benchmark.reload_us
-    elected = _First(benchmark, "controller-claimed", lambda node, value: node != controller)
+    elected = _First(benchmark, ev.ControllerClaimed, lambda event: event.node != controller)
     new_leaders = _NewLeaders(benchmark, controller)
     asked, crashed_us = benchmark.bystander(), benchmark.now_us
     benchmark.cluster.kill(controller)
@@ -104,7 +107,7 @@ def controlled_shutdown(benchmark: Benchmark) -> Figures:
     moved: the last partition that it led has a new leader. ended: its process has stopped.
     """
     leaver = benchmark.bystander()
-    ended = _First(benchmark, "node-stopped", lambda node, value: node == leaver)
+    ended = _First(benchmark, ev.NodeStopped, lambda event: event.node == leaver)
     new_leaders = _NewLeaders(benchmark, leaver)
     asked_us = benchmark.now_us
     benchmark.cluster.shut_down(leaver)
@@ -115,14 +118,9 @@ def controlled_shutdown(benchmark: Benchmark) -> Figures:
 def _detection(benchmark: Benchmark, victim: int) -> _First:
     """The controller has read a list of brokers without the victim, or decided to fence it."""
     if benchmark.mode == "zk":
-        return _First(benchmark, "broker-list", lambda node, value: victim in value["dead"])
-    return _First(
-        benchmark,
-        "metadata-write",
-        lambda node, value: any(
-            name in ("PartitionChangeRecord", "BrokerRegistrationChangeRecord") for name, _ in value["records"]
-        ),
-    )
+        return _First(benchmark, ev.BrokerList, lambda event: victim in event.dead)
+    changes = ("PartitionChangeRecord", "BrokerRegistrationChangeRecord")
+    return _First(benchmark, ev.MetadataWrite, lambda event: any(kind in changes for kind, _ in event.records))
 
 
 def _administer(benchmark: Benchmark, broker_id: int, operation: str, arguments: dict[str, Any]) -> int:

@@ -10,10 +10,10 @@ The operator never waits between steps, so the figures are the time that the clu
 """
 
 from dataclasses import dataclass
-from typing import Any
 
 from fencepost.harness.compare import assumptions
 from fencepost.harness.compare.benchmark import SECOND_US, TIMEOUT_US, ListeningRecorder
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import FencepostError
 from fencepost.model.cluster.initial_topics.ensemble import write_zookeeper_topics
 from fencepost.model.cluster.initial_topics.topics import striped_topics
@@ -68,19 +68,17 @@ class Migration:
         self._leaders: dict[str, int | None] = {}
         self._leaderless_since_us: dict[str, int] = {}
         watch = ListeningRecorder()
-        watch.listeners.update(
-            {
-                "migration-step": self._on_step,
-                "migration-state": self._on_state,
-                "migration-claimed": self._on_claimed,
-                "controller-claimed": self._on_controller,
-                "controller-ready": self._on_controller,
-                "leader-start": self._on_leader,
-                "follower-start": self._on_no_leader,
-                "replica-stopped": self._on_no_leader,
-                "node-stopped": self._on_stopped,
-            }
-        )
+        watch.listeners = {
+            ev.MigrationStep: self._on_step,
+            ev.MigrationState: self._on_state,
+            ev.MigrationClaimed: self._on_claimed,
+            ev.ControllerClaimed: self._on_controller,
+            ev.ControllerReady: self._on_controller,
+            ev.LeaderStart: self._on_leader,
+            ev.FollowerStart: self._on_no_leader,
+            ev.ReplicaStopped: self._on_no_leader,
+            ev.NodeStopped: self._on_stopped,
+        }
         self.cluster = MigrationCluster(
             ClusterSetup(setup.seed, setup.shape, setup.kafka, ClientConfig(), assumptions.world(), Composer(), watch),
             setup.zookeeper,
@@ -89,16 +87,9 @@ class Migration:
         )
         for server in self.cluster.ensemble.values():
             server.on_committed = None  # only checkers need this callback
-        write_zookeeper_topics(
-            self.cluster,
-            striped_topics(
-                setup.partitions,
-                -(-setup.partitions // setup.topics),
-                setup.shape.broker_ids(),
-                setup.kafka.default_replication_factor,
-                setup.shape.node_racks(),
-            ),
-        )
+        per_topic, factor = -(-setup.partitions // setup.topics), setup.kafka.default_replication_factor
+        topics = striped_topics(setup.partitions, per_topic, setup.shape.broker_ids(), factor, setup.shape.node_racks())
+        write_zookeeper_topics(self.cluster, topics)
         self.cluster.start()
         self._settle()
 
@@ -173,46 +164,50 @@ class Migration:
 
     # --- listeners ----------------------------------------------------------------------------------------------------
 
-    def _on_step(self, time_us: int, node: int | None, key: str | None, value: Any) -> None:
-        step = _BEGUN_BY.get(value["step"])
+    def _on_step(self, event: ev.MigrationStep) -> None:
+        step = _BEGUN_BY.get(event.step)
         if step == "start" and step not in self.begun_us:
             self.leaderless_us = 0  # the cluster's startup is not downtime
         if step is not None:
-            self.begun_us.setdefault(step, time_us)
+            self.begun_us.setdefault(step, event.time_us)
 
-    def _on_state(self, time_us: int, node: int | None, key: str | None, value: Any) -> None:
-        if value["state"] == BECOME_CONTROLLER:
-            self.begun_us.setdefault("take-over", time_us)
-        elif value["state"] == DUAL_WRITE:
-            self._thaw(time_us)
+    def _on_state(self, event: ev.MigrationState) -> None:
+        if event.state == BECOME_CONTROLLER:
+            self.begun_us.setdefault("take-over", event.time_us)
+        elif event.state == DUAL_WRITE:
+            self._thaw(event.time_us)
 
-    def _on_controller(self, time_us: int, node: int | None, key: str | None, value: Any) -> None:
+    def _on_controller(self, event: ev.ControllerEvent) -> None:
         """A new controller ends a freeze: a ZooKeeper-mode one before the take-over, a KRaft one after it."""
-        if ("restart" in self.begun_us) if node in self.cluster.controllers else ("take-over" not in self.begun_us):
-            self._thaw(time_us)
+        is_kraft = event.node in self.cluster.controllers
+        if ("restart" in self.begun_us) if is_kraft else ("take-over" not in self.begun_us):
+            self._thaw(event.time_us)
 
     def _thaw(self, time_us: int) -> None:
         if self._claimed_us is not None:
             self.frozen_us = max(self.frozen_us, time_us - self._claimed_us)
             self._claimed_us = None
 
-    def _on_claimed(self, time_us: int, node: int | None, key: str | None, value: Any) -> None:
+    def _on_claimed(self, event: ev.MigrationClaimed) -> None:
         if self._claimed_us is None:
-            self._claimed_us = time_us
+            self._claimed_us = event.time_us
 
-    def _on_leader(self, time_us: int, node: int | None, key: str | None, value: Any) -> None:
-        assert key is not None
-        self._leaders[key] = node
-        self.leaderless_us = max(self.leaderless_us, time_us - self._leaderless_since_us.pop(key, time_us))
+    def _on_leader(self, event: ev.LeaderStart) -> None:
+        self._leaders[event.key] = event.node
+        since_us = self._leaderless_since_us.pop(event.key, event.time_us)
+        self.leaderless_us = max(self.leaderless_us, event.time_us - since_us)
 
-    def _on_no_leader(self, time_us: int, node: int | None, key: str | None, value: Any) -> None:
-        if key is not None and self._leaders.get(key) == node:
-            self._leaders[key] = None
-            self._leaderless_since_us[key] = time_us
+    def _on_no_leader(self, event: ev.ReplicaEvent) -> None:
+        if self._leaders.get(event.key) == event.node:
+            self._lose_leader(event.key, event.time_us)
 
-    def _on_stopped(self, time_us: int, node: int | None, key: str | None, value: Any) -> None:
-        for name in [name for name, leader in self._leaders.items() if leader == node]:
-            self._on_no_leader(time_us, node, name, value)
+    def _on_stopped(self, event: ev.NodeStopped) -> None:
+        for name in [name for name, leader in self._leaders.items() if leader == event.node]:
+            self._lose_leader(name, event.time_us)
+
+    def _lose_leader(self, partition: str, time_us: int) -> None:
+        self._leaders[partition] = None
+        self._leaderless_since_us[partition] = time_us
 
 
 def time_migration(setup: BenchmarkCluster) -> dict[str, int]:

@@ -41,12 +41,7 @@ def growth_us(comparison: Comparison, what: str, mode: str, figure: str, since: 
 
 
 def extrapolated_us(
-    comparison: Comparison,
-    what: str,
-    mode: str,
-    figure: str,
-    since: str | None,
-    partitions: int,
+    comparison: Comparison, what: str, mode: str, figure: str, since: str | None, partitions: int
 ) -> float | None:
     """Extrapolate a figure to a number of partitions, with the slope of `growth_us`. None if that is too far."""
     slope_us = growth_us(comparison, what, mode, figure, since)

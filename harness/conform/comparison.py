@@ -62,13 +62,6 @@ class Comparison:
             return INVALID
         return VALID if self.agreed[ERRORS] and self.seeds >= MIN_SEEDS else UNKNOWN
 
-    def note(self, difference: Difference | None, kind: str) -> None:
-        """Record a difference, or count an agreement if it is None."""
-        if difference is None:
-            self.agreed[kind] += 1
-        else:
-            self.differences.append(difference)
-
 
 def compare(real: RealRun, found: Facts, simulated: Sequence[Facts]) -> Comparison:
     """Compare the real run's facts (`found`) with the model's, one `Facts` for each seed."""
@@ -93,16 +86,14 @@ def _compare_answers(
     there = [one.answers.get(operation, Counter()) for one in simulated]
     for error in dict.fromkeys(chain(here, *there)):
         counts = [answers[error] for answers in there]
-        times, difference = here[error], None
+        times = here[error]
         if (times and not any(counts)) or (not times and min(counts) >= OFTEN):
-            event = next(
-                (event.index for event in real.events if event.f == operation and answer_of(event) == error), None
-            )
+            event = next((one.index for one in real.events if one.f == operation and answer_of(one) == error), None)
+            seen = f"{times} of {sum(here.values())}" if times else "never"
             model = f"{min(counts)} to {max(counts)}" if any(counts) else "never"
-            difference = Difference(
-                ERRORS, f"{operation}: {error}", f"{times} of {sum(here.values())}" if times else "never", model, event
-            )
-        comparison.note(difference, ERRORS)
+            comparison.differences.append(Difference(ERRORS, f"{operation}: {error}", seen, model, event))
+        else:
+            comparison.agreed[ERRORS] += 1
 
 
 # --- what followed a fault --------------------------------------------------------------------------------------------
@@ -116,43 +107,30 @@ def _compare_after(
         there = [one.successions[role, is_faulted] for one in simulated if (role, is_faulted) in one.successions]
         label = f"{name}: {role}{'' if is_faulted else ' on other nodes'}"
         if len(there) < MIN_SEEDS:
-            comparison.not_compared.append(
-                f"{label}: the fault hit the same role in only {count(len(there), 'simulation')}"
-            )
+            simulations = count(len(there), "simulation")
+            comparison.not_compared.append(f"{label}: the fault hit the same role in only {simulations}")
             continue
         possible = set().union(*chain.from_iterable(there))
         unmatched = next((succession for succession in successions if not succession & possible), None)
-        comparison.note(
-            None
-            if unmatched is None
-            else Difference(
-                ROLES,
-                label,
-                succession_text(max(unmatched, key=len)),
-                " or ".join(sorted({succession_text(succession) for succession in possible})),
-                fault.index,
-            ),
-            ROLES,
-        )
+        if unmatched is None:
+            comparison.agreed[ROLES] += 1
+        else:
+            seen = succession_text(max(unmatched, key=len))
+            model = " or ".join(sorted(set(map(succession_text, possible))))
+            comparison.differences.append(Difference(ROLES, label, seen, model, fault.index))
     for what, recovery_us in after.recoveries_us.items():
         times_us = [one.recoveries_us[what] for one in simulated if what in one.recoveries_us]
         if len(times_us) < MIN_SEEDS:
             continue  # the comparison of roles already covers this
         allowed_us = comparison.tolerance_us + (_slowest_start_us(real) if fault.f in REPEATED else 0)
-        fits = min(times_us) - allowed_us <= recovery_us <= max(times_us) + allowed_us
-        comparison.note(
-            None
-            if fits
-            else Difference(
-                RECOVERIES,
-                f"{name}: recovery of {what}",
-                rough_duration(recovery_us),
-                f"{rough_duration(min(times_us))} to {rough_duration(max(times_us))}, "
-                f"give or take {rough_duration(allowed_us)}",
-                fault.index,
-            ),
-            RECOVERIES,
-        )
+        if min(times_us) - allowed_us <= recovery_us <= max(times_us) + allowed_us:
+            comparison.agreed[RECOVERIES] += 1
+        else:
+            seen, low, high, allowed = map(rough_duration, (recovery_us, min(times_us), max(times_us), allowed_us))
+            model = f"{low} to {high}, give or take {allowed}"
+            comparison.differences.append(
+                Difference(RECOVERIES, f"{name}: recovery of {what}", seen, model, fault.index)
+            )
 
 
 def succession_text(succession: Succession) -> str:

@@ -16,9 +16,10 @@ for a write with acks=all to each partition, and for each group.
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
+from fencepost.checkers.state.timeline import CONTROLLER, ENSEMBLE, Timeline
 from fencepost.harness.simulation.workload import TOPICS
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import COMPLETIONS, FAIL, INVOKE, OK, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
 from fencepost.model.cluster.simulated_cluster import OPERATORS_PROCESS
@@ -26,7 +27,7 @@ from fencepost.model.protocol import errors
 
 _NOT_SERVED = (errors.TIMED_OUT, errors.REQUEST_TIMED_OUT, errors.DISCONNECTED, errors.NEVER_SENT)
 POLLING_DELAY_US = 1_000_000
-CONTROLLER, ENSEMBLE, LEADERS, WRITES, GROUPS = "controller", "ZooKeeper's leader", "leaders", "acks=all", "groups"
+LEADERS, WRITES, GROUPS = "leaders", "acks=all", "groups"
 _TOPICS = (*TOPICS, OFFSETS_TOPIC)
 _GROUP_OPERATIONS = ("commit-offsets", "fetch-offsets", "subscribe", "final-offsets")
 
@@ -54,19 +55,13 @@ class Facts:
     after: list[After]
 
 
-def facts(events: Sequence[Event], faults: Sequence[Event]) -> Facts:
+def facts(events: Sequence[Event], faults: Sequence[ev.Injected]) -> Facts:
     """Return the facts of a whole history. faults: the events of the faults to follow, in order."""
     roles, asked = roles_in(events), _requests(events)
     heal_us = next(event.time_us for event in events if event.f == "heal")
     ends_us = [*(event.time_us for event in faults[1:]), heal_us]
-    return Facts(
-        _answers(events), [_after(event, end_us, roles, asked) for event, end_us in zip(faults, ends_us, strict=False)]
-    )
-
-
-def faulted_nodes(event: Event) -> set[int]:
-    """Return the nodes that a fault hit. A fault on many links may have none."""
-    return set(event.value.get("nodes", ())) if event.node is None else {event.node}
+    after = [_after(event, end_us, roles, asked) for event, end_us in zip(faults, ends_us, strict=False)]
+    return Facts(_answers(events), after)
 
 
 # --- answers ----------------------------------------------------------------------------------------------------------
@@ -101,34 +96,13 @@ def _is_client(event: Event) -> bool:
 Roles = dict[str, list[tuple[int, int]]]
 
 
-def roles_in(events: Iterable[Event]) -> Roles:
+def roles_in(events: Sequence[Event]) -> Roles:
     """Return the observed holders of each role."""
-    roles: Roles = {}
-    epochs: dict[str, tuple[Any, int]] = {}
-    for event in events:
-        taken = _taken(event)
-        if taken is None or event.node is None:
-            continue
-        role, of, epoch = taken
-        before = epochs.get(role)
-        if before is None or before[0] != of or epoch > before[1]:
-            epochs[role] = of, epoch
-            roles.setdefault(role, []).append((event.time_us, event.node))
-    return {role: _seen(holders) for role, holders in roles.items()}
-
-
-def _taken(event: Event) -> tuple[str, Any, int] | None:
-    """Return the role that the event's node has taken, the topic's id if any, and the epoch."""
-    epochs = event.epochs or {}
-    if event.f == "controller-claimed":
-        return CONTROLLER, None, epochs["controller_epoch"]
-    if event.f == "raft-state" and event.value["state"] == "leader":
-        return CONTROLLER, None, epochs["leader_epoch"]
-    if event.f == "zk-state" and event.value["state"] == "leading":
-        return ENSEMBLE, None, epochs["current_epoch"]
-    if event.f in ("leader-seen", "leader-start") and (event.key or "").rpartition("-")[0] in _TOPICS:
-        return event.key or "", event.value["topic_id"], epochs["leader_epoch"]
-    return None
+    return {
+        role: _seen([(event.time_us, event.node) for event in takeovers])
+        for role, takeovers in Timeline.of({}, events).successions().items()
+        if role in (CONTROLLER, ENSEMBLE) or role.rpartition("-")[0] in _TOPICS
+    }
 
 
 def _seen(holders: list[tuple[int, int]]) -> list[tuple[int, int]]:
@@ -174,12 +148,12 @@ def _requests(events: Iterable[Event]) -> _Requests:
             since_us[event.process] = event.time_us
         elif event.type in COMPLETIONS and _is_client(event) and event.key is not None:
             # Other topics are created and deleted, so a failed write to them is no outage.
-            is_write = event.f == "produce" and event.value["acks"] == -1 and event.key.rpartition("-")[0] in TOPICS
+            topic = event.key.rpartition("-")[0]
+            is_write = isinstance(event, ev.Produce) and event.acks == ev.ACKS_ALL and topic in TOPICS
             what = GROUPS if event.f in _GROUP_OPERATIONS else WRITES if is_write else None
             if what is not None:
-                asked.setdefault((what, event.key), []).append(
-                    (since_us[event.process], event.time_us, event.type == OK)
-                )
+                request = since_us[event.process], event.time_us, event.type == OK
+                asked.setdefault((what, event.key), []).append(request)
     return asked
 
 
@@ -197,10 +171,11 @@ def _waited_us(asked: list[tuple[int, int, bool]], begin_us: int) -> int | None:
     return max([served[0] - served[1], *(until_us - min(before)[0] for _, until_us in before)])
 
 
-def _after(fault: Event, end_us: int, roles: Roles, asked: _Requests) -> After:
-    begin_us, faulted, after = fault.time_us, faulted_nodes(fault), After()
+def _after(fault: ev.Injected, end_us: int, roles: Roles, asked: _Requests) -> After:
+    begin_us, after = fault.time_us, After()
     if fault.error is not None:
         return after
+    faulted = set(fault.nodes) if fault.node is None else {fault.node}
     for role, holders in roles.items():
         if holder_at(holders, begin_us) is None:
             continue

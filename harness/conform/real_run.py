@@ -9,18 +9,21 @@ The real cluster is already serving at time 0, when the model starts its nodes. 
 """
 
 import itertools
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from statistics import median_low
 from typing import Any
 
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
-from fencepost.harness.conform.facts import CONTROLLER, ENSEMBLE, Roles, holder_at, roles_in
+from fencepost.checkers.state.timeline import CONTROLLER, ENSEMBLE, Timeline
+from fencepost.harness.analysis.past import fields_of
+from fencepost.harness.conform.facts import Roles, holder_at, roles_in
 from fencepost.harness.real.kafka.managed.target import CLIENTS, known
 from fencepost.harness.real.zookeeper.ensemble import CONFIGURATION
 from fencepost.harness.simulation.spec import RunSpec, check_faults, check_spec
 from fencepost.harness.simulation.workload import TOPICS, Operations, membership
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, INVOKE, Event
 from fencepost.histories.fault_traits import Trait, kinds_with
@@ -53,7 +56,7 @@ class RealRun:
 
     header: dict[str, Any]
     events: list[Event]
-    faults: list[Event]
+    faults: list[ev.Injected]
     spec: RunSpec
 
 
@@ -79,7 +82,7 @@ def read_real_run(run_directory: Path) -> RealRun:
             f"{run_directory}: its clients were librdkafka's, and the model's follow Java's; give a run "
             "without --workload, --consumer-property and --scenario"
         )
-    heal = next((event for event in history.events if event.type == FAULT and event.f == "heal"), None)
+    heal = next((event for event in history.events if isinstance(event, ev.Heal)), None)
     if heal is None or not history.finished or not is_recovery_checked(header):
         raise InputError(f"{run_directory}: its history ends too early; run it again")
     faults = check_faults(stored.get("faults"), str(where))
@@ -96,88 +99,56 @@ def read_real_run(run_directory: Path) -> RealRun:
         zookeeper_properties=known(CONFIGURATION, zookeeper_fields()) if header.get("mode") == "zk" else {},
         producer_properties={**CLIENTS, **known(header.get("producer_properties", {}), client_fields())},
         consumer_properties=CLIENTS,
-        faults=[
-            _as_injected(faults[event.value["fault"]], event, header, roles, downtime).to_data() for event in injected
-        ],
+        faults=[_as_injected(faults[at], event, header, roles, downtime).to_data() for at, event in injected.items()],
         workload=_workload(history.events, len(header["clients"]), heal.time_us),
     )
     check_spec(spec, str(run_directory))
-    return RealRun(header, history.events, injected, spec)
+    return RealRun(header, history.events, list(injected.values()), spec)
 
 
 def _shape(header: dict[str, Any]) -> Shape:
-    controllers, brokers = header["controllers"], header["brokers"]
-    return Shape(
-        len(controllers) or 3,
-        len(brokers),
-        len(header["clients"]),
-        bool({*controllers} & {*brokers}),
-        len(header["zookeepers"]) or 3,
-    )
+    controllers, brokers, zookeepers = header["controllers"], header["brokers"], header["zookeepers"]
+    is_combined = bool({*controllers} & {*brokers})
+    return Shape(len(controllers) or 3, len(brokers), len(header["clients"]), is_combined, len(zookeepers) or 3)
 
 
 # --- faults -----------------------------------------------------------------------------------------------------------
 
 
-def _attempted_faults(events: Iterable[Event], faults: int) -> list[Event]:
+def _attempted_faults(events: Iterable[Event], faults: int) -> dict[int, ev.Injected]:
     """Return the first event of each fault that was attempted. The model also sends admin requests that failed."""
-    first: dict[int, Event] = {}
+    first: dict[int, ev.Injected] = {}
     for event in events:
-        if event.type == FAULT and isinstance(event.value, dict) and (event.error is None or "target" in event.value):
-            number = event.value.get("fault")
-            if isinstance(number, int) and number < faults:
-                first.setdefault(number, event)
-    return list(first.values())
+        if isinstance(event, ev.Injected) and (event.error is None or event.target) and event.fault in range(faults):
+            first.setdefault(event.fault or 0, event)
+    return first
 
 
 def _as_injected(
-    fault: Fault, event: Event, header: dict[str, Any], roles: Roles, downtime: Iterable[Downtime]
+    fault: Fault, event: ev.Injected, header: dict[str, Any], roles: Roles, downtime: Iterable[Downtime]
 ) -> Fault:
     """Return the fault with the time, target and duration that it really had."""
-    draws = event.value["fault"] if fault.draws is None else fault.draws
+    draws = event.fault if fault.draws is None else fault.draws
     target = fault.target
     if target.get("role") in _ANY and event.node is not None:
         target = _role_of(event.node, event.time_us, header, roles)
-    down_us = max(
-        [
-            fault.duration_us,
-            *(
-                back_us - event.time_us
-                for node, ended_us, back_us in downtime
-                if node == event.node and event.time_us <= ended_us <= event.time_us + fault.duration_us
-            ),
-        ]
-    )
-    return replace(
-        fault,
-        at_us=event.time_us + STARTED_US,
-        at_point=None,
-        target=target,
-        draws=draws,
-        duration_us=fault.duration_us if fault.kind in REPEATED else down_us,
-    )
+    until_us = event.time_us + fault.duration_us
+    own = [(end_us, back_us) for node, end_us, back_us in downtime if node == event.node]
+    backs_us = [back_us for end_us, back_us in own if event.time_us <= end_us <= until_us]
+    duration_us = fault.duration_us if fault.kind in REPEATED else max([until_us, *backs_us]) - event.time_us
+    at_us = event.time_us + STARTED_US
+    return replace(fault, at_us=at_us, at_point=None, target=target, draws=draws, duration_us=duration_us)
 
 
-def downtimes(events: Iterable[Event]) -> list[Downtime]:
+def downtimes(events: Sequence[Event]) -> list[Downtime]:
     """Return the downtime of each server that was restarted."""
-    ended_us: dict[int, int] = {}
-    started: dict[int, None] = {}
-    found = []
-    for event in events:
-        if event.node is not None and event.f == "node-stopped":
-            ended_us[event.node] = event.time_us
-            started.pop(event.node, None)
-        elif event.node is not None and event.f == "node-started":
-            started[event.node] = None
-        else:
-            node = (
-                event.value["told_by"]
-                if event.f == "leader-seen"
-                else (event.node if event.f in ("raft-state", "zk-state") else None)
-            )
-            if node in ended_us and node in started:
-                found.append((node, ended_us.pop(node), event.time_us))
-    return found
+    timeline, found = Timeline.of({}, events), dict[int, Downtime]()
+    for answer in timeline.all(ev.LeaderSeen, ev.RaftState, ev.ZkState):
+        node = answer.told_by if isinstance(answer, ev.LeaderSeen) else answer.node
+        state = timeline.node(node).at(answer.index)
+        if state.stop is not None and not state.is_down:
+            found.setdefault(state.stop.index, (node, state.stop.time_us, answer.time_us))
+    return list(found.values())
 
 
 def _role_of(node: int, time_us: int, header: dict[str, Any], roles: Roles) -> dict[str, Any]:
@@ -208,15 +179,10 @@ def _workload(events: Iterable[Event], clients: int, heal_us: int) -> Operations
     for event in events:
         if event.type == INVOKE and event.process is not None and event.process < OPERATORS_PROCESS:
             client = event.process % clients
-            operation = {
-                "at_us": event.time_us + STARTED_US,
-                "client": client,
-                "f": event.f,
-                **_operation_fields(event, client),
-            }
-            if event.f in ("create-topic", "alter-config", "create-acl", "delete-acl") and not (
-                first_fault_us <= event.time_us < heal_us
-            ):
+            fields = _operation_fields(event, client)
+            operation = {"at_us": event.time_us + STARTED_US, "client": client, "f": event.f, **fields}
+            is_fault_period = first_fault_us <= event.time_us < heal_us
+            if event.f in ("create-topic", "alter-config", "create-acl", "delete-acl") and not is_fault_period:
                 operation["retry"] = True
             if event.f == "subscribe" and event.time_us >= heal_us:
                 operation["restart"] = "leave"
@@ -231,28 +197,21 @@ def _workload(events: Iterable[Event], clients: int, heal_us: int) -> Operations
 
 def _operation_fields(event: Event, client: int) -> dict[str, Any]:
     """Return the operation's fields, from its invocation."""
-    value = event.value or {}
-    if event.f in ("produce", "final-read"):
-        topic, _, index = (event.key or "").rpartition("-")
+    if isinstance(event, ev.Produce | ev.FinalRead):
+        topic, _, index = event.key.rpartition("-")
         place = {"topic": topic, "partition": int(index)}
-        return (
-            place
-            if event.f == "final-read"
-            else {**place, "count": len(value["records"]), "acks": value["acks"], "idempotent": value["idempotent"]}
-        )
-    if event.f in ("poll", "commit-offsets", "subscribe"):
-        own = membership(client)
-        group = value["group"] if event.f == "poll" else event.key
-        usual = own["instance"] if group == own["group"] else None
-        return {**own, "group": group, "instance": value.get("instance", usual)}
-    if event.f in ("fetch-offsets", "final-offsets"):
-        places = (name.rpartition("-") for name in value["partitions"])
-        return {
-            "group": event.key,
-            "require_stable": False,
-            "partitions": [[topic, int(index)] for topic, _, index in places],
-        }
-    return {"key": event.key, **value}
+        if isinstance(event, ev.FinalRead):
+            return place
+        return {**place, "count": len(event.records), "acks": event.acks, "idempotent": event.idempotent}
+    if isinstance(event, ev.Poll | ev.CommitOffsets | ev.Subscribe):
+        own, group = membership(client), event.group if isinstance(event, ev.Poll) else event.key
+        # An event that has the field may have None in it, for a dynamic member.
+        given = {name: value for name, value in fields_of(event).items() if name == "instance"}
+        return {**own, "group": group, "instance": own["instance"] if group == own["group"] else None, **given}
+    if isinstance(event, ev.OffsetFetch):
+        partitions = [[topic, int(index)] for topic, _, index in (name.rpartition("-") for name in event.partitions)]
+        return {"group": event.key, "require_stable": False, "partitions": partitions}
+    return {"key": event.key, **fields_of(event)}
 
 
 def _at_steady_rate(operations: Operations, until_us: int) -> Operations:
@@ -270,8 +229,6 @@ def _at_steady_rate(operations: Operations, until_us: int) -> Operations:
         done.append(operation)
         begin_us = operation["at_us"]
         if waits_us > _WAITS * pause_us and writes[0]["at_us"] <= begin_us < until_us:
-            done += [
-                {**next(more), "at_us": at_us}
-                for at_us in range(begin_us + pause_us, min(begin_us + waits_us, until_us), pause_us)
-            ]
+            times_us = range(begin_us + pause_us, min(begin_us + waits_us, until_us), pause_us)
+            done += [{**next(more), "at_us": at_us} for at_us in times_us]
     return done

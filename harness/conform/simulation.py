@@ -1,6 +1,5 @@
 """Runs the model on the spec of a real run, with several seeds, in several processes."""
 
-from collections.abc import Iterator
 from dataclasses import replace
 
 from fencepost.harness.conform.facts import Facts, facts
@@ -9,21 +8,18 @@ from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
-from fencepost.histories.event import FAULT
+from fencepost.histories.vocabulary import Injected
 
 
 def simulate(spec: RunSpec, seeds: int, jobs: int, watch: ProgressListener) -> list[Facts]:
     """Return the facts of each seed. Seeds with which the model crashed are left out."""
     watch.begin("playing", "seeds", seeds)
     with Workers(simulate_seed, jobs) as workers:
-        simulated = workers.run(replace(spec, seed=seed) for seed in range(seeds))
-        return [one for one in _with_progress(simulated, watch) if one is not None]
-
-
-def _with_progress(simulated: Iterator[Facts | None], watch: ProgressListener) -> Iterator[Facts | None]:
-    for number, one in enumerate(simulated, start=1):
-        watch.at(number)
-        yield one
+        found = []
+        for one in workers.run(replace(spec, seed=seed) for seed in range(seeds)):
+            found.append(one)
+            watch.at(len(found))
+    return [one for one in found if one is not None]
 
 
 def simulate_seed(spec: RunSpec) -> Facts:
@@ -32,9 +28,5 @@ def simulate_seed(spec: RunSpec) -> Facts:
         execution = Execution(spec)
         execution.run_to_end()
     events = execution.recorder.events
-    first = {
-        event.value["fault"]: event
-        for event in reversed(events)
-        if event.type == FAULT and isinstance(event.value, dict) and "fault" in event.value
-    }
-    return facts(events, [first[index] for index in sorted(first)])
+    first = {one.fault: one for one in reversed(events) if isinstance(one, Injected)}
+    return facts(events, sorted(first.values(), key=lambda one: one.fault or 0))

@@ -1,25 +1,31 @@
 """The output of the commands `why`, `messages`, `diff`, `faults` and `what-if`."""
 
 import itertools
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from fencepost.harness.analysis.causes.trace import Message
+from fencepost.harness.analysis.past import fields_of
 from fencepost.harness.analysis.sentences import brief, event_sentence
 from fencepost.harness.debugger.cluster_state import ClusterState
-from fencepost.harness.debugger.differences import differences
 from fencepost.harness.debugger.positions import Position, Positions, has_words
 from fencepost.harness.debugger.stored_run import StoredRun
 from fencepost.harness.debugger.views import print_messages
 from fencepost.harness.debugger.what_if import WhatIfResult
 from fencepost.harness.terminal.output import print_explanation
+from fencepost.harness.terminal.replay_output import plain
 from fencepost.harness.text.printer import Printer
+from fencepost.harness.text.words import NodeNames
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import FAULT, Event
 
 #: The maximum number of messages and of differences that are printed.
 _MESSAGES, _DIFFERENCES = 12, 30
+_COMMITTED_FIELDS = ("leader", "leader_epoch", "isr", "replicas")
+#: Fields that are derived from others or are not useful to a reader.
+_LEFT_OUT = ("maximal_isr", "topic_id", "cache")
 
 
 class Answers:
@@ -29,7 +35,7 @@ class Answers:
         self._run = run
         self._page = page
         self._positions = positions
-        self._describer = positions.describer
+        self._past = positions.past
 
     def why(self, at: Event | Message, violation: dict[str, Any] | None, limit: int) -> None:
         """Print the causes of an event or a message, the latest first.
@@ -55,14 +61,9 @@ class Answers:
 
     def messages(self, position: Position, words: Sequence[str]) -> None:
         """Print the last messages that arrived before a position, and those in flight."""
-        in_flight = [
-            message for message in self._positions.in_flight(position.time_us) if self._message_matches(message, words)
-        ]
-        arrived = [
-            message
-            for message in self._positions.arrivals[: position.arrivals]
-            if self._message_matches(message, words)
-        ]
+        positions = self._positions
+        in_flight = [one for one in positions.in_flight(position.time_us) if self._message_matches(one, words)]
+        arrived = [one for one in positions.arrivals[: position.arrivals] if self._message_matches(one, words)]
         if not arrived and not in_flight:
             raise InputError("no matching message was sent up to this point")
         print_messages(self._page, self._positions, arrived[-_MESSAGES:], "arrived")
@@ -73,10 +74,9 @@ class Answers:
 
     def diff(self, before: ClusterState, after: ClusterState, words: Sequence[str]) -> None:
         """Print the differences between two states that match all the words."""
-        found = [one for one in differences(before, after, self._describer.names) if has_words(" ".join(one), words)]
-        self._page.line(
-            (f"{seconds(before.time_us)} -> {seconds(after.time_us)}", "bold"), "" if found else "  no difference"
-        )
+        found = [one for one in _differences(before, after, self._past.names) if has_words(" ".join(one), words)]
+        span = f"{seconds(before.time_us)} -> {seconds(after.time_us)}"
+        self._page.line((span, "bold"), "" if found else "  no difference")
         for subject, change in found[:_DIFFERENCES]:
             self._page.line((f"  {subject}  ", "bold"), change, hang=6)
         if len(found) > _DIFFERENCES:
@@ -86,13 +86,11 @@ class Answers:
 
     def faults(self) -> None:
         """Print the run's faults in time order, with their indexes in the schedule."""
-        injected: dict[int, Event] = {}
-        for event in self._run.events:
-            if event.type == FAULT and isinstance(event.value, dict) and "fault" in event.value:
-                injected.setdefault(event.value["fault"], event)
-        for index in sorted(injected, key=lambda index: injected[index].index):
-            described = f"{seconds(injected[index].time_us):>9}  {event_sentence(injected[index], self._describer)}"
-            self._page.line(f"  {index:>3}  {described}", hang=18)
+        injected: dict[int | None, Event] = {}
+        for event in self._past.all(ev.Injected):
+            injected.setdefault(event.fault, event)
+        for index, first in injected.items():
+            self._page.line(f"  {index:>3}  {seconds(first.time_us):>9}  {event_sentence(first, self._past)}", hang=18)
         for index, fault in enumerate(self._run.spec.faults or ()):
             if index not in injected:
                 self._page.line(f"  {index:>3}  {fault['kind']} was never injected")
@@ -116,11 +114,11 @@ class Answers:
     def _describe_pair(self, was: Event | None, now: Event | None) -> tuple[str, str]:
         """Describe two different events. If their sentences are equal, add the fields that differ."""
         described = [
-            "the run had ended" if one is None else f"{seconds(one.time_us):>9}  {event_sentence(one, self._describer)}"
+            "the run had ended" if one is None else f"{seconds(one.time_us):>9}  {event_sentence(one, self._past)}"
             for one in (was, now)
         ]
         if was is not None and now is not None and described[0] == described[1]:
-            facts = [{**(one.value if isinstance(one.value, dict) else {}), **(one.epochs or {})} for one in (was, now)]
+            facts = [{**fields_of(one), **(one.epochs or {})} for one in (was, now)]
             names = dict.fromkeys([*facts[0], *facts[1]])
             differ = [name for name in names if facts[0].get(name) != facts[1].get(name)]
             described = [
@@ -128,3 +126,53 @@ class Answers:
                 for sentence, fact in zip(described, facts, strict=True)
             ]
         return described[0], described[1]
+
+
+def _differences(before: ClusterState, after: ClusterState, names: NodeNames) -> Iterator[tuple[str, str]]:
+    """Yield (subject, "old -> new"): first for the committed metadata, then for each node's own state."""
+    if before.controller != after.controller:
+        yield "active controller", f"{_node(before.controller, names)} -> {_node(after.controller, names)}"
+    for name in sorted({*before.partitions, *after.partitions}):
+        if name not in before.partitions or name not in after.partitions:
+            yield name, "created" if name in after.partitions else "deleted"
+            continue
+        was, now = before.partition(name), after.partition(name)
+        changed = [
+            f"{fact.replace('_', ' ')} {getattr(was, fact)} -> {getattr(now, fact)}"
+            for fact in _COMMITTED_FIELDS
+            if getattr(was, fact) != getattr(now, fact)
+        ]
+        if changed:
+            yield name, ", ".join(changed)
+    for node in sorted({*before.nodes, *after.nodes}):
+        yield from _node_differences(names(node), before.nodes.get(node, {}), after.nodes.get(node, {}))
+
+
+def _node_differences(name: str, was: dict[str, Any], now: dict[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield one line for the process, each of its components, and each partition, group and transaction."""
+    parts = {part: fact for part, fact in {**was, **now}.items() if isinstance(fact, dict)}
+    first, second = ({part: fact for part, fact in one.items() if part not in parts} for one in (was, now))
+    pairs = [(name, first, second)]
+    for part in parts:
+        one, other = dict(was.get(part) or {}), dict(now.get(part) or {})
+        for kind in ("partitions", "groups", "transactions"):
+            hosted, hosts = one.pop(kind, {}), other.pop(kind, {})
+            pairs += [
+                (f"{name}, {thing}", hosted.get(thing, {}), hosts.get(thing, {})) for thing in sorted({*hosted, *hosts})
+            ]
+        pairs.append((f"{name}, {'quorum' if part == 'raft' else part}", one, other))
+    for subject, first, second in pairs:
+        if first != second and not (first and second):
+            yield subject, "added" if second else "removed"
+            continue
+        changes = [
+            f"{fact.replace('_', ' ')} {plain(first.get(fact))} -> {plain(second.get(fact))}"
+            for fact in dict.fromkeys([*first, *second])
+            if first.get(fact) != second.get(fact) and fact not in _LEFT_OUT
+        ]
+        if changes:
+            yield subject, ", ".join(changes)
+
+
+def _node(node: int | None, names: NodeNames) -> str:
+    return "none" if node is None else names(node)

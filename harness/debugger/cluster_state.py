@@ -56,13 +56,9 @@ class ClusterState:
     def controller(self) -> int | None:
         """The active controller, or None: in KRaft mode the one with the highest epoch, else the one in /controller."""
         if isinstance(self.cluster, KRaftCluster):
-            active = [
-                node
-                for node in self.cluster.nodes.values()
-                if node.running and node.controller is not None and node.controller.is_active
-            ]
-            newest = max(active, key=lambda node: node.controller.controller_epoch, default=None)  # type: ignore[union-attr]
-            return None if newest is None else newest.node_id
+            running = {node.node_id: node.controller for node in self.cluster.nodes.values() if node.running}
+            epochs = {node: one.controller_epoch for node, one in running.items() if one is not None and one.is_active}
+            return max(epochs, key=epochs.__getitem__, default=None)
         znode = self._tree.get(znodes.CONTROLLER)
         return None if znode is None else int(znode.data.broker_id)
 
@@ -93,17 +89,17 @@ class ClusterState:
             hint = did_you_mean(name, self.partitions) if self.partitions else "there is none"
             raise InputError(f"{name!r:.60} is not a topic-partition at {self.time_us / 1_000_000:g} s; {hint}")
         topic, _, index = name.rpartition("-")
-        decided = self._in_quorum if isinstance(self.cluster, KRaftCluster) else self._in_ensemble
-        leader, leader_epoch, partition_epoch, replicas, isr, eligible = decided(topic, int(index))
+        if isinstance(self.cluster, KRaftCluster):
+            state = self._image.partitions[self._image.topics[topic], int(index)]
+            leader, epochs = state.leader, (state.leader_epoch, state.partition_epoch)
+            replicas, isr, eligible = state.replicas, state.isr, state.eligible_leader_replicas
+        else:
+            znode = self._tree.get(znodes.state_path(topic, int(index)))
+            leader, isr, eligible = (-1, (), ()) if znode is None else (znode.data.leader, znode.data.isr, ())
+            epochs = (-1, -1) if znode is None else (znode.data.leader_epoch, znode.version)
+            replicas = dict(self._tree.get(znodes.topic_path(topic)).data.replicas)[int(index)]  # type: ignore[union-attr]
         return PartitionState(
-            name,
-            leader,
-            leader_epoch,
-            partition_epoch,
-            list(replicas),
-            list(isr),
-            list(eligible),
-            self._broker_views(name),
+            name, leader, *epochs, list(replicas), list(isr), list(eligible), self._broker_views(name)
         )
 
     def _broker_views(self, name: str) -> dict[int, dict[str, Any]]:
@@ -117,25 +113,6 @@ class ClusterState:
                     "synced_end_offset": file.synced_end_offset,
                 }
         return found
-
-    def _in_quorum(self, topic: str, index: int) -> tuple[Any, ...]:
-        state = self._image.partitions[self._image.topics[topic], index]
-        return (
-            state.leader,
-            state.leader_epoch,
-            state.partition_epoch,
-            state.replicas,
-            state.isr,
-            state.eligible_leader_replicas,
-        )
-
-    def _in_ensemble(self, topic: str, index: int) -> tuple[Any, ...]:
-        znode = self._tree.get(znodes.state_path(topic, index))
-        replicas = dict(self._tree.get(znodes.topic_path(topic)).data.replicas)[index]  # type: ignore[union-attr]
-        if znode is None:
-            return -1, -1, -1, replicas, (), ()
-        state = znode.data
-        return state.leader, state.leader_epoch, znode.version, replicas, state.isr, ()
 
     @cached_property
     def _image(self) -> MetadataImage:

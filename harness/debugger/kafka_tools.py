@@ -21,36 +21,12 @@ from fencepost.model.cluster.kraft_cluster import KRaftCluster
 from fencepost.model.protocol.group import partition_name
 from fencepost.model.raft.metadata_log import LOG_FILE
 
-_QUORUM_COLUMNS = (
-    "NodeId",
-    "DirectoryId",
-    "LogEndOffset",
-    "Lag",
-    "LastFetchTimestamp",
-    "LastCaughtUpTimestamp",
-    "Status",
-)
-_GROUP_COLUMNS = (
-    "GROUP",
-    "TOPIC",
-    "PARTITION",
-    "CURRENT-OFFSET",
-    "LOG-END-OFFSET",
-    "LAG",
-    "CONSUMER-ID",
-    "HOST",
-    "CLIENT-ID",
-)
-_TRANSACTION_COLUMNS = (
-    "CoordinatorId",
-    "TransactionalId",
-    "ProducerId",
-    "ProducerEpoch",
-    "TransactionState",
-    "TransactionTimeoutMs",
-    "CurrentTransactionStartTimeMs",
-    "TransactionDurationMs",
-    "TopicPartitions",
+#: The header lines, as Kafka prints them.
+_QUORUM_HEADER = "NodeId DirectoryId LogEndOffset Lag LastFetchTimestamp LastCaughtUpTimestamp Status"
+_GROUP_HEADER = "GROUP TOPIC PARTITION CURRENT-OFFSET LOG-END-OFFSET LAG CONSUMER-ID HOST CLIENT-ID"
+_TRANSACTION_HEADER = (
+    "CoordinatorId TransactionalId ProducerId ProducerEpoch TransactionState TransactionTimeoutMs "
+    "CurrentTransactionStartTimeMs TransactionDurationMs TopicPartitions"
 )
 #: tool -> (its flags, its options that take a value)
 TOOLS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
@@ -133,13 +109,8 @@ def _topics(state: ClusterState, only: str | None, server: int | None) -> Iterat
 
 def group_ids(state: ClusterState) -> list[str]:
     """Return the groups that a running broker coordinates, sorted."""
-    return sorted(
-        {
-            group.group_id
-            for broker in state.cluster.running_brokers().values()
-            for _, group in broker.coordinator.served()
-        }
-    )
+    brokers = state.cluster.running_brokers().values()
+    return sorted({group.group_id for broker in brokers for _, group in broker.coordinator.served()})
 
 
 def _groups(state: ClusterState, only: str | None) -> list[str]:
@@ -167,21 +138,10 @@ def _groups(state: ClusterState, only: str | None) -> list[str]:
         offsets = {place: commit.offset for (owner, place), commit in home.latest.items() if owner == group.group_id}
         for place in sorted({*owners, *offsets}):
             offset, end = offsets.get(place), _log_end(state, partition_name(place))
-            lag = "-" if offset is None or end is None else str(end - offset)
-            rows.append(
-                (
-                    group.group_id,
-                    place[0],
-                    str(place[1]),
-                    "-" if offset is None else str(offset),
-                    "-" if end is None else str(end),
-                    lag,
-                    owners.get(place, "-"),
-                    "-",
-                    "-",
-                )
-            )
-    return _table(_GROUP_COLUMNS, rows) if rows else ["no group has members or offsets"]
+            lag = None if offset is None or end is None else end - offset
+            cells = group.group_id, *place, offset, end, lag, owners.get(place), None, None
+            rows.append(["-" if cell is None else cell for cell in cells])
+    return _table(_GROUP_HEADER, rows) if rows else ["no group has members or offsets"]
 
 
 def _transactions(state: ClusterState, only: str | None, describes: bool) -> list[str]:
@@ -193,31 +153,17 @@ def _transactions(state: ClusterState, only: str | None, describes: bool) -> lis
         )
     found = [one for key, one in newest.items() if only in (None, key)]
     if not describes:
-        return _table(
-            ("TransactionalId", "Coordinator", "ProducerId", "TransactionState"),
-            [(one.transactional_id, str(one.broker), str(one.value.producer_id), one.value.state) for one in found],
-        )
+        listed = [(one.transactional_id, one.broker, one.value.producer_id, one.value.state) for one in found]
+        return _table("TransactionalId Coordinator ProducerId TransactionState", listed)
     rows = []
     for key, broker, _, _, value in found:
         times = (value.start_us // 1000, (state.time_us - value.start_us) // 1000) if value.partitions else (None, None)
-        rows.append(
-            [
-                *map(
-                    str,
-                    (
-                        broker,
-                        key,
-                        value.producer_id,
-                        value.producer_epoch,
-                        value.state,
-                        value.timeout_us // 1000,
-                        *times,
-                    ),
-                ),
-                ",".join(map(partition_name, value.partitions)),
-            ]
+        producer, partitions = (
+            (value.producer_id, value.producer_epoch),
+            ",".join(map(partition_name, value.partitions)),
         )
-    return _table(_TRANSACTION_COLUMNS, rows)
+        rows.append((broker, key, *producer, value.state, value.timeout_us // 1000, *times, partitions))
+    return _table(_TRANSACTION_HEADER, rows)
 
 
 def _log_end(state: ClusterState, name: str) -> int | None:
@@ -247,15 +193,11 @@ def _status(state: ClusterState) -> list[str]:
 def _replication(state: ClusterState) -> list[str]:
     leader, voters, observers = _quorum(state)
     end = dict([*voters, *observers])[leader]
-    rows = [
-        (str(node), "-", str(offset), str(end - offset), "-1", "-1", status)
-        for node, offset, status in (
-            (leader, end, "Leader"),
-            *((node, offset, "Follower") for node, offset in voters if node != leader),
-            *((node, offset, "Observer") for node, offset in observers if node != leader),
-        )
-    ]
-    return _table(_QUORUM_COLUMNS, rows)
+    members = [(leader, end, "Leader")]
+    for status, nodes in (("Follower", voters), ("Observer", observers)):
+        members += [(node, offset, status) for node, offset in nodes if node != leader]
+    rows = [(node, "-", offset, end - offset, -1, -1, status) for node, offset, status in members]
+    return _table(_QUORUM_HEADER, rows)
 
 
 def _quorum(state: ClusterState) -> tuple[int, list[tuple[int, int]], list[tuple[int, int]]]:
@@ -276,9 +218,7 @@ def _ids(nodes: Sequence[int]) -> str:
     return ",".join(map(str, nodes))
 
 
-def _table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:
-    widths = [max(map(len, cells)) for cells in zip(columns, *rows, strict=True)]
-    return [
-        "  ".join(f"{cell:<{width}}" for cell, width in zip(row, widths, strict=True)).rstrip()
-        for row in (columns, *rows)
-    ]
+def _table(header: str, rows: Sequence[Sequence[object]]) -> list[str]:
+    lines = [header.split(), *([str(cell) for cell in row] for row in rows)]
+    widths = [max(map(len, cells)) for cells in zip(*lines, strict=True)]
+    return ["  ".join(cell.ljust(width) for cell, width in zip(line, widths, strict=True)).rstrip() for line in lines]

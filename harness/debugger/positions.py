@@ -9,16 +9,10 @@ from fencepost.harness.analysis.causes import Causes
 from fencepost.harness.analysis.causes.trace import Message
 from fencepost.harness.analysis.sentences import event_sentence, message_sentence
 from fencepost.harness.debugger.stored_run import StoredRun
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, Event
 
-_PARTITION_CHANGES = (
-    "leader-start",
-    "follower-start",
-    "isr-changed",
-    "replica-stopped",
-    "log-truncate",
-    "alter-partition",
-)
+_PARTITION_CHANGES = ev.LeaderStart | ev.FollowerStart | ev.IsrChanged | ev.ReplicaStopped | ev.LogTruncate
 _LEADING = ("leader", "leading", "candidate")
 
 #: The kinds of event that `next` and `back` accept, in addition to `MESSAGE`.
@@ -26,10 +20,10 @@ KINDS: dict[str, Callable[[Event], bool]] = {
     "event": lambda event: True,
     "fault": lambda event: event.type == FAULT,
     "election": lambda event: (
-        event.f in ("controller-claimed", "leader-start")
-        or (event.f in ("raft-state", "zk-state") and event.value.get("state") in _LEADING)
+        isinstance(event, ev.ControllerClaimed | ev.LeaderStart)
+        or (isinstance(event, ev.RaftState | ev.ZkState) and event.state in _LEADING)
     ),
-    "partition": lambda event: event.f in _PARTITION_CHANGES,
+    "partition": lambda event: isinstance(event, _PARTITION_CHANGES | ev.AlterPartition),
 }
 MESSAGE = "message"
 
@@ -55,12 +49,10 @@ class Positions:
         self.messages = run.trace.messages
         self._trace = run.trace
         self.causes = Causes(run.header, run.events, run.trace)
-        self.describer = self.causes.past.describer
+        self.past = self.causes.past
         #: The messages that arrived, in the order of arrival.
-        self.arrivals: list[Message] = sorted(
-            (message for message in run.trace.messages if message.arrived_step is not None),
-            key=lambda message: message.arrived_step or 0,
-        )
+        arrived = (message for message in run.trace.messages if message.arrived_step is not None)
+        self.arrivals: list[Message] = sorted(arrived, key=lambda message: message.arrived_step or 0)
         self._arrival_steps = [message.arrived_step or 0 for message in self.arrivals]
 
     def at_time(self, time_us: int) -> Position:
@@ -82,9 +74,7 @@ class Positions:
         """Return the messages in flight at a time, oldest first. A lost message is in flight for one second."""
         sent = self.messages[: bisect_right(self.messages, time_us, key=lambda message: message.sent_us)]
         return [
-            message
-            for message in sent
-            if (message.sent_us + 1_000_000 if message.arrived_us is None else message.arrived_us) > time_us
+            one for one in sent if (one.sent_us + 1_000_000 if one.arrived_us is None else one.arrived_us) > time_us
         ]
 
     def next(self, position: Position, kind: str, words: Sequence[str]) -> Position | None:
@@ -107,16 +97,14 @@ class Positions:
 
     def _event_matches(self, index: int, kind: str, words: Sequence[str]) -> bool:
         event = self._events[index]
-        return KINDS[kind](event) and (
-            not words or has_words(f"{event.f} {event_sentence(event, self.describer)}", words)
-        )
+        return KINDS[kind](event) and (not words or has_words(f"{event.f} {event_sentence(event, self.past)}", words))
 
     def _message_matches(self, number: int, words: Sequence[str]) -> bool:
         return not words or has_words(self.message_words(self.arrivals[number]), words)
 
     def message_words(self, message: Message) -> str:
         """Describe a message with its sender and receiver."""
-        names = self.describer.names
+        names = self.past.names
         return f"{names(message.source)} -> {names(message.destination)}  {message_sentence(message.content)}"
 
 

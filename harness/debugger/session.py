@@ -52,7 +52,7 @@ class Session:
         self._page = page
         self._watching = watching
         self._positions = Positions(run)
-        self._names = self._positions.describer.names
+        self._names = self._positions.past.names
         self._answers = Answers(run, page, self._positions)
         #: index of a violation's last event -> the violation
         self._violations = {
@@ -165,16 +165,12 @@ class Session:
         time, at = (f"{seconds(position.time_us)}  ", "bold"), position.at
         if at is None:
             before = self.run.events[position.events - 1] if position.events else None
-            words = (
-                "nothing has happened yet"
-                if before is None
-                else (
-                    f"previous event, at {seconds(before.time_us)}: {event_sentence(before, self._positions.describer)}"
-                )
-            )
+            words = "nothing has happened yet"
+            if before is not None:
+                words = f"previous event, at {seconds(before.time_us)}: {event_sentence(before, self._positions.past)}"
             self._page.line(time, (words, "dim"), hang=4)
         elif isinstance(at, Event):
-            self._page.line(time, (f"#{at.index}  ", "dim"), event_sentence(at, self._positions.describer), hang=4)
+            self._page.line(time, (f"#{at.index}  ", "dim"), event_sentence(at, self._positions.past), hang=4)
             if at.index in self._violations:
                 self._page.line((f"    this violates {self._violations[at.index]['rule']}", "bold red"))
         else:
@@ -273,17 +269,14 @@ class Session:
     def _what_if(self, words: Sequence[str]) -> None:
         text, time_us = " ".join(words), self.position.time_us
         name, equals, value = text.partition("=")
+        faults = self.run.spec.faults or []
+        number = int(words[1]) if len(words) == 2 and words[0] == "without" and words[1].isdecimal() else len(faults)
         with self._watching() as watch:
             if equals:
                 outcome = with_setting(self.run, time_us, name.strip(), value.strip(), watch)
-            elif (
-                words[:1] == ["without"]
-                and len(words) == 2
-                and words[1].isdecimal()
-                and (int(words[1]) < len(self.run.spec.faults or ()))
-            ):
-                outcome = without_fault(self.run, time_us, int(words[1]), watch)
-                text = f"without fault {words[1]} ({(self.run.spec.faults or [])[int(words[1])]['kind']})"
+            elif number < len(faults):
+                outcome = without_fault(self.run, time_us, number, watch)
+                text = f"without fault {number} ({faults[number]['kind']})"
             else:
                 raise InputError(
                     "what-if: give `without` and a fault's number (`faults` lists them), or a setting, "

@@ -74,12 +74,8 @@ class StoredRun:
                 f"{run_directory}: {why}, and the replay differs from event {difference} on; `fencepost replay` "
                 "shows the difference, and `fencepost replay --at 12.5s` shows the cluster from the stored history"
             )
-        missing = [
-            index
-            for violation in self.violations
-            for index in violation.get("events") or ()
-            if index >= len(self.events)
-        ]
+        named = (index for violation in self.violations for index in violation.get("events") or ())
+        missing = [index for index in named if index >= len(self.events)]
         if missing:
             raise InputError(
                 f"{run_directory}: its results were changed: they name event {missing[0]} of "

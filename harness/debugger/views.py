@@ -27,40 +27,22 @@ def print_cluster(page: Printer, state: ClusterState, names: NodeNames) -> None:
         part = described.get("zookeeper") or described.get("raft") or {}
         quorum = f"{part['state']} {part.get('current_epoch', part.get('epoch'))}" if part else "-"
         broker = state.cluster.running_brokers().get(node) if node in state.cluster.brokers else None
-        rows.append(
-            (
-                names(node),
-                condition,
-                str(described.get("broker", {}).get("state", "-")),
-                quorum,
-                "-" if broker is None else _controller(state, broker),
-            )
-        )
+        lifecycle = str(described.get("broker", {}).get("state", "-"))
+        rows.append((names(node), condition, lifecycle, quorum, "-" if broker is None else _controller(state, broker)))
     page.table(("node", "process", "broker", "quorum", "controller"), rows, 2)
     decided = [state.partition(name) for name in state.partitions]
     if decided:
         page.line()
-        page.table(
-            ("partition", "leader", "epoch", "ISR", "replicas", "stale on"),
-            [
-                (
-                    one.name,
-                    "none" if one.leader < 0 else str(one.leader),
-                    str(one.leader_epoch),
-                    str(one.isr),
-                    str(one.replicas),
-                    ", ".join(
-                        str(node)
-                        for node, replica in one.on.items()
-                        if (replica["leader"], replica["leader_epoch"]) != (one.leader, one.leader_epoch)
-                    )
-                    or "-",
-                )
-                for one in decided
-            ],
-            2,
-        )
+        page.table(("partition", "leader", "epoch", "ISR", "replicas", "stale on"), list(map(_summary, decided)), 2)
     print_transactions(page, coordinated(state))
+
+
+def _summary(partition: PartitionState) -> tuple[str, ...]:
+    actual = partition.leader, partition.leader_epoch
+    stale = [str(node) for node, view in partition.on.items() if (view["leader"], view["leader_epoch"]) != actual]
+    leader = "none" if partition.leader < 0 else partition.leader
+    cells = partition.name, leader, partition.leader_epoch, partition.isr, partition.replicas, ", ".join(stale) or "-"
+    return tuple(map(str, cells))
 
 
 def print_partition(page: Printer, state: ClusterState, names: NodeNames, name: str) -> None:
@@ -94,11 +76,8 @@ def print_node(page: Printer, state: ClusterState, names: NodeNames, positions: 
     broker = state.cluster.running_brokers().get(node) if node in state.cluster.brokers else None
     if broker is not None:
         groups = [f"{name} (generation {group['generation']})" for name, group in described["broker"]["groups"].items()]
-        alone = {
-            name: fact
-            for name, fact in described["broker"].items()
-            if name not in ("cache", "partitions", "groups", "transactions")
-        }
+        nested = ("cache", "partitions", "groups", "transactions")
+        alone = {name: fact for name, fact in described["broker"].items() if name not in nested}
         page.line(f"  {'broker':<12}{facts(alone)}", hang=14)
         page.line(f"  {'sees as controller':<20}{_controller(state, broker)}")
         if groups:

@@ -6,6 +6,7 @@ some timeouts, stays in effect until that process restarts.
 
 from collections.abc import Sequence
 from dataclasses import fields, replace
+from itertools import zip_longest
 from typing import Any, NamedTuple
 
 from fencepost.harness.debugger.stored_run import StoredRun
@@ -67,22 +68,12 @@ def _run_to_end(
     copy.with_progress(watch).run_to_end()
     events = copy.recorder.events
     found = [violation for result in check_events(header, events, watch) for violation in result.violations]
-    return WhatIfResult(
-        [(one["rule"], one["time_us"], one["message"]) for one in run.violations if one["time_us"] > time_us],
-        [
-            (one.rule, one.time_us, one.message)
-            for one in sorted(found, key=lambda one: one.time_us)
-            if one.time_us > time_us
-        ],
-        _first_difference(run.events, events),
-    )
+    was = [(one["rule"], one["time_us"], one["message"]) for one in run.violations if one["time_us"] > time_us]
+    now = [(one.rule, one.time_us, one.message) for one in found if one.time_us > time_us]
+    return WhatIfResult(was, sorted(now, key=lambda one: one[1]), _first_difference(run.events, events))
 
 
 def _first_difference(stored: Sequence[Event], now: Sequence[Event]) -> tuple[Event | None, Event | None]:
     """Return the first events that differ, ignoring fault events."""
-    one, other = ([event for event in events if event.type != FAULT] for events in (stored, now))
-    position = next(
-        (position for position, (was, becomes) in enumerate(zip(one, other, strict=False)) if was[1:] != becomes[1:]),
-        min(len(one), len(other)),
-    )
-    return (one[position] if position < len(one) else None, other[position] if position < len(other) else None)
+    pairs = zip_longest(*([event for event in events if event.type != FAULT] for events in (stored, now)))
+    return next(((one, other) for one, other in pairs if not one or not other or one[1:] != other[1:]), (None, None))

@@ -53,17 +53,9 @@ def write_history_report(path: Path, operations: Iterable[HistoryOp], checked: d
         notes.append("The history is long: only the operations around the first violation are shown.")
     facts = f"{name} · checked against {checked['model']} · {count(checked['operations'], 'operation')}"
     title = f"{name}: {checked['model']}"
-    return write_page(
-        path,
-        page(
-            f"{title} - Fencepost",
-            {
-                "title": title,
-                "verdict": checked["verdict"],
-                "pictures": [{"name": "History", "packed": table, "facts": facts, "notes": notes}],
-            },
-        ),
-    )
+    pictures = [{"name": "History", "packed": table, "facts": facts, "notes": notes}]
+    data = {"title": title, "verdict": checked["verdict"], "pictures": pictures}
+    return write_page(path, page(f"{title} - Fencepost", data))
 
 
 def _time_of(violation: dict[str, Any], calls: Sequence[Call]) -> int:
@@ -128,14 +120,8 @@ class _Rows:
                 rows.append((done, index, place, [index, done, call.type, *common, call.result, call.error, None]))
         for time, line in nemesis:
             at = scale(time)
-            rows.append(
-                (
-                    at,
-                    line.index,
-                    -1,
-                    [line.index, at, line.type, line.f, line.process, None, line.key, line.value, line.error, None],
-                )
-            )
+            row = [line.index, at, line.type, line.f, line.process, None, line.key, line.value, line.error, None]
+            rows.append((at, line.index, -1, row))
         rows.sort(key=lambda row: row[:2])
         self.events = [row[3] for row in rows]
         self.pairs: list[list[int | None]] = [[None, None] for _ in calls]
@@ -158,13 +144,8 @@ class _Rows:
     def span(self, positions: Iterable[int]) -> list[float]:
         """Return the earliest and the latest time of the operations at these positions."""
         wanted = set(positions)
-        times = [
-            self.events[place][_TIME]
-            for ends in self.pairs
-            if wanted.intersection(ends)
-            for place in ends
-            if place is not None
-        ]
+        places = [place for ends in self.pairs if wanted.intersection(ends) for place in ends]
+        times = [self.events[place][_TIME] for place in places if place is not None]
         return [min(times), max(times)] if times else []
 
     def order(self, calls: Iterable[int | None], reason: str, closed: bool) -> dict[str, Any]:
@@ -174,12 +155,8 @@ class _Rows:
         for call in kept:
             begun = self.events[self.pairs[call][0] or 0][_TIME]
             points.append(begun if closed else max(begun, points[-1] if points else begun))
-        return {
-            "reason": reason,
-            "positions": [self.pairs[call][0] for call in kept],
-            "points": points,
-            "closed": closed,
-        }
+        positions = [self.pairs[call][0] for call in kept]
+        return {"reason": reason, "positions": positions, "points": points, "closed": closed}
 
 
 def _violation(violation: dict[str, Any], table: _Rows) -> dict[str, Any]:
@@ -199,11 +176,8 @@ def _violation(violation: dict[str, Any], table: _Rows) -> dict[str, Any]:
         related = [table.of(one) for one in violation["related"]]
         because = [[table.pairs[call][0], _call_words(table, call)] for call in related if call is not None]
         headings = ["The first operation that cannot be linearized", "Conflicting operations"]
-        rule, message, means = (
-            "not linearizable",
-            violation["words"],
-            ("Each operation takes effect at one moment between its invocation and its completion."),
-        )
+        rule, message = "not linearizable", violation["words"]
+        means = "Each operation takes effect at one moment between its invocation and its completion."
     else:
         cycle = [table.at(index) for index in violation["operations"]]
         because = [[table.pairs[call][0], _call_words(table, call)] for call in cycle if call is not None]

@@ -69,18 +69,10 @@ def _nodes(picture: dict[str, Any], threads: _Threads) -> list[dict[str, Any]]:
             trace += _overlapping(thread, f"{lane['name']}: {state}", from_us, to_us, f"{node} {number}")
     nodes = {lane["node"] for lane in picture["nodes"]}
     events = picture["events"]
-    trace += [
-        {
-            "ph": "i",
-            "s": "t",
-            "name": event.f,
-            **threads.of(_NODES, event.node),
-            "ts": event.time_us,
-            "args": {name: value for name, value in event._asdict().items() if value is not None},
-        }
-        for event in events
-        if event.type == OBSERVE and event.node in nodes
-    ]
+    for event in (event for event in events if event.type == OBSERVE and event.node in nodes):
+        args = {name: value for name, value in event._asdict().items() if value is not None}
+        thread = threads.of(_NODES, event.node)
+        trace.append({"ph": "i", "s": "t", "name": event.f, **thread, "ts": event.time_us, "args": args})
     for number, (sender, receiver) in enumerate(picture["arrows"]):
         one, other = events[sender], events[receiver]
         if one.node in nodes and other.node in nodes:
@@ -103,16 +95,8 @@ def _partitions(picture: dict[str, Any], threads: _Threads) -> list[dict[str, An
                 for from_us, to_us, role, epoch, owner in lane["roles"]
                 if owner == node
             ]
-        trace += [
-            {
-                "ph": "C",
-                "name": f"{lane['key']} high watermark",
-                "pid": _PARTITIONS,
-                "ts": time_us,
-                "args": {"offset": offset},
-            }
-            for time_us, offset in lane["watermarks"]
-        ]
+        counter = {"ph": "C", "name": f"{lane['key']} high watermark", "pid": _PARTITIONS}
+        trace += [{**counter, "ts": time_us, "args": {"offset": offset}} for time_us, offset in lane["watermarks"]]
     return trace
 
 
@@ -121,16 +105,7 @@ def _clients(picture: dict[str, Any], threads: _Threads) -> list[dict[str, Any]]
     trace = [threads.named(_CLIENTS, client, name) for client, name in picture["clients"]]
     for client, begin, end in picture["operations"]:
         invoked, done = events[begin], None if end is None else events[end]
-        outcome = "info" if done is None else done.type
-        trace.append(
-            _span(
-                threads.of(_CLIENTS, client),
-                f"{invoked.f} {invoked.key or ''}: {outcome}",
-                invoked.time_us,
-                end_us if done is None else done.time_us,
-                invoked=invoked.value,
-                value=None if done is None else done.value,
-                error=None if done is None else done.error,
-            )
-        )
+        name, thread = f"{invoked.f} {invoked.key or ''}: {done.type if done else 'info'}", threads.of(_CLIENTS, client)
+        args = {"invoked": invoked.value, "value": done and done.value, "error": done and done.error}
+        trace.append(_span(thread, name, invoked.time_us, done.time_us if done else end_us, **args))
     return trace

@@ -9,11 +9,10 @@ from typing import Any
 from fencepost.checkers.suite.registry import find_rule
 from fencepost.harness.analysis.causes import Causes
 from fencepost.harness.analysis.causes.happened_before import inferred_messages
-from fencepost.harness.analysis.describer import Describer
 from fencepost.harness.analysis.outages.measurement import CONTROLLER, COORDINATOR, LEADER, WRITES, Outage, outages
-from fencepost.harness.report.node_lanes import node_lanes
+from fencepost.harness.analysis.past import Past
+from fencepost.harness.report.lanes import node_lanes, partition_lanes
 from fencepost.harness.report.panels import panels, shown_partitions
-from fencepost.harness.report.partition_lanes import partition_lanes
 from fencepost.harness.text.words import NodeNames
 from fencepost.histories.event import COMPLETIONS, FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.vocabulary import OBSERVATIONS
@@ -31,20 +30,20 @@ _OUTAGE_WORDS = {
 def picture(header: dict[str, Any], events: Sequence[Event], violations: Sequence[dict[str, Any]]) -> dict[str, Any]:
     """Return the picture of a history, or of some of its events. violations: as `explained_violations` returns them.
 
+    Each of the `faults` is [from_us, to_us, description, position].
     Raises KeyError, TypeError, ValueError or similar if an event does not match the vocabulary.
     """
-    describer = Describer(header, events)
-    end_us = max((event.time_us for event in events), default=0)
+    past = Past(header, events)
     found = outages(header, events)
     positions = {event.index: position for position, event in enumerate(events)}
     return {
-        "end_us": end_us,
+        "end_us": past.end_us,
         "events": events,
-        "nodes": node_lanes(header, events, describer, end_us),
-        "partitions": _with_outages(partition_lanes(events, end_us), found),
+        "nodes": node_lanes(past),
+        "partitions": _with_outages(partition_lanes(past), found),
         "no_controller": [_outage_span(outage) for outage in found if outage.what == CONTROLLER],
         **_operations(header, events),
-        "faults": _faults(describer, end_us, positions),
+        "faults": [[*past.fault_span_us(one), past.fault_words(one), positions[one.index]] for one in past.faults],
         "arrows": inferred_messages(events),
         "violations": [_with_positions(one, positions) for one in violations],
         "means": {f: OBSERVATIONS[f].meaning() for f in sorted({event.f for event in events}) if f in OBSERVATIONS},
@@ -98,22 +97,6 @@ def _with_positions(violation: dict[str, Any], positions: dict[int, int]) -> dic
         return {**holder, "events": [positions[index] for index in holder.get("events") or () if index in positions]}
 
     return {**placed(violation), "steps": [placed(step) for step in violation["steps"]]}
-
-
-def _faults(describer: Describer, end_us: int, positions: dict[int, int]) -> list[list[Any]]:
-    """Return [from_us, to_us, description, position of the event] for each injected fault."""
-    faults = []
-    for fault in describer.faults:
-        until_us = describer.end_us(fault)
-        faults.append(
-            [
-                fault.time_us,
-                end_us if until_us is None else until_us,
-                describer.fault_words(fault),
-                positions[fault.index],
-            ]
-        )
-    return faults
 
 
 def _operations(header: dict[str, Any], events: Sequence[Event]) -> dict[str, Any]:

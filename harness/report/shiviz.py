@@ -7,7 +7,7 @@ left out, because ShiViz draws every event.
 import json
 from typing import IO
 
-from fencepost.harness.analysis.describer import Describer
+from fencepost.harness.analysis.past import RECORD_TRAFFIC, TRAFFIC, Past
 from fencepost.harness.analysis.sentences import event_sentence
 from fencepost.harness.report.writing import CheckedRun, malformed_events_reported, run_picture
 from fencepost.histories.durations import seconds
@@ -15,28 +15,12 @@ from fencepost.histories.event import FAULT, OBSERVE
 
 _EXPRESSION = r"(?<host>\S*) (?<clock>{.*})\n(?<event>.*)"
 #: Routine events that occur hundreds of times a second.
-_LEFT_OUT = frozenset(
-    (
-        "authorised",
-        "high-watermark",
-        "log-append",
-        "produce-answered",
-        "raft-append",
-        "raft-fetch",
-        "raft-high-watermark",
-        "zk-answered",
-        "zk-append",
-        "zk-apply",
-        "zk-watch",
-        "derived-state",
-        "promise",
-    )
-)
+_LEFT_OUT = TRAFFIC | RECORD_TRAFFIC | {"promise"}
 
 
 def write_shiviz(run: CheckedRun, file: IO[str]) -> None:
     """Write a run for ShiViz. Raises HistoryError if an event lacks required fields."""
-    picture, describer = run_picture(run), Describer(run.header, run.events)
+    picture, past = run_picture(run), Past(run.header, run.events)
     names = {lane["node"]: lane["name"].replace(" ", "-") for lane in picture["nodes"]}
     senders: dict[int, list[int]] = {}
     for sender, receiver in picture["arrows"]:
@@ -55,6 +39,6 @@ def write_shiviz(run: CheckedRun, file: IO[str]) -> None:
         clock[name] = clock.get(name, 0) + 1
         clocks[name] = after[position] = clock
         with malformed_events_reported(run):
-            words = " ".join(event_sentence(event, describer).split())
+            words = " ".join(event_sentence(event, past).split())
         lines += [f"{name} {json.dumps(clock)}", f"{seconds(event.time_us)} {words} ({event.f}, #{event.index})"]
     file.write("\n".join(lines) + "\n")

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fencepost.checkers.core.findings import INVALID
+from fencepost.harness.analysis.past import TRAFFIC
 from fencepost.harness.report.page import packed, page
 from fencepost.harness.report.picture import explained_violations, picture
 from fencepost.harness.runs.replay import stored_results
@@ -31,20 +32,6 @@ SHRUNK = "-shrunk"
 #: The limit for the packed histories of one page, so that the page stays below 3 MB.
 MAX_BYTES = 2_600_000
 _REPORT = OutputKind("a report", REPORT_SIGNATURE)
-#: The events that are dropped first from a history that is too long. No lane depends on them.
-_ROUTINE = frozenset(
-    (
-        "authorised",
-        "zk-answered",
-        "zk-apply",
-        "zk-append",
-        "zk-watch",
-        "raft-fetch",
-        "raft-append",
-        "raft-high-watermark",
-        "derived-state",
-    )
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -152,22 +139,16 @@ def _fitting(run: CheckedRun, room: int) -> tuple[str, list[str]]:
         if len(text) <= room:
             break
     missing = len(run.events) - len(events)
-    return text, [
-        f"The history is long, so {count(missing, 'event')} of {len(run.events):,} are left out here: "
-        "routine events, and those farthest from the violation."
-    ] if missing else []
+    left_out = f"The history is long, so {count(missing, 'event')} of {len(run.events):,} are left out here"
+    return text, [f"{left_out}: routine events, and those farthest from the violation."] if missing else []
 
 
 def _shorter_and_shorter(run: CheckedRun) -> Iterator[Sequence[Event]]:
     yield run.events
     violations = run.results.get("violations", [])
-    evidence = {
-        index
-        for violation in violations
-        for holder in (violation, *violation.get("steps", ()))
-        for index in holder.get("events") or ()
-    }
-    events = [event for event in run.events if event.f not in _ROUTINE or event.index in evidence]
+    holders = [holder for violation in violations for holder in (violation, *violation.get("steps", ()))]
+    evidence = {index for holder in holders for index in holder.get("events") or ()}
+    events = [event for event in run.events if event.f not in TRAFFIC or event.index in evidence]
     yield events
     broken_us = violations[0]["time_us"] if violations else 0
     while len(events) > 1:

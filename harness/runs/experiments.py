@@ -9,14 +9,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from fencepost.harness.analysis.describer import Describer, fault_nodes
-from fencepost.harness.analysis.facts.past import fields_of
+from fencepost.harness.analysis.past import Past, fault_nodes
 from fencepost.harness.runs.online_checker import OnlineChecker
 from fencepost.harness.simulation.execution import Execution
 from fencepost.harness.simulation.spec import RunSpec
 from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import Injected
 
 #: The results of an experiment: no violation, the same rule is broken, or only other rules are.
 PASSES, FAILS, FAILS_OTHERWISE = "passes", "fails", "fails otherwise"
@@ -66,15 +66,11 @@ class Experiment(NamedTuple):
         return {"change": self.variation.words + also, "outcome": self.outcome, "rules": self.rules}
 
 
-def variations(spec: RunSpec, describer: Describer, until_us: int) -> Iterator[Variation]:
+def variations(spec: RunSpec, past: Past, until_us: int) -> Iterator[Variation]:
     """Yield the changes of what happens up to `until_us`, the most informative first."""
-    injected = {
-        fields_of(fault)["fault"]: fault
-        for fault in describer.faults
-        if fault.time_us <= until_us and "fault" in fields_of(fault)
-    }
+    injected = {fault.fault: fault for fault in past.faults if fault.time_us <= until_us and fault.fault is not None}
     for index, fault in injected.items():
-        yield Variation(f"without {_fault_name(fault, describer)}", spec, index)
+        yield Variation(f"without {_fault_name(fault, past)}", spec, index)
     workload = spec.workload or []
     kinds: dict[str, list[dict[str, Any]]] = {}
     for operation in workload:
@@ -90,13 +86,13 @@ def variations(spec: RunSpec, describer: Describer, until_us: int) -> Iterator[V
         shift_us = max(_MIN_SHIFT_US, faults[index].get("duration_us", 0))
         if faults[index].get("at_us", spec.duration_us) + shift_us < spec.duration_us:
             faults[index] = {**faults[index], "at_us": faults[index]["at_us"] + shift_us}
-            words = f"with {_fault_name(fault, describer)} moved {rounded_duration(shift_us)} later"
+            words = f"with {_fault_name(fault, past)} moved {rounded_duration(shift_us)} later"
             yield Variation(words, replace(spec, faults=faults))
 
 
-def _fault_name(fault: Event, describer: Describer) -> str:
+def _fault_name(fault: Injected, past: Past) -> str:
     nodes = fault_nodes(fault)
-    target = f" of {describer.names(nodes[0])}" if len(nodes) == 1 else ""
+    target = f" of {past.names(nodes[0])}" if len(nodes) == 1 else ""
     return f"the {fault.f} fault{target} at {seconds(fault.time_us)}"
 
 
@@ -118,7 +114,7 @@ def try_variation(variation: Variation, rule: str, faults: set[int], budget: Bud
     rules = list(dict.fromkeys(violation.rule for result in results for violation in result.violations))
     if not rules and any(result.crashed for result in results):
         return None
-    happened = {fields_of(fault).get("fault") for fault in Describer(execution.header, events).faults}
+    happened = {fault.fault for fault in Past(execution.header, events).faults}
     outcome = FAILS if rule in rules else FAILS_OTHERWISE if rules else PASSES
     skipped = 0 if outcome == FAILS else len(faults - happened - {variation.without})
     return Experiment(variation, outcome, rules, skipped, events if outcome == PASSES else ())

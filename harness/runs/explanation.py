@@ -5,7 +5,6 @@ from typing import Any
 from fencepost.harness.analysis.causes import Causes
 from fencepost.harness.analysis.causes.contrast import PassingRun
 from fencepost.harness.analysis.causes.trace import Trace
-from fencepost.harness.analysis.facts.past import fields_of
 from fencepost.harness.runs.experiments import FAILS, PASSES, Budget, Experiment, try_variation, variations
 from fencepost.harness.runs.run import RunResult, step_fields, violations_of
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
@@ -64,9 +63,9 @@ def _experiments(
     result: RunResult, causes: Causes, violation: dict[str, Any], budget: Budget
 ) -> tuple[list[Experiment], int]:
     """Return the experiments that have a result, and the number of the others."""
-    describer, time_us = causes.past.describer, violation["time_us"]
-    faults = {fields_of(fault).get("fault", -1) for fault in describer.faults if fault.time_us <= time_us}
-    changes = list(variations(result.spec, describer, time_us))
+    past, time_us = causes.past, violation["time_us"]
+    faults = {fault.fault or 0 for fault in past.faults if fault.time_us <= time_us}
+    changes = list(variations(result.spec, past, time_us))
     tried = [
         try_variation(change, violation["rule"], faults, budget) if budget.left > 0 else None
         for change in (changes if len(faults) <= MAX_FAULTS else ())

@@ -13,9 +13,9 @@ from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.checkers.suite.conclusion import Conclusion, conclude, injected_faults
 from fencepost.harness.analysis.causes import Causes, Step
 from fencepost.harness.analysis.coverage import Coverage, coverage
-from fencepost.harness.analysis.fencing import fenced_requests
 from fencepost.harness.analysis.outages.measurement import outages
 from fencepost.harness.analysis.outages.totals import OutageStats
+from fencepost.harness.analysis.sentences import fenced_requests
 from fencepost.harness.analysis.skips import skipped_faults
 from fencepost.harness.runs.cluster_under_test import cluster_under_test
 from fencepost.harness.runs.fingerprint import written_by

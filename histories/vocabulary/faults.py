@@ -31,6 +31,10 @@ class Injected(Declared, f="", section=Section.FAULTS):
     delay_us: int = 0
     offset_us: int = 0
     rate_ppm: int = 0
+    loss_per_mille: int = 0
+    period_us: int = 0
+    topic: str | None = None
+    partition: str | None = None
     message: str | None = None
     log: str | None = None
     directory: int = SOME

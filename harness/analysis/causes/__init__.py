@@ -15,15 +15,14 @@ from functools import cached_property
 from typing import Any
 
 from fencepost.harness.analysis.causes.candidates import Candidates, notable
-from fencepost.harness.analysis.causes.cause import Cause
-from fencepost.harness.analysis.causes.chain import StepChain
+from fencepost.harness.analysis.causes.chain import Cause, StepChain
 from fencepost.harness.analysis.causes.contrast import PassingRun, unmatched
 from fencepost.harness.analysis.causes.exchanges import Exchanges
 from fencepost.harness.analysis.causes.steps import Step, Wording, choose
 from fencepost.harness.analysis.causes.subject import Subject
 from fencepost.harness.analysis.causes.trace import Message, Trace
-from fencepost.harness.analysis.facts.past import Past
 from fencepost.harness.analysis.facts.remarks import MALFORMED
+from fencepost.harness.analysis.past import Past
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
@@ -81,23 +80,18 @@ class Causes:
         """
         subject = self.subject(violation)
         own = notable(subject, self._events)
-        sides = [
-            (run, unmatched(own, other), unmatched(other, own))
-            for run in passing
-            for other in (notable(subject, run.events),)
-        ]
+        others = [(run, notable(subject, run.events)) for run in passing]
+        sides = [(run, unmatched(own, other), unmatched(other, own)) for run, other in others]
         sides = [side for side in sides if any(event.index < subject.end for event in side[1]) or side[2]]
         if not sides:
             return None
-        # Runs that part only after the violation do not explain it.
-        run, here, there = min(
-            sides,
-            key=lambda side: (
-                all(event.time_us > subject.last_us for event in (*side[1], *side[2])),
-                not side[2],
-                len(side[1]) + len(side[2]),
-            ),
-        )
+
+        def rank(side: tuple[PassingRun, list[Event], list[Event]]) -> tuple[bool, bool, int]:
+            """Runs that part only after the violation do not explain it."""
+            differing = side[1] + side[2]
+            return all(event.time_us > subject.last_us for event in differing), not side[2], len(differing)
+
+        run, here, there = min(sides, key=rank)
         here = [event for event in here if event.index < subject.end]
 
         def lines(past: Past, events: Sequence[Event]) -> list[str]:
@@ -115,4 +109,4 @@ class Causes:
     def chain(self, effect: Event | Message) -> Iterator[Cause]:
         """Yield the simulation steps that led to an event or to the arrival of a message, the latest first."""
         assert self._trace is not None
-        return StepChain(self._events, self._trace, self.past.describer).to(effect)
+        return StepChain(self.past, self._trace).to(effect)

@@ -9,26 +9,25 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 
+from fencepost.harness.analysis.causes import messages
 from fencepost.harness.analysis.causes.contrast import PassingRun, repetitions, unmatched
 from fencepost.harness.analysis.causes.exchanges import Exchanges
-from fencepost.harness.analysis.causes.messages import (
-    claims_partitions,
-    error_of,
-    is_control,
-    is_for_zookeeper,
-    is_late,
-    is_steady,
-    mentions,
-    name_of,
-    producers_of,
-)
+from fencepost.harness.analysis.causes.messages import error_of, is_control, is_for_zookeeper, is_late, is_steady
 from fencepost.harness.analysis.causes.subject import Subject
 from fencepost.harness.analysis.causes.trace import Message, Trace
 from fencepost.harness.analysis.facts.application import handling
-from fencepost.harness.analysis.facts.past import CONTRARY, UNUSUAL, Past, Remark, fields_of, records_of
 from fencepost.harness.analysis.facts.remarks import remarks_on
-from fencepost.harness.analysis.facts.transactions import producer_of
-from fencepost.harness.analysis.sentences import record_partition
+from fencepost.harness.analysis.past import (
+    CONTRARY,
+    RECORD_TRAFFIC,
+    ROUTINE,
+    UNUSUAL,
+    Past,
+    Remark,
+    producer_of,
+    record_partition,
+)
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INVOKE, OBSERVE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
@@ -37,63 +36,18 @@ from fencepost.histories.plurals import count
 #: How much an observation says by its kind alone. Those that are not listed are state changes, and get `_CHANGE`.
 _CHANGE = 2.0
 _WEIGHTS = {
+    **dict.fromkeys(ROUTINE | RECORD_TRAFFIC, 0.0),
+    **dict.fromkeys(("node-stopped", "node-paused", "node-resumed", "broker-state", "zk-snapshot"), 0.0),
+    **dict.fromkeys(("request-accepted", "control-request", "controller-ready"), 0.0),
+    **dict.fromkeys(("stable-read", "member-epoch-sent"), 0.0),
+    **dict.fromkeys(("node-started", "log-opened", "follower-start", "isr-changed"), 1.0),
+    **dict.fromkeys(("raft-vote-granted", "raft-voters", "raft-snapshot-created", "raft-log-start"), 1.0),
     **dict.fromkeys(
-        (
-            "raft-append",
-            "raft-fetch",
-            "raft-high-watermark",
-            "metadata-applied",
-            "high-watermark",
-            "authorised",
-            "log-append",
-            "produce-answered",
-            "zk-append",
-            "zk-apply",
-            "zk-answered",
-            "zk-session",
-            "zk-session-attached",
-            "zk-watch",
-            "zk-snapshot",
-            "derived-state",
-            "promise",
-            "group-heartbeats",
-            "node-stopped",
-            "node-paused",
-            "node-resumed",
-            "request-accepted",
-            "control-request",
-            "controller-ready",
-            "broker-state",
-            "stable-read",
-            "member-epoch-sent",
-        ),
-        0.0,
+        ("migration-state", "migration-written", "broker-list", "broker-changed", "broker-registered"), 1.0
     ),
-    **dict.fromkeys(
-        (
-            "node-started",
-            "log-opened",
-            "follower-start",
-            "isr-changed",
-            "raft-vote-granted",
-            "migration-state",
-            "migration-written",
-            "broker-list",
-            "coordinator-loading",
-            "offset-commit-accepted",
-            "raft-voters",
-            "broker-changed",
-            "group-member-expired",
-            "broker-registered",
-            "raft-snapshot-created",
-            "raft-log-start",
-            "consumer-state",
-        ),
-        1.0,
-    ),
-    **dict.fromkeys(
-        ("controller-claimed", "migration-claimed", "disk-lost", "log-truncate", "leader-start", "leader-seen"), 3.0
-    ),
+    **dict.fromkeys(("coordinator-loading", "offset-commit-accepted", "group-member-expired", "consumer-state"), 1.0),
+    **dict.fromkeys(("controller-claimed", "migration-claimed", "leader-start", "leader-seen"), 3.0),
+    **dict.fromkeys(("disk-lost", "log-truncate"), 3.0),
 }
 #: Routine events that only repeat what others say.
 _UNREMARKABLE = frozenset(("raft-append", "raft-fetch", "metadata-applied", "authorised", "zk-append", "zk-apply"))
@@ -130,7 +84,7 @@ class Candidate:
     time_us: int
     node: int | None
     position: int
-    score: float
+    score: float = 0
     event: Event | None = None
     message: Message | None = None
     is_sent: bool = False
@@ -145,22 +99,21 @@ def weight_of(event: Event) -> float:
         if event.type == INVOKE:
             return 0.0
         return 2.0 if event.f.startswith(_ADMINISTRATION) else 1.0 if event.f in _MEMBERSHIP else 0.0
-    if producer_of(event) is not None:
-        return 2.0 if event.value.get("marker") else 1.5
-    if event.f == "raft-state" and fields_of(event).get("voter") is False:
+    if isinstance(event, ev.LogAppend) and producer_of(event) is not None:
+        return 2.0 if event.marker else 1.5
+    if isinstance(event, ev.RaftState) and not event.voter:
         return 0.5
     is_refusal = event.error not in (None, "NONODE", "NODEEXISTS")
-    is_deletion = event.f == "metadata-write" and any(kind.startswith("Remove") for kind, _ in records_of(event))
+    is_deletion = isinstance(event, ev.MetadataWrite) and any(kind.startswith("Remove") for kind, _ in event.records)
     return _WEIGHTS.get(event.f, _CHANGE) + 1.5 * is_refusal + 3 * is_deletion
 
 
 def _is_setup(event: Event) -> bool:
     """Return whether an event only prepares the cluster: a controller, a broker, a topic or its first leader."""
-    if event.f == "metadata-write":
-        return not any(kind in ("PartitionChangeRecord", "RemoveTopicRecord") for kind, _ in records_of(event))
-    return event.f in ("controller-claimed", "broker-registration", "broker-changed") or (
-        event.f.endswith(("-start", "-opened", "-loaded", "-loading")) and not any((event.epochs or {}).values())
-    )
+    if isinstance(event, ev.MetadataWrite):
+        return not any(kind in ("PartitionChangeRecord", "RemoveTopicRecord") for kind, _ in event.records)
+    is_first = event.f.endswith(("-start", "-opened", "-loaded", "-loading")) and not any((event.epochs or {}).values())
+    return is_first or isinstance(event, ev.ControllerClaimed | ev.BrokerRegistration | ev.BrokerChanged)
 
 
 def notable(subject: Subject, events: Sequence[Event]) -> list[Event]:
@@ -206,7 +159,7 @@ class Candidates:
         contrary = [one for one in self._found.values() if one.closeness == 1 and _strength(one.remarks) >= CONTRARY]
         if contrary:
             min(contrary, key=lambda one: one.position).score += 3
-        takeovers = list(past.earlier(subject.end, "controller-claimed"))
+        takeovers = list(past.earlier(subject.end, ev.ControllerClaimed))
         if subject.is_overdue and len(takeovers) > 1:
             self._of_event(takeovers[0]).score += 2.5
         self._add_recency()
@@ -232,15 +185,9 @@ class Candidates:
                 message = self._traced[1].handled(event)
                 remarks += self._traced[1].remarks(message) if message is not None else ()
             closeness = self._subject.closeness(event)
+            score, node = (weight_of(event) + _strength(remarks)) * closeness, self._past.node_of(event)
             self._found[event.index] = Candidate(
-                event.time_us,
-                self._past.node_of(event),
-                event.index,
-                (weight_of(event) + _strength(remarks)) * closeness,
-                event,
-                message,
-                remarks=remarks,
-                closeness=closeness,
+                event.time_us, node, event.index, score, event, message, remarks=remarks, closeness=closeness
             )
         return self._found[event.index]
 
@@ -261,22 +208,12 @@ class Candidates:
                 candidate.score *= 0.5
             elif any(abs(event.time_us - one) <= 500 for one in subject.times_us):
                 candidate.score += 1.5
-            if (
-                event.f == "metadata-write"
-                and not subject.keys
-                and any(event.value["base_offset"] <= one < event.value["end_offset"] for one in subject.offsets)
-            ):
-                candidate.score += 3
+            if isinstance(event, ev.MetadataWrite) and not subject.keys:
+                candidate.score += 3 * any(event.base_offset <= one < event.end_offset for one in subject.offsets)
         # A routine event is a candidate only because of a remark.
-        routine = (
-            event
-            for event in reversed(observed)
-            if event.type == OBSERVE
-            and not weight_of(event)
-            and event.f not in _UNREMARKABLE
-            and subject.closeness(event) >= 0.5
-        )
-        for event in islice(routine, _EXAMINED):
+        routine = (one for one in reversed(observed) if one.type == OBSERVE and not weight_of(one))
+        remarkable = (one for one in routine if one.f not in _UNREMARKABLE and subject.closeness(one) >= 0.5)
+        for event in islice(remarkable, _EXAMINED):
             self._of_event(event)
 
     def _add_input(self, partition: str, offset: int, evidence: Sequence[Event]) -> list[Event]:
@@ -297,9 +234,9 @@ class Candidates:
         return [event for event in evidence if event.key != partition and event.f != "app-commit"]
 
     def _add_faults(self) -> None:
-        faults = [fault for fault in self._past.describer.faults if fault.time_us <= self._subject.last_us]
+        faults = [fault for fault in self._past.faults if fault.time_us <= self._subject.last_us]
         for age, fault in enumerate(reversed(faults)):
-            is_needed = self._needed.get(fields_of(fault).get("fault", -1))
+            is_needed = None if fault.fault is None else self._needed.get(fault.fault)
             closeness = self._subject.closeness(fault)
             score = 0 if is_needed is False else 4 + 2 * closeness if is_needed else 5.5 * closeness
             self._found[fault.index] = Candidate(fault.time_us, fault.node, fault.index, score * 0.97**age, fault)
@@ -311,31 +248,16 @@ class Candidates:
         if (message, is_sent) not in self._found:
             response = exchanges.response(message)
             if not is_sent:
-                made = Candidate(
-                    message.read_us or 0,
-                    message.destination,
-                    message.read_event,
-                    0,
-                    None,
-                    message,
-                    remarks=list(exchanges.remarks(message)),
-                )
+                made = Candidate(message.read_us or 0, message.destination, message.read_event)
+                made.remarks += exchanges.remarks(message)
             elif response is not None and response.read_us is not None and error_of(response):
-                made = Candidate(response.read_us, message.source, response.read_event, 0, None, message, True)
+                made = Candidate(response.read_us, message.source, response.read_event)
             else:
-                made = Candidate(
-                    message.sent_us,
-                    message.source,
-                    trace.events_of(message.sent_step).stop,
-                    0,
-                    None,
-                    message,
-                    True,
-                    list(exchanges.sender_remarks(message)),
-                )
+                made = Candidate(message.sent_us, message.source, trace.events_of(message.sent_step).stop)
+                made.remarks += exchanges.sender_remarks(message)
             if response is not None and not is_late(response):
                 made.remarks += exchanges.remarks(response)
-            made.error = error_of(response)
+            made.message, made.is_sent, made.error = message, is_sent, error_of(response)
             self._found[message, is_sent] = made
         return self._found[message, is_sent]
 
@@ -350,15 +272,15 @@ class Candidates:
 
     def _closeness(self, request: Message, topics: Collection[str]) -> float:
         subject = self._subject
-        if getattr(request.content, "group", None) not in (None, *subject.keys) and not hasattr(
-            request.content, "transactional_id"
-        ):
+        is_of_other_group = getattr(request.content, "group", None) not in (None, *subject.keys)
+        if is_of_other_group and not hasattr(request.content, "transactional_id"):
             return 0.2
-        if name_of(request) == "the create-topic request" and mentions(request, (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)):
+        is_creation = messages.name_of(request) == "the create-topic request"
+        if is_creation and messages.mentions(request, (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)):
             return 0.2  # every broker asks for these when it first needs them
-        if mentions(request, subject.topics) or subject.producers & producers_of(request):
+        if messages.mentions(request, subject.topics) or subject.producers & messages.producers_of(request):
             return 1
-        if request.source in (self._past.header.get("clients") or ()) or mentions(request, topics):
+        if request.source in (self._past.header.get("clients") or ()) or messages.mentions(request, topics):
             return 0.2
         if is_for_zookeeper(request):
             return 0.8 if not subject.keys and request.source in subject.nodes else 0.3
@@ -367,7 +289,7 @@ class Candidates:
         return 0.6 if subject.has_broker(request.source) or subject.has_broker(request.destination) else 0.3
 
     def _add_requests(self, exchanges: Exchanges) -> None:
-        subject, topics = self._subject, self._topics()
+        subject, topics = self._subject, {event.key.rpartition("-")[0] for event in self._past.all(ev.LogOpened)}
         last_orders: dict[tuple[int, type], tuple[Message, float]] = {}
         for request, series in exchanges.notable():
             if (request.read_us or 0) > subject.last_us:
@@ -384,7 +306,7 @@ class Candidates:
             candidate = self._of_message(request, is_sent=is_for_zookeeper(request))
             candidate.closeness = closeness
             candidate.score += (weight + _strength(candidate.remarks)) * closeness
-            if claims_partitions(request):
+            if messages.claims_partitions(request):
                 self._of_message(request, is_sent=True).score += CONTRARY * closeness + 1
             if closeness >= 0.5:
                 self._add_response(request, closeness)
@@ -432,43 +354,26 @@ class Candidates:
             retried = self._of_message(request, is_sent=True)
             retried.remarks.append(remark)
             retried.score += remark.weight * max(closeness, 0.6) + 1
-        is_final = (
-            exchanges.is_last(request)
-            and self._traced[0].event_count >= subject.end
-            and subject.time_us - request.sent_us > _LONG_US / 3
-        )
-        if (
-            error
-            and closeness >= (0.5 if error in _PASSING_ERRORS else 1)
-            and is_final
-            and not (len(series) >= _RETRIES or is_control(request) or hasattr(request.content, "request"))
-        ):
+        is_old = self._traced[0].event_count >= subject.end and subject.time_us - request.sent_us > _LONG_US / 3
+        is_repeated = len(series) >= _RETRIES or is_control(request) or hasattr(request.content, "request")
+        is_close = closeness >= (0.5 if error in _PASSING_ERRORS else 1)
+        if error and is_close and is_old and exchanges.is_last(request) and not is_repeated:
             abandoned = self._of_message(request, is_sent=True)
             abandoned.remarks.append(Remark(UNUSUAL, "it never sent that request again"))
             abandoned.score += 3 + _strength(abandoned.remarks)
-        is_waiting = not subject.keys and request.source in subject.nodes and "Heartbeat" in name_of(request)
+        is_waiting = not subject.keys and request.source in subject.nodes and "Heartbeat" in messages.name_of(request)
         if is_waiting and not error and _lasts(times_us, until_us):
-            # A broker has caught up when it has applied its own registration, whose offset is its epoch.
-            ready = [
-                one
-                for one in series
-                if getattr(one.content, "current_metadata_offset", -1) >= getattr(one.content, "broker_epoch", 0)
-            ]
-            waiting = self._of_message(ready[0] if ready else request)
-            waiting.remarks.append(
-                Remark(UNUSUAL, f"it gave that answer {count(len(times_us), 'time')}, until {seconds(times_us[-1])}")
-            )
+            waiting = self._of_message(next(filter(_has_caught_up, series), request))
+            words = f"it gave that answer {count(len(times_us), 'time')}, until {seconds(times_us[-1])}"
+            waiting.remarks.append(Remark(UNUSUAL, words))
             waiting.score += CONTRARY
-
-    def _topics(self) -> Collection[str]:
-        return {str(event.key).rpartition("-")[0] for event in self._past.all("log-opened")}
 
     def _add_repeated_errors(self) -> None:
         series: dict[tuple[object, ...], list[Event]] = {}
         for event in self._events:
             if event.error not in (None, "NONODE") and event.type != FAULT and self._subject.closeness(event) >= 0.7:
-                kind = event.node, event.f, event.key, event.error, fields_of(event).get("path")
-                series.setdefault(kind, []).append(event)
+                path = event.path if isinstance(event, ev.ZkAnswered) else None
+                series.setdefault((event.node, event.f, event.key, event.error, path), []).append(event)
         for first, *others in series.values():
             remarks = list(_retries([one.time_us for one in (first, *others)], first.error, self._subject.time_us))
             self._of_event(first).remarks += remarks
@@ -505,64 +410,45 @@ class Candidates:
                 if not hasattr(message.content, "request"):  # a broker only forwards those
                     self._on_path(self._of_message(message, is_sent=True), bonus * 0.8)
                 bonus *= 0.8
-            elif (
-                message.answers is not None
-                and not hop
-                and event.type != OBSERVE
-                and (message.destination == self._past.node_of(event))
-            ):
-                self._on_path(self._of_answer(message), bonus + 2)
-            elif message.answers is not None and not (
-                is_steady(message)
-                or is_control(message.answers)
-                or is_for_zookeeper(message)
-                or message.destination in outside
-                or hasattr(message.answers.content, "request")
-            ):
-                self._on_path(self._of_message(message), bonus * 0.8)
+            elif message.answers is not None:
+                is_control_traffic = is_control(message.answers) or is_for_zookeeper(message)
+                is_forwarded = hasattr(message.answers.content, "request")
+                if not hop and event.type != OBSERVE and message.destination == self._past.node_of(event):
+                    self._on_path(self._of_answer(message), bonus + 2)
+                elif not (is_steady(message) or is_control_traffic or is_forwarded or message.destination in outside):
+                    self._on_path(self._of_message(message), bonus * 0.8)
             step, position = message.sent_step, trace.events_of(message.sent_step).stop
 
     def _origin(self, event: Event) -> Event | None:
         """Return the event that first stated the fact that this event repeats."""
-        past, value = self._past, fields_of(event)
-        if event.f == "metadata-applied":
+        if isinstance(event, ev.MetadataApplied):
             # A ZooKeeper-mode controller records its write when the reply arrives, which is later.
-            before = event.index if event.node in past.quorum else self._subject.end
-            return next(
-                (
-                    write
-                    for write in past.earlier(before, "metadata-write")
-                    if write.value.get("end_offset") == value.get("end_offset")
-                ),
-                None,
-            )
-        if event.f in ("leader-start", "follower-start", "log-opened"):
-            return next(
-                (
-                    write
-                    for write in past.earlier(event.index, "metadata-write")
-                    if any(record_partition(record) == event.key for _, record in records_of(write))
-                ),
-                None,
-            )
+            before = event.index if event.node in self._past.quorum else self._subject.end
+            writes = self._past.earlier(before, ev.MetadataWrite)
+            return next((one for one in writes if one.end_offset == event.end_offset), None)
+        if isinstance(event, ev.LeaderStart | ev.FollowerStart | ev.LogOpened):
+            for write in self._past.earlier(event.index, ev.MetadataWrite):
+                if any(record_partition(record) == event.key for _, record in write.records):
+                    return write
         return None
 
     def _add_recency(self) -> None:
         """Prefer what happened to the subject just before and after it went wrong. Events within 20 ms count as one."""
         onset_us = self._subject.onset_us
-        found = [
-            one for one in self._found.values() if one.score >= 1.4 and (one.event is None or one.event.type != FAULT)
-        ]
+        found = [one for one in self._found.values() if one.score >= 1.4 and not isinstance(one.event, ev.Injected)]
+        found.sort(key=lambda one: abs(one.time_us - onset_us))
         for side in (True, False):
             bonus, last_us = 3.0, None
-            for one in sorted(
-                (one for one in found if (one.time_us <= onset_us + 1_000) == side),
-                key=lambda one: abs(one.time_us - onset_us),
-            ):
+            for one in (one for one in found if (one.time_us <= onset_us + 1_000) == side):
                 if last_us is not None and abs(last_us - one.time_us) > 20_000:
                     bonus *= 0.7
                 last_us = one.time_us
                 one.score += bonus * min(1, one.score / 2)
+
+
+def _has_caught_up(heartbeat: Message) -> bool:
+    """A broker has caught up when it has applied its own registration, whose offset is its epoch."""
+    return getattr(heartbeat.content, "current_metadata_offset", -1) >= getattr(heartbeat.content, "broker_epoch", 0)
 
 
 def _strength(remarks: Sequence[Remark]) -> float:
@@ -580,8 +466,5 @@ def _retries(times_us: Sequence[int], error: str | None, until_us: int) -> Itera
     """Remark on a request that failed again and again."""
     times_us = [time_us for time_us in times_us if time_us <= until_us]
     if error not in (None, "NONODE") and _lasts(times_us, until_us):
-        yield Remark(
-            CONTRARY,
-            f"the request was retried, and got {error} {count(len(times_us), 'time')}, from "
-            f"{seconds(times_us[0])} to {seconds(times_us[-1])}",
-        )
+        span = f"from {seconds(times_us[0])} to {seconds(times_us[-1])}"
+        yield Remark(CONTRARY, f"the request was retried, and got {error} {count(len(times_us), 'time')}, {span}")

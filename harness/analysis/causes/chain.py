@@ -5,13 +5,13 @@ form a chain, and the chain is correct by construction. Routine steps, such as Z
 replication, are only counted.
 """
 
-from collections.abc import Iterator, Sequence
-from typing import Any
+from collections.abc import Iterator
+from typing import NamedTuple
 
-from fencepost.harness.analysis.causes.cause import Cause, is_partition
 from fencepost.harness.analysis.causes.trace import START, Message, Trace
-from fencepost.harness.analysis.describer import Describer
-from fencepost.harness.analysis.sentences import event_sentence, record_partition
+from fencepost.harness.analysis.past import ROUTINE, Past, is_partition, record_partition
+from fencepost.harness.analysis.sentences import event_sentence
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAULT, INVOKE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
@@ -20,39 +20,33 @@ from fencepost.model.metadata.records import NO_LEADER_CHANGE
 from fencepost.model.protocol.data import FetchRequest, FollowerFetchRequest
 from fencepost.model.protocol.raft import RaftFetchRequest
 
-#: Observations that are frequent, or that merely follow from others.
-_ROUTINE = frozenset(
-    (
-        "raft-append",
-        "raft-fetch",
-        "raft-high-watermark",
-        "metadata-applied",
-        "high-watermark",
-        "authorised",
-        "zk-append",
-        "zk-apply",
-        "zk-answered",
-        "zk-session",
-        "zk-session-attached",
-        "zk-watch",
-        "derived-state",
-        "promise",
-        "group-heartbeats",
-        "group-member-expired",
-    )
-)
-
+_ROUTINE = ROUTINE | {"group-member-expired"}
 _LONG_POLLS = (FetchRequest, FollowerFetchRequest, RaftFetchRequest)
+
+
+class Cause(NamedTuple):
+    """One cause, described in a sentence.
+
+    event: the index of the event that the sentence describes, if any.
+    between: in a chain, the number of messages between this cause and its effect.
+    """
+
+    time_us: int
+    words: str
+    event: int | None = None
+    between: int = 0
+
+    @property
+    def gap(self) -> str:
+        """A suffix that counts the messages in between; empty if the effect followed directly."""
+        return f" ({count(self.between, 'message')} in between)" if self.between > 1 else ""
 
 
 class StepChain:
     """Follows the trace of one run backwards."""
 
-    def __init__(self, events: Sequence[Event], trace: Trace, describer: Describer) -> None:
-        self._events = events
-        self._trace = trace
-        self._describer = describer
-        self._names = describer.names
+    def __init__(self, past: Past, trace: Trace) -> None:
+        self._past, self._trace, self._events, self._names = past, trace, past.events, past.names
 
     def to(self, effect: Event | Message) -> Iterator[Cause]:
         """Yield the steps that led to an event or to the arrival of a message, the latest first."""
@@ -76,12 +70,9 @@ class StepChain:
                 return  # faults and client operations have no cause inside the cluster
             cause, node = trace.cause_of(step), trace.paused_node(step)
             if node is not None:
-                yield Cause(
-                    trace.time_us(step),
-                    f"{self._names(node)} resumed and handled work that its pause had delayed; "
-                    f"that work was triggered at {seconds(trace.time_us(cause))}",
-                    between=between,
-                )
+                resumed = f"{self._names(node)} resumed and handled work that its pause had delayed"
+                words = f"{resumed}; that work was triggered at {seconds(trace.time_us(cause))}"
+                yield Cause(trace.time_us(step), words, between=between)
                 between = 0
             message = trace.message_of(step)
             if message is not None:
@@ -97,15 +88,11 @@ class StepChain:
 
         In KRaft mode a broker learns this from its next metadata fetch, and the chain of that fetch explains nothing.
         """
-        if effect.f not in ("leader-start", "follower-start"):
-            return None
-        for index in range(effect.index - 1, -1, -1):
-            event = self._events[index]
-            if event.f == "metadata-write" and any(
-                record.get("leader", NO_LEADER_CHANGE) != NO_LEADER_CHANGE
-                for _, record in _records_about(event, str(effect.key))
-            ):
-                return event
+        if isinstance(effect, ev.LeaderStart | ev.FollowerStart):
+            for write in self._past.earlier(effect.index, ev.MetadataWrite):
+                records = _records_about(write, effect.key)
+                if any(record.get("leader", NO_LEADER_CHANGE) != NO_LEADER_CHANGE for _, record in records):
+                    return write
         return None
 
     def _leads_to(self, request: Message, step: int) -> bool:
@@ -127,39 +114,30 @@ class StepChain:
         for index in range(trace.events_of(until).stop - 1, first - 1, -1):
             event = self._events[index]
             if event.key == key and event.node == request.destination and event.f not in _ROUTINE:
-                yield Cause(event.time_us, event_sentence(event, self._describer), event=event.index)
+                yield Cause(event.time_us, event_sentence(event, self._past), event=event.index)
 
     def _notable_events(self, step: int, before: int | None, key: str | None) -> list[Event]:
         """Return the events of a step, without routine ones and without those of other partitions or groups."""
         events = [self._events[index] for index in self._trace.events_of(step) if before is None or index < before]
-        return [
-            event
-            for event in events
-            if event.f not in _ROUTINE
-            and (
-                key is None
-                or event.key is None
-                or event.key == key
-                or event.type == FAULT
-                or (event.key.startswith(OFFSETS_TOPIC) and not is_partition(key))
-            )
-        ]
+        return [event for event in events if event.f not in _ROUTINE and (key is None or _concerns(event, key))]
 
     def _cause(self, time_us: int, notable: list[Event], key: str | None, between: int = 0) -> Cause:
         """Describe a step by its most informative event: a fault, else an event about `key`, else the last event."""
-        same = (
-            [event for event in notable if event.type == FAULT]
-            or [event for event in notable if key is not None and event.key == key]
-            or notable
-        )
+        faults = [event for event in notable if event.type == FAULT]
+        same = faults or [event for event in notable if key is not None and event.key == key] or notable
         more = f", and {count(len(notable) - 1, 'more event')}" if len(notable) > 1 else ""
         event = same[-1]
-        if event.f == "metadata-write" and key is not None:
-            about = _records_about(event, key)
-            event = event._replace(value={**event.value, "records": about or event.value["records"]})
-        return Cause(time_us, event_sentence(event, self._describer) + more, event.index, between)
+        if isinstance(event, ev.MetadataWrite) and key is not None and (about := _records_about(event, key)):
+            event = event._replace(value={**event.value, "records": about})
+        return Cause(time_us, event_sentence(event, self._past) + more, event.index, between)
 
 
-def _records_about(event: Event, partition: str) -> list[tuple[str, dict[str, Any]]]:
+def _concerns(event: Event, key: str) -> bool:
+    """Whether an event can be about a partition or a group. A group also depends on the offsets topic."""
+    is_offsets = str(event.key).startswith(OFFSETS_TOPIC)
+    return event.key in (None, key) or event.type == FAULT or (is_offsets and not is_partition(key))
+
+
+def _records_about(event: ev.MetadataWrite, partition: str) -> list[tuple[str, ev.RecordFields]]:
     """Return the records of a metadata write that concern one topic-partition."""
-    return [(kind, record) for kind, record in event.value["records"] if record_partition(record) == partition]
+    return [(kind, record) for kind, record in event.records if record_partition(record) == partition]

@@ -8,10 +8,12 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
-from fencepost.harness.analysis.facts.past import fields_of, records_of
+from fencepost.harness.analysis.past import fields_of, records_of
 from fencepost.histories.event import Event
 
+#: The fields by which events of any kind are compared, and those that make a repetition a new event.
 _MEANING = ("state", "isr", "leader", "deleted", "request", "to", "broker", "why", "step", "marker", "operation")
+_PROGRESS = ("end_offset",)
 
 
 class PassingRun(NamedTuple):
@@ -22,16 +24,8 @@ class PassingRun(NamedTuple):
 
 
 def _meaning(event: Event) -> tuple[Any, ...]:
-    value = fields_of(event)
-    return (
-        event.type,
-        event.f,
-        event.node,
-        event.key,
-        event.error,
-        *(str(value.get(name)) for name in _MEANING),
-        *(kind for kind, _ in records_of(event)),
-    )
+    fields, kinds = map(fields_of(event).get, _MEANING), (kind for kind, _ in records_of(event))
+    return event.type, event.f, event.node, event.key, event.error, *map(str, fields), *kinds
 
 
 def unmatched(events: Iterable[Event], others: Iterable[Event]) -> list[Event]:
@@ -50,7 +44,7 @@ def repetitions(events: Iterable[Event]) -> Iterator[int]:
     """Yield the indexes of the events that say again what their node has said twice, with the same epochs."""
     seen: Counter[tuple[Any, ...]] = Counter()
     for event in events:
-        meaning = *_meaning(event), str(event.epochs), str(records_of(event)), fields_of(event).get("end_offset")
+        meaning = *_meaning(event), str(event.epochs), str(records_of(event)), *map(fields_of(event).get, _PROGRESS)
         seen[meaning] += 1
         if seen[meaning] > 2:
             yield event.index

@@ -4,25 +4,15 @@ import re
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from functools import cached_property
+from itertools import takewhile
 from typing import Any
 
-from fencepost.harness.analysis.causes.messages import (
-    LATE_US,
-    claims_partitions,
-    error_of,
-    is_control,
-    is_for_zookeeper,
-    is_late,
-    is_steady,
-    leaves,
-    name_of,
-    parts_of,
-    producers_of,
-    written_paths,
-)
+from fencepost.harness.analysis.causes import messages
+from fencepost.harness.analysis.causes.messages import error_of, is_control, is_for_zookeeper, is_late, is_steady
 from fencepost.harness.analysis.causes.trace import Message, Trace
 from fencepost.harness.analysis.facts.controllers import deposed
-from fencepost.harness.analysis.facts.past import CONTEXT, CONTRARY, UNUSUAL, Past, Remark, at, epoch_of, fields_of
+from fencepost.harness.analysis.past import CONTEXT, CONTRARY, UNUSUAL, Past, Remark, at, broker_of
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
@@ -92,45 +82,30 @@ class Exchanges:
             return message
         queue = self._queued.get(event.node, [])
         queue = queue[: bisect_right(queue, event.index, key=lambda one: one.read_event)][-_MAX_QUEUED:]
-        waiting = [
-            one
-            for one in queue
-            if (
-                one.read_us == message.read_us
-                if (response := self.response(one)) is None
-                else response.sent_step >= step
-            )
-        ]
+
+        def is_waiting(request: Message) -> bool:
+            response = self.response(request)
+            return request.read_us == message.read_us if response is None else response.sent_step >= step
+
+        waiting = list(filter(is_waiting, queue))
         recorded = [self._past.events[index] for index in trace.events_of(step) if index < len(self._past.events)]
-        names = {(one.f.replace("-", "") + "request", fields_of(one).get("broker")) for one in recorded}
+        names = {(one.f.replace("-", "") + "request", broker_of(one)) for one in recorded}
         named = [one for one in waiting if (type(one.content).__name__.lower(), one.source) in names]
         if not named and message in queue and message not in waiting:
             named = [one for one in waiting if not is_steady(one)]
             return named[0] if len(named) == 1 else None
-        return (
-            named[0]
-            if named
-            else message
-            if all(one is message or is_steady(one) for one in waiting)
-            and (not is_steady(message) or len(waiting) <= 1)
-            else None
-        )
+        if named:
+            return named[0]
+        is_only = all(one is message or is_steady(one) for one in waiting)
+        return message if is_only and (not is_steady(message) or len(waiting) <= 1) else None
 
     def _signature(self, request: Message) -> tuple[tuple[Any, ...], tuple[Any, ...]]:
         response = self.response(request)
-        flags: list[Any] = [
-            fact
-            for message in (request, response)
-            if message is not None
-            for _, fact in parts_of(message.content)
-            if isinstance(fact, bool)
-        ]
+        parts = [part for one in (request, response) if one is not None for part in messages.parts_of(one.content)]
+        flags: list[Any] = [fact for _, fact in parts if isinstance(fact, bool)]
         operation = getattr(request.content, "operation", None)
-        paths = (
-            (operation,)
-            if operation is None or isinstance(operation, str)
-            else tuple(fact for name, fact in leaves(operation) if not name)
-        )
+        is_named = operation is None or isinstance(operation, str)
+        paths = [operation] if is_named else [fact for name, fact in messages.leaves(operation) if not name]
         about = [getattr(request.content, name, None) for name in ("topic_id", "transactional_id", "group")]
         flags += [getattr(request.content, "member_epoch", None)]
         return (request.source, type(request.content), *about, *paths), (error_of(response), *flags)
@@ -143,15 +118,14 @@ class Exchanges:
                 if place == 0 or is_late(request) or (is_rare and len(series) - place <= 30):
                     yield request, series
 
+    def _alike(self, request: Message) -> Iterator[Message]:
+        """Yield the requests with the same sender and of the same kind."""
+        kind = type(request.content)
+        return (one for one in self._requests if one.source == request.source and type(one.content) is kind)
+
     def previous_failure(self, request: Message) -> Message | None:
         """Return the response before a request of the same kind, if that had another error."""
-        earlier = [
-            one
-            for one in self._requests
-            if one.sent_us < request.sent_us
-            and one.source == request.source
-            and type(one.content) is type(request.content)
-        ]
+        earlier = [one for one in self._alike(request) if one.sent_us < request.sent_us]
         response = self.response(earlier[-1]) if earlier else None
         return response if error_of(response) not in (None, error_of(self.response(request))) else None
 
@@ -162,18 +136,17 @@ class Exchanges:
         if not hasattr(content, "group") and (topic == OFFSETS_TOPIC or hasattr(content, "topic")):
             return
         topic = OFFSETS_TOPIC if hasattr(content, "offsets") else topic
-        if "COORDINATOR" in (error_of(response) or "") or name_of(response.answers or response) == "FindCoordinator":
+        if (
+            "COORDINATOR" in (error_of(response) or "")
+            or messages.name_of(response.answers or response) == "FindCoordinator"
+        ):
             return
         sent = self._trace.events_of(response.sent_step).stop
         stored = [one for one in partitions if one.startswith(topic)]
-        start = past.last(sent, "leader-start", key=stored[0]) if len(stored) == 1 else None
+        start = past.last(sent, ev.LeaderStart, key=stored[0]) if len(stored) == 1 else None
         if start is not None and start.node != response.source:
-            yield Remark(
-                CONTRARY,
-                f"it was no longer the coordinator: {past.names(start.node or 0)} had become the "
-                f"leader of {start.key} {at(start)}",
-                start,
-            )
+            takeover = f"{past.names(start.node)} had become the leader of {start.key} {at(start)}"
+            yield Remark(CONTRARY, f"it was no longer the coordinator: {takeover}", start)
 
     def is_last(self, request: Message) -> bool:
         """Return whether its sender never sent such a request again."""
@@ -186,133 +159,90 @@ class Exchanges:
             return
         yield from self.coordinator_remarks(response, partitions)
         sent = self._trace.events_of(response.sent_step).stop
-        marker = next(
-            (
-                one
-                for one in past.earlier(sent, "log-append", node=response.source)
-                if one.index < request.read_event or (one.key in partitions and one.value.get("marker"))
-            ),
-            None,
-        )
-        if marker is not None and marker.index >= request.read_event:
-            yield Remark(
-                UNUSUAL,
-                f"while the request waited, since {seconds(request.read_us)}, it had appended a "
-                f"{marker.value['marker'][0]} marker to {marker.key}",
-            )
-        elif response.sent_us - request.read_us > LATE_US:
+        appends = past.earlier(sent, ev.LogAppend, node=response.source)
+        meanwhile = takewhile(lambda one: one.index >= request.read_event, appends)
+        append = next((one for one in meanwhile if one.key in partitions and one.marker), None)
+        if append is not None and append.marker:
+            waited = f"while the request waited, since {seconds(request.read_us)}"
+            yield Remark(UNUSUAL, f"{waited}, it had appended a {append.marker[0]} marker to {append.key}")
+        elif response.sent_us - request.read_us > messages.LATE_US:
             yield Remark(CONTEXT, f"it had received the request at {seconds(request.read_us)}")
         for partition in partitions[:1] if not error_of(response) else ():
-            start = past.last(sent, "follower-start", node=response.source, key=partition)
+            start = past.last(sent, ev.FollowerStart, node=response.source, key=partition)
             if start is not None and start.index >= request.read_event:
-                yield Remark(
-                    CONTRARY, f"it had become a follower of {partition} {at(start)}, in leader epoch {epoch_of(start)}"
-                )
+                words = f"it had become a follower of {partition} {at(start)}, in leader epoch {start.leader_epoch}"
+                yield Remark(CONTRARY, words)
 
     def sender_remarks(self, message: Message) -> Iterator[Remark]:
         """Remark on a sender that claims what it has lost: partitions, or the right to act as the controller."""
-        if claims_partitions(message):
+        if messages.claims_partitions(message):
             yield Remark(CONTRARY, "it joined as a new member, but still claimed the partitions of the old one")
-        is_own = any(not name and _OWN_ZNODES.match(fact) for name, fact in leaves(message.content))
+        is_own = any(not name and _OWN_ZNODES.match(fact) for name, fact in messages.leaves(message.content))
         if is_control(message) or (is_for_zookeeper(message) and not is_steady(message) and not is_own):
             yield from deposed(self._past, message.source, self._trace.events_of(message.sent_step).start)
 
     def remarks(self, message: Message) -> Iterator[Remark]:
         """Remark on a message that was read late, or that came from a deposed controller."""
-        past, sender = self._past, self._past.names(message.source)
+        past = self._past
         if is_late(message):
-            words = (
-                f"{name_of(message)} was {rounded_duration((message.read_us or 0) - message.sent_us)} old: "
-                f"{sender} had sent it at {seconds(message.sent_us)}"
-            )
-            stop = past.last(message.read_event, "node-stopped", node=message.source)
-            newer = (
-                None
-                if message.answers
-                else next(
-                    (
-                        one
-                        for one in self._requests
-                        if one.sent_us > message.sent_us
-                        and one.source == message.source
-                        and type(one.content) is type(message.content)
-                        and one.read_event < message.read_event
-                        and (one.destination == message.destination or not is_control(one))
-                    ),
-                    None,
-                )
-            )
-            if stop is not None and stop.time_us >= message.sent_us:
-                yield Remark(
-                    UNUSUAL if is_steady(message) else CONTRARY - 1, f"{words}, and that process had ended {at(stop)}"
-                )
-            elif newer is not None and (not is_steady(message) or hasattr(message.content, "group")):
-                error = error_of(self.response(newer))
-                yield Remark(
-                    CONTRARY - 1,
-                    f"{words}; a newer one had overtaken it at "
-                    f"{seconds(newer.read_us or 0)}{f', and got {error}' if error else ''}",
-                )
-            else:
-                yield Remark(CONTEXT if is_steady(message) else UNUSUAL, words)
+            yield self._lateness(message)
             yield from self._ended_epoch(message)
         if is_for_zookeeper(message) and message.answers and error_of(message) in ("BADVERSION", "NODEEXISTS"):
             yield from self._other_writer(message.answers)
         owner = getattr(message.content, "transactional_id", None)
-        state = owner and past.last(message.read_event, "txn-state-written", key=owner, node=message.destination)
+        state = owner and past.last(message.read_event, ev.TxnStateWritten, key=owner, node=message.destination)
         response = self.response(message)
         if state and response is not None and error_of(response) and response.sent_step == message.read_step:
-            yield Remark(
-                CONTEXT,
-                f"the last state that it had written was {state.value['state']}, in producer epoch "
-                f"{epoch_of(state, 'producer_epoch')}",
-            )
+            words = f"the last state that it had written was {state.state}, in producer epoch {state.producer_epoch}"
+            yield Remark(CONTEXT, words)
         if is_control(message):
             yield from self._control_remarks(message)
-        if error_of(message) and message.source in (past.header.get("controllers") or ()):
+        if error_of(message) and message.source in past.quorum:
             sent = self._trace.events_of(message.sent_step).start
             if error_of(message) not in ("NOT_CONTROLLER", "NOT_LEADER_OR_FOLLOWER") and not is_steady(message):
                 yield from deposed(past, message.source, sent)
 
+    def _lateness(self, message: Message) -> Remark:
+        """Say how late a message was, and what had happened in the meantime."""
+        age, sender = rounded_duration((message.read_us or 0) - message.sent_us), self._past.names(message.source)
+        words = f"{messages.name_of(message)} was {age} old: {sender} had sent it at {seconds(message.sent_us)}"
+        stop = self._past.node(message.source).at(message.read_event - 1).stop
+        if stop is not None and stop.time_us >= message.sent_us:
+            weight = UNUSUAL if is_steady(message) else CONTRARY - 1
+            return Remark(weight, f"{words}, and that process had ended {at(stop)}")
+        if message.answers is None and (not is_steady(message) or hasattr(message.content, "group")):
+            for newer in self._alike(message):
+                is_faster = newer.sent_us > message.sent_us and newer.read_event < message.read_event
+                if is_faster and (newer.destination == message.destination or not is_control(newer)):
+                    got = f", and got {error}" if (error := error_of(self.response(newer))) else ""
+                    words += f"; a newer one had overtaken it at {seconds(newer.read_us or 0)}{got}"
+                    return Remark(CONTRARY - 1, words)
+        return Remark(CONTEXT if is_steady(message) else UNUSUAL, words)
+
     def _ended_epoch(self, response: Message) -> Iterator[Remark]:
         """Remark on a response to a transaction coordinator that has begun another epoch since its request."""
         request = response.answers
-        facts = () if request is None else leaves(request.content)
+        facts = () if request is None else messages.leaves(request.content)
         epoch = next((fact for name, fact in facts if name == "coordinator_epoch"), None)
         if request is None or epoch is None:
             return
-        producers = producers_of(request)
-        stored = next(
-            (
-                one.value["partition"]
-                for one in self._past.earlier(response.read_event, "txn-state-written")
-                if epoch_of(one, "producer_id") in producers
-            ),
-            None,
-        )
-        load = stored and self._past.last(
-            response.read_event, "txn-coordinator-loaded", node=response.destination, key=stored
-        )
-        if load and epoch_of(load, "coordinator_epoch") > epoch:
-            yield Remark(
-                CONTRARY - 1,
-                f"its request was of coordinator epoch {epoch}, but the coordinator had "
-                f"begun epoch {epoch_of(load, 'coordinator_epoch')} {at(load)}",
-                load,
-            )
+        producers = messages.producers_of(request)
+        states = self._past.earlier(response.read_event, ev.TxnStateWritten)
+        stored = next((one.partition for one in states if one.producer_id in producers), None)
+        load = self._past.last(response.read_event, ev.TxnCoordinatorLoaded, node=response.destination, key=stored)
+        if stored and load and load.coordinator_epoch > epoch:
+            begun = f"the coordinator had begun epoch {load.coordinator_epoch} {at(load)}"
+            yield Remark(CONTRARY - 1, f"its request was of coordinator epoch {epoch}, but {begun}", load)
 
     @cached_property
     def _writes(self) -> list[tuple[Message, set[str]]]:
         """The writes that ZooKeeper did not refuse, with their paths."""
-        return [
-            (one, written_paths(one))
-            for one in self._requests
-            if is_for_zookeeper(one) and not is_steady(one) and not error_of(self.response(one))
-        ]
+        writes = (one for one in self._requests if is_for_zookeeper(one) and not is_steady(one))
+        return [(one, messages.written_paths(one)) for one in writes if not error_of(self.response(one))]
 
     def _other_writer(self, request: Message) -> Iterator[Remark]:
         """Remark on the last write to a znode whose version a request did not expect."""
-        paths = written_paths(request)
+        paths = messages.written_paths(request)
         writes = [one for one, written in self._writes if one.read_step < request.read_step and paths & written]
         if writes:
             write = max(writes, key=lambda one: one.read_step)
@@ -320,71 +250,47 @@ class Exchanges:
             is_lost = reply is None or reply.read_us is None
             if error_of(self.response(request)) == "NODEEXISTS" and not is_lost:
                 return  # clients create the znodes that they need without looking first
-            yield Remark(
-                UNUSUAL + 1 if is_lost or write.source != request.source else CONTEXT,
-                f"{'it' if write.source == request.source else self._past.names(write.source)} had written "
-                f"{min(paths & written_paths(write))} at {seconds(write.read_us or 0)}"
-                + (", and the reply to that write was lost" if is_lost else ""),
+            writer = "it" if write.source == request.source else self._past.names(write.source)
+            words = (
+                f"{writer} had written {min(paths & messages.written_paths(write))} at {seconds(write.read_us or 0)}"
             )
+            lost = ", and the reply to that write was lost" if is_lost else ""
+            yield Remark(UNUSUAL + 1 if is_lost or write.source != request.source else CONTEXT, words + lost)
 
     def _control_remarks(self, request: Message) -> Iterator[Remark]:
-        past, content = self._past, request.content
-        start = past.last(request.read_event, "node-started", node=request.destination)
-        registration = next(
-            (
-                one
-                for one in past.earlier(request.read_event, "broker-registration", "broker-registered")
-                if epoch_of(one, "broker_epoch") == content.broker_epoch
-                and one.error is None
-                and fields_of(one).get("broker", one.node) == request.destination
-            ),
-            None,
-        )
-        if start is not None and registration is not None and registration.index < start.index:
+        past, content, before = self._past, request.content, request.read_event
+        start = past.node(request.destination).at(before - 1).start
+        registrations: list[ev.BrokerRegistration | ev.BrokerRegistered] = [
+            *(one for one in past.earlier(before, ev.BrokerRegistration) if one.broker == request.destination),
+            *past.earlier(before, ev.BrokerRegistered, node=request.destination),
+        ]
+        meant = [one.index for one in registrations if one.error is None and one.broker_epoch == content.broker_epoch]
+        if start is not None and meant and max(meant) < start.index:
             yield Remark(UNUSUAL, f"the request was meant for the process before its restart {at(start)}")
-        if name_of(request) == "LeaderAndIsr":
-            yield from self._refused_states(request)
-        newest = max((getattr(one, "controller_epoch", 0) for one in getattr(content, "partitions", ())), default=0)
-        if (
-            newest > content.controller_epoch
-            and name_of(request) == "LeaderAndIsr"
-            and (not content.is_kraft_controller)
-        ):
-            claim = next(
-                (
-                    one
-                    for one in past.earlier(request.read_event, "controller-claimed")
-                    if epoch_of(one, "controller_epoch") == newest
-                ),
-                None,
-            )
-            yield Remark(
-                CONTRARY,
-                f"the partition's state had controller epoch {newest}, above the controller's own "
-                f"({content.controller_epoch})",
-                claim,
-            )
+        if messages.name_of(request) != "LeaderAndIsr":
+            return
+        yield from self._refused_states(request)
+        newest = max((getattr(one, "controller_epoch", 0) for one in content.partitions), default=0)
+        if newest > content.controller_epoch and not content.is_kraft_controller:
+            claims = (one for one in past.earlier(before, ev.ControllerClaimed) if one.controller_epoch == newest)
+            words = f"the partition's state had controller epoch {newest}, above the controller's own"
+            yield Remark(CONTRARY, f"{words} ({content.controller_epoch})", next(claims, None))
 
     def _refused_states(self, request: Message) -> Iterator[Remark]:
         """Compare the partitions of a refused LeaderAndIsr with the replicas that the broker had."""
-        past, error = self._past, error_of(self.response(request))
+        past, error, index = self._past, error_of(self.response(request)), request.read_event - 1
         for state in request.content.partitions if error else ():
             key = f"{state.topic}-{state.partition}"
-            log = past.logs(key).after(request.read_event - 1).get(request.destination)
-            if log is None:
-                continue
-            if error == "INCONSISTENT_TOPIC_ID" and (deletion := past.deletion(log.topic_id, request.read_event)):
-                yield Remark(
-                    CONTRARY - 1, f"it still had the log of {key} from the topic that was deleted {at(deletion)}"
-                )
-            elif log.role == "leader" and log.epoch == state.leader_epoch and set(log.isr) != set(state.isr):
-                yield Remark(
-                    UNUSUAL,
-                    f"the request changed the ISR of {key} from {list(log.isr)} to "
-                    f"{list(state.isr)}, but the leader epoch stayed {log.epoch}",
-                )
+            own = past.replicas(key).at(index).get(request.destination)
+            deletion = past.deletion(past.logs(key).at(index).of(request.destination).topic_id, index + 1)
+            if error == "INCONSISTENT_TOPIC_ID" and deletion:
+                words = f"it still had the log of {key} from the topic that was deleted {at(deletion)}"
+                yield Remark(CONTRARY - 1, words)
+            elif own and own.leads and own.epoch == state.leader_epoch and set(own.isr) != set(state.isr):
+                words = f"the request changed the ISR of {key} from {list(own.isr)} to {list(state.isr)}"
+                yield Remark(UNUSUAL, f"{words}, but the leader epoch stayed {own.epoch}")
 
     def is_resent_state(self, request: Message) -> bool:
         """Return whether a new controller sends every broker the state that it found. Most brokers have it already."""
-        claim = self._past.last(request.read_event, "controller-claimed", "migration-claimed", node=request.source)
-        return is_control(request) and claim is not None and request.sent_us - claim.time_us < LATE_US
+        claim = self._past.last(request.read_event, ev.ControllerClaimed, ev.MigrationClaimed, node=request.source)
+        return is_control(request) and claim is not None and request.sent_us - claim.time_us < messages.LATE_US

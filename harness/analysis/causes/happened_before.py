@@ -8,7 +8,8 @@ and in a follower's.
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.histories.event import FAULT, INVOKE, OK, Event
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE, OK, Event
 
 _Names = list[tuple[Any, ...]]
 
@@ -19,15 +20,12 @@ def inferred_messages(events: Sequence[Event]) -> list[tuple[int, int]]:
     votes: dict[tuple[Any, ...], list[int]] = {}
     messages = []
     for position, event in enumerate(events):
-        if event.type == FAULT:
-            continue
         received, sent = _ends(event)
         found = [senders[name] for name in received if name in senders]
-        epoch = (event.epochs or {}).get("leader_epoch")
-        if event.f == "raft-vote-granted":
-            votes.setdefault((event.value["candidate"], epoch), []).append(position)
-        elif event.f == "raft-state" and event.value["state"] == "leader":
-            found = votes.get((event.node, epoch), [])
+        if isinstance(event, ev.RaftVoteGranted):
+            votes.setdefault((event.candidate, event.leader_epoch), []).append(position)
+        elif isinstance(event, ev.RaftState) and event.state == "leader":
+            found = votes.get((event.node, event.leader_epoch), [])
         messages += [(sender, position) for sender in found if events[sender].node != event.node or event.node is None]
         senders.update(dict.fromkeys(sent, position))
     return messages
@@ -35,31 +33,34 @@ def inferred_messages(events: Sequence[Event]) -> list[tuple[int, int]]:
 
 def _ends(event: Event) -> tuple[_Names, _Names]:
     """Return the names of the messages that an event has received, and of those that it sends."""
-    f, node, key, value, epochs = event.f, event.node, event.key, event.value, event.epochs or {}
-    if f == "raft-state":
-        return [], [("candidacy", node, epochs.get("leader_epoch"))]
-    if f == "raft-vote-granted":
-        return [("candidacy", value["candidate"], epochs["leader_epoch"])], []
-    if f == "control-request":
-        return [], [("request", node, value["to"], value["request"], epochs["controller_epoch"])]
-    if f in ("request-accepted", "request-fenced"):
-        return [("request", value.get("from"), node, value.get("request"), epochs.get("controller_epoch"))], []
-    if f == "metadata-write":
-        return [], [("metadata", value["end_offset"])]
-    if f == "metadata-applied":
-        return [("metadata", value["end_offset"])], []
-    proposal = key, epochs.get("leader_epoch"), epochs.get("partition_epoch")
-    if f == "isr-proposed":
-        return [], [("proposal", node, *proposal)]
-    if f == "alter-partition":
-        return [("proposal", value["broker"], *proposal)], [("answer", value["broker"], key)]
-    if f == "isr-changed" and value["why"] == "answer":
-        return [("answer", node, key)], []
-    if f == "log-append":
-        record = "record", key, value["base_offset"]
-        return ([("produce", *value["records"][:1])], [record]) if value["role"] == "leader" else ([record], [])
-    if f == "produce-answered":
-        return [], [("acknowledgement", key, *value["records"][:1])]
-    if f == "produce" and event.type == INVOKE:
-        return [], [("produce", *value["records"][:1])]
-    return [("acknowledgement", key, *value["records"][:1])] if f == "produce" and event.type == OK else [], []
+    node, key = event.node, event.key
+    match event:
+        case ev.RaftState():
+            return [], [("candidacy", node, event.leader_epoch)]
+        case ev.RaftVoteGranted():
+            return [("candidacy", event.candidate, event.leader_epoch)], []
+        case ev.ControlRequest():
+            return [], [("request", node, event.to, event.request, event.controller_epoch)]
+        case ev.CheckedRequest(controller_epoch=int()):
+            return [("request", event.from_, node, event.request, event.controller_epoch)], []
+        case ev.MetadataWrite():
+            return [], [("metadata", event.end_offset)]
+        case ev.MetadataApplied():
+            return [("metadata", event.end_offset)], []
+        case ev.IsrProposed():
+            return [], [("proposal", node, key, event.leader_epoch, event.partition_epoch)]
+        case ev.AlterPartition():
+            proposal = "proposal", event.broker, key, event.leader_epoch, event.partition_epoch
+            return [proposal], [("answer", event.broker, key)]
+        case ev.IsrChanged(why="answer"):
+            return [("answer", node, key)], []
+        case ev.LogAppend():
+            record = "record", key, event.base_offset
+            return ([("produce", *event.records_[:1])], [record]) if event.role == "leader" else ([record], [])
+        case ev.ProduceAnswered():
+            return [], [("acknowledgement", key, *event.records_[:1])]
+        case ev.Produce() if event.type == INVOKE:
+            return [], [("produce", *event.records[:1])]
+        case ev.Produce() if event.type == OK:
+            return [("acknowledgement", key, *event.records[:1])], []
+    return [], []

@@ -45,16 +45,17 @@ def leaves(content: Any, topics: Collection[str] | None = None, name: str = "") 
             is_unset = fact is False and defaults.get(field) is False and not field.startswith(("is_", "should_"))
             if not is_unset and field not in _BULK:
                 yield from leaves(fact, topics, field)
-    elif (
-        isinstance(content, tuple | list)
-        and content
-        and (parts_of(content[0]) or (isinstance(content[0], tuple) and content[0] and parts_of(content[0][0])))
-    ):
+    elif isinstance(content, tuple | list) and content and _is_nested(content[0]):
         if topics is None or getattr(content[0], "topic", None) in (None, *topics) or parts_of(content[-1]):
             for item in content[:20]:
                 yield from leaves(item, topics, name)
     elif content is not None and name:
         yield name, content
+
+
+def _is_nested(item: Any) -> bool:
+    """Whether an item of a list has fields, or is a tuple that begins with something that has."""
+    return bool(parts_of(item) or (isinstance(item, tuple) and item and parts_of(item[0])))
 
 
 def name_of(message: Message) -> str:
@@ -73,9 +74,8 @@ def words_of(message: Message, topics: Collection[str]) -> str:
     shown: dict[str, str] = {}
     facts = list(leaves(message.content, topics or None))
     for name, fact in [leaf for leaf in facts if leaf[0] == "arguments"] or facts:
-        is_default = fact in ((), "", -1, {}, (-1,), ("",)) or (
-            fact is False and name.startswith(("want_", "is_migr", "is_trans"))
-        )
+        is_unset = fact is False and name.startswith(("want_", "is_migr", "is_trans"))
+        is_default = is_unset or fact in ((), "", -1, {}, (-1,), ("",))
         if is_default or _UNSHOWN.search(name) or (name == "broker_epoch" and is_control(message)):
             continue
         text = ("yes" if fact else "no") if isinstance(fact, bool) else brief(fact)

@@ -6,17 +6,12 @@ from typing import Any, NamedTuple
 
 from fencepost.harness.analysis.causes.candidates import Candidate, notable, weight_of
 from fencepost.harness.analysis.causes.exchanges import Exchanges
-from fencepost.harness.analysis.causes.messages import (
-    error_of,
-    is_late,
-    is_steady,
-    name_of,
-    words_of,
-)
+from fencepost.harness.analysis.causes.messages import error_of, is_late, is_steady, name_of, words_of
 from fencepost.harness.analysis.causes.subject import Subject
 from fencepost.harness.analysis.causes.trace import Message
-from fencepost.harness.analysis.facts.past import CONTRARY, UNUSUAL, Past, Remark, fields_of, records_of
+from fencepost.harness.analysis.past import CONTRARY, UNUSUAL, Past, Remark, fields_of, records_of
 from fencepost.harness.analysis.sentences import event_sentence, records_words, without_topic_ids
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import rounded_duration, seconds
 from fencepost.histories.event import FAULT, Event
 
@@ -66,13 +61,8 @@ def _kind(candidate: Candidate) -> tuple[Any, ...]:
     event = candidate.event
     if event is None:
         return type(candidate.message and candidate.message.content), candidate.error
-    return (
-        event.f,
-        event.key,
-        event.error,
-        *map(fields_of(event).get, ("step", "state", "how")),
-        *(kind for kind, _ in records_of(event)[:1]),
-    )
+    fields = map(fields_of(event).get, ("step", "state", "how"))
+    return event.f, event.key, event.error, *fields, *(kind for kind, _ in records_of(event)[:1])
 
 
 def _belongs(other: Candidate, best: Candidate, share: float) -> bool:
@@ -98,20 +88,15 @@ def choose(ranked: Sequence[Candidate], max_faults: int) -> list[list[Candidate]
             break
         if _is_fault(best) and sum(_is_fault(step[0]) for step in steps) >= max_faults:
             continue
-        step = [best]
+        step, is_retry = [best], any("retried" in remark.words for remark in best.remarks)
         for other in list(left.values()):
             if _belongs(other, best, scores[id(other)] / scores[id(best)]):
                 step.append(left.pop(id(other)))
             elif other.message is best.message is not None:
                 scores[id(other)] *= 0.85
             elif _kind(other) == _kind(best) and not _is_fault(other):
-                is_retry = any("retried" in remark.words for remark in best.remarks)
                 scores[id(other)] *= 0.3 if is_retry else 0.6 if other.node == best.node else 0.75
-            elif (
-                other.event is not None
-                and other.event.error == best.error is not None
-                and any("retried" in remark.words for remark in best.remarks)
-            ):
+            elif is_retry and other.event is not None and other.event.error == best.error is not None:
                 scores[id(other)] *= 0.3
             elif {one.words for one in best.remarks if one.weight} & {one.words for one in other.remarks}:
                 scores[id(other)] *= 0.6
@@ -123,13 +108,9 @@ def _is_implied(candidate: Candidate, others: Sequence[Candidate]) -> bool:
     """Return whether another candidate says the same better: an event for its message, or the reverse for ZooKeeper."""
     if candidate.event is not None:
         return candidate.event.f in ("zk-answered", "control-request") and any(one.is_sent for one in others)
-    return not candidate.is_sent and any(
-        one.event is not None
-        and one.message is candidate.message
-        and one.event.f != "zk-answered"
-        and one.score >= candidate.score * 0.5
-        for one in others
-    )
+    events = [one for one in others if one.event is not None and one.event.f != "zk-answered"]
+    scores = [one.score for one in events if one.message is candidate.message]
+    return not candidate.is_sent and any(score >= candidate.score * 0.5 for score in scores)
 
 
 def _clauses(candidates: Sequence[Candidate]) -> list[Candidate]:
@@ -139,17 +120,11 @@ def _clauses(candidates: Sequence[Candidate]) -> list[Candidate]:
     best, *others = [one for one in sorted(candidates, key=lambda one: -one.score) if not _is_implied(one, candidates)]
     shown = {_kind(best): best}
     for one in others:
-        is_unusual = one.closeness >= 0.7 and any(
-            remark.weight >= UNUSUAL and remark not in best.remarks for remark in one.remarks
-        )
-        is_strong = (
-            one.score >= top / 4
-            if is_unusual
-            else (one.score >= top / 2 and one.event is not None and weight_of(one.event) > 0)
-        )
-        is_related = (one.closeness >= closest or one.message is best.message) and (
-            is_unusual or abs(one.time_us - best.time_us) <= _BURST_US / 4
-        )
+        adds_remark = any(remark.weight >= UNUSUAL and remark not in best.remarks for remark in one.remarks)
+        is_unusual, is_change = one.closeness >= 0.7 and adds_remark, one.event is not None and weight_of(one.event) > 0
+        is_strong = one.score >= top / 4 if is_unusual else one.score >= top / 2 and is_change
+        is_near = is_unusual or abs(one.time_us - best.time_us) <= _BURST_US / 4
+        is_related = is_near and (one.closeness >= closest or one.message is best.message)
         if is_strong and is_related and len(shown) < _MAX_CLAUSES + is_unusual:
             shown.setdefault(_kind(one), one)
     return sorted(shown.values(), key=lambda one: (one.position, one.event is not None))
@@ -164,6 +139,12 @@ def _strongest_remarks(clauses: Sequence[Candidate], candidates: Sequence[Candid
     return [remark for remark in remarks if remark in strongest]
 
 
+def _journey(message: Message | None) -> tuple[int, int, int, int] | None:
+    if message is None or message.read_us is None:
+        return None
+    return message.source, message.sent_us, message.destination, message.read_us
+
+
 class Wording:
     """Puts the steps of one violation into sentences."""
 
@@ -176,37 +157,24 @@ class Wording:
         steps = [self._step(candidates, sent, [step[0].time_us for step in chosen]) for candidates in chosen]
         subject = self._subject
         if subject.is_overdue and subject.keys and steps and not any("retried" in step.line for step in steps):
-            changes = [
-                one
-                for one in notable(subject, self._past.events)
-                if one.index < subject.end and subject.closeness(one) == 1
-            ]
-            last_us = max([steps[-1].time_us, *(one.time_us for one in changes)])
-            if subject.time_us - last_us > 1_000_000:
-                steps[-1].remarks.append(
-                    f"from {seconds(last_us)} on, nothing but routine traffic concerned "
-                    f"{subject.keys[0]} for {rounded_duration(subject.time_us - last_us)}"
-                )
+            before = (one for one in notable(subject, self._past.events) if one.index < subject.end)
+            last_us = max([steps[-1].time_us, *(one.time_us for one in before if subject.closeness(one) == 1)])
+            if (quiet_us := subject.time_us - last_us) > 1_000_000:
+                quiet = f"nothing but routine traffic concerned {subject.keys[0]} for {rounded_duration(quiet_us)}"
+                steps[-1].remarks.append(f"from {seconds(last_us)} on, {quiet}")
         return steps
 
     def _step(self, candidates: Sequence[Candidate], sent: Sequence[Message | None], times_us: Sequence[int]) -> Step:
         """sent: the messages that other steps describe. times_us: the times of all steps."""
         best = candidates[0]
         if best.event is not None and best.event.type == FAULT:
-            return Step(
-                best.time_us, best.node, "fault", self.sentence(best.event), [], [best.position], best.position, None
-            )
-        # A clause must not jump over another step, unless it would be a step itself.
-        clauses = _clauses(
-            [
-                one
-                for one in candidates
-                if one.score > 0.7 * best.score
-                or not any(
-                    min(one.time_us, best.time_us) < time_us < max(one.time_us, best.time_us) for time_us in times_us
-                )
-            ]
-        )
+            words = self.sentence(best.event)
+            return Step(best.time_us, best.node, "fault", words, [], [best.position], best.position, None)
+
+        def jumps_over_a_step(one: Candidate) -> bool:
+            return any(min(one.time_us, best.time_us) < other < max(one.time_us, best.time_us) for other in times_us)
+
+        clauses = _clauses([one for one in candidates if one.score > 0.7 * best.score or not jumps_over_a_step(one)])
         first, *others = dict.fromkeys(map(self._clause, clauses))
         who = re.match(r"\D*\d+ |", first)[0]  # type: ignore[index]  # the pattern always matches
         words = ", then ".join([first, *(other.removeprefix(who) for other in others)])
@@ -217,11 +185,8 @@ class Wording:
         if message is None and (handled := clauses[-1].message) is not None and self._matters(handled, is_contrary):
             message = handled
             if handled not in sent:
-                lines.insert(
-                    0,
-                    f"it was handling {words_of(handled, self._subject.topics)} from "
-                    f"{self._past.names(handled.source)}",
-                )
+                sender = self._past.names(handled.source)
+                lines.insert(0, f"it was handling {words_of(handled, self._subject.topics)} from {sender}")
         return Step(
             best.time_us,
             best.node,
@@ -230,9 +195,7 @@ class Wording:
             [*map(without_topic_ids, lines)],
             [one.position for one in clauses if one.event is not None],
             max(one.position - (one.event is None) for one in clauses),
-            None
-            if message is None or message.read_us is None
-            else (message.source, message.sent_us, message.destination, message.read_us),
+            _journey(message),
         )
 
     def _matters(self, handled: Message, is_contrary: bool) -> bool:
@@ -257,10 +220,8 @@ class Wording:
         error = error_of(response)
         if candidate.is_sent and message.answers is not None:
             outcome = error_of(message) or words.replace(name_of(message), "success", 1)
-            return (
-                f"{names(message.source)} answered {words_of(message.answers, self._subject.topics)} from "
-                f"{names(message.destination)} with {outcome}"
-            )
+            request = words_of(message.answers, self._subject.topics)
+            return f"{names(message.source)} answered {request} from {names(message.destination)} with {outcome}"
         if candidate.is_sent:
             got = f" and got {error}" if error and response and response.read_us is not None else ""
             return f"{names(message.source)} sent {words} to {names(message.destination)}{got}"
@@ -270,15 +231,11 @@ class Wording:
 
     def sentence(self, event: Event) -> str:
         """Describe an event. Of a metadata write, describe the records about the subject."""
-        subject = self._subject
-        records = [
-            record
-            for record in records_of(event)
-            if subject.has_record(record[1]) or subject.has_broker(record[1].get("broker_id"))
-        ]
-        records = (records if subject.keys else []) or records_of(event)
-        if records and event.f == "metadata-applied":
-            return f"{self._past.names(event.node or 0)} committed {records_words(records)}"
+        subject, records = self._subject, records_of(event)
+        about = [one for one in records if subject.has_record(one[1]) or subject.has_broker(one[1].get("broker_id"))]
+        records = about if about and subject.keys else records
+        if records and isinstance(event, ev.MetadataApplied):
+            return f"{self._past.names(event.node)} committed {records_words(records)}"
         if records:
             event = event._replace(value={**event.value, "records": records})
-        return event_sentence(event, self._past.describer)
+        return event_sentence(event, self._past)

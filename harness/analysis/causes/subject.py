@@ -1,15 +1,21 @@
 """What a violation is about, and how closely an event concerns that."""
 
 import re
-import sys
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from fencepost.harness.analysis.causes.cause import is_partition
-from fencepost.harness.analysis.describer import fault_nodes
-from fencepost.harness.analysis.facts.past import Fields, Past, epoch_of, fields_of, records_of
-from fencepost.harness.analysis.facts.transactions import producer_of
-from fencepost.harness.analysis.sentences import record_partition, record_topic
+from fencepost.harness.analysis.past import (
+    Past,
+    broker_of,
+    fault_nodes,
+    is_partition,
+    producer_of,
+    record_partition,
+    record_topic,
+    records_of,
+    stored_in,
+)
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAULT, OBSERVE, Event
 from fencepost.histories.fault_traits import Trait, has_trait
 from fencepost.histories.vocabulary import SECTIONS
@@ -29,15 +35,14 @@ _GROUP = re.compile(r"(?i)\bgroup ([\w-]+)")
 #: The partitions of this many of a transactional id's last states belong to the subject.
 _LAST_STATES = 8
 _PARTITION = re.compile(r"[\w.-]+-\d+")
-_COORDINATED = ("init-transactions", "txn", "group-generation", "consumer-state")
-_CONTROL = ("controller-claimed", "migration-claimed", "migration-step", "broker-list")
+_COORDINATED = (ev.InitTransactions, ev.Txn, ev.GroupGeneration, ev.ConsumerState)
+_CONTROL = ev.ControllerClaimed | ev.MigrationClaimed | ev.MigrationStep | ev.BrokerList
 
 
 def _has_replicas(past: Past, key: str) -> bool:
     """Return whether a key names a partition. A transactional id such as "app-0" only looks like one."""
-    return is_partition(key) and bool(
-        past.all("leader-start", "leader-seen", "log-truncate", key=key) or past.metadata(key, sys.maxsize)[0]
-    )
+    is_observed = past.all(ev.LeaderStart, ev.LeaderSeen, ev.LogTruncate, key=key)
+    return is_partition(key) and (bool(is_observed) or key in past.metadata.now.changed)
 
 
 class Subject:
@@ -77,8 +82,8 @@ class Subject:
         message = re.split("Faults elsewhere|No fault|All faults", message)[0]
         named = [violation.get("node"), *map(int, _NODE.findall(message)), *(one.node for one in self.evidence)]
         self.nodes = {node for node in named if node is not None}
-        self.replicas = {one.node for key in self.partitions for one in past.all("log-opened", key=key)}
-        self._session_owners = past.describer.session_owners
+        self.replicas = {one.node for key in self.partitions for one in past.all(ev.LogOpened, key=key)}
+        self._session_owners = past.session_owners
         self._sections = {_SECTION.get(one.f) for one in self.evidence} | {
             section for section in SECTIONS if section in violation["rule"]
         }
@@ -89,26 +94,23 @@ class Subject:
         names = [name for row in _ROW.findall(message)[:1] for name in row.split("/")]
         keys += [name for name in names if past.all(*_COORDINATED, key=name)]
         writers = {producer_of(one) for one in self.evidence} | set(map(int, _PRODUCER.findall(message)))
-        states = [
-            one
-            for one in past.all("txn-state-written")
-            if one.index < self.end and (one.key in keys or epoch_of(one, "producer_id") in writers)
-        ]
-        self.producers = {epoch_of(one, "producer_id") for one in states}
+        written = past.all(ev.TxnStateWritten)
+        states = [one for one in written if one.index < self.end and (one.key in keys or one.producer_id in writers)]
+        self.producers = {one.producer_id for one in states}
         keys += [one.key for one in states]
-        keys += [partition for one in states[-_LAST_STATES:] for partition in one.value["partitions"]]
+        keys += [partition for one in states[-_LAST_STATES:] for partition in one.partitions]
         further: list[str | None] = []
         if any(keys) or not any(one.type == OBSERVE for one in self.evidence):
             further += [name for name in _PARTITION.findall(message) if _has_replicas(past, name)]
         further += [name for name in _GROUP.findall(message) if any(one.key == name for one in past.events)]
         for owner in dict.fromkeys(one for one in (*keys, *further) if one and not _has_replicas(past, one)):
             # A group or a transactional id is stored in a partition of an internal topic.
-            stored = (fields_of(one).get("partition") for one in past.events if one.key == owner)
+            stored = (stored_in(one) for one in past.events if one.key == owner)
             further.append(next((name for name in stored if str(name).startswith("__")), None))
         self.further = set(further).difference(keys) if any(keys) else set()
         return [one for one in dict.fromkeys((*keys, *further)) if one is not None]
 
-    def has_record(self, record: Fields) -> bool:
+    def has_record(self, record: ev.RecordFields) -> bool:
         """Return whether a metadata record is about one of the keys."""
         partition = record_partition(record)
         if partition is not None:
@@ -121,12 +123,11 @@ class Subject:
 
     def closeness(self, event: Event) -> float:
         """Return 1 for an event about the subject itself, less for one of its nodes, and 0 for an unrelated one."""
-        value = fields_of(event)
-        if event.f == "zk-session-expired":
-            return 0.9 if self.has_broker(self._session_owners.get(value.get("session", 0))) else 0.3
-        if event.type == FAULT:
+        if isinstance(event, ev.ZkSessionExpired):
+            return 0.9 if self.has_broker(self._session_owners.get(event.session)) else 0.3
+        if isinstance(event, ev.Injected):
             nodes = fault_nodes(event)
-            if value.get("partition") in self.keys or value.get("topic") in self.topics or self.nodes & set(nodes):
+            if event.partition in self.keys or event.topic in self.topics or self.nodes & set(nodes):
                 return 1
             is_near = not self.nodes or has_trait(event.f, Trait.SPLITS_CLUSTER) or any(map(self.has_broker, nodes))
             return 0.8 if is_near else 0.4 if nodes else 0
@@ -134,17 +135,19 @@ class Subject:
         about = [record_partition(one) for _, one in records_of(event) if self.has_record(one)]
         if about or key in self.keys or key in self.topics:
             return 0.7 if self.further.issuperset(about or [key]) else 1
+        broker = broker_of(event)
         if not self.keys:
             if event.type != OBSERVE or (key is not None and _SECTION.get(event.f) != "Processes and disks"):
                 return 0.3 if event.type != OBSERVE or event.node in self.nodes else 0
-            is_own = not self.nodes or event.node in self.nodes or self.has_broker(value.get("broker"))
+            is_own = not self.nodes or event.node in self.nodes or self.has_broker(broker)
             return 0.5 + 0.3 * is_own + 0.2 * (_SECTION.get(event.f) in self._sections)
-        if any(f"/{topic}/" in f"{value.get('path')}/" for topic in self.topics):
+        if isinstance(event, ev.ZkAnswered | ev.ZkWatch) and any(f"/{one}/" in f"{event.path}/" for one in self.topics):
             return 0.9
         if key is not None or event.type != OBSERVE:
             return 0
-        if event.f in _CONTROL or any(self.has_broker(one.get("broker_id")) for _, one in records_of(event)):
+        if isinstance(event, _CONTROL) or any(self.has_broker(one.get("broker_id")) for _, one in records_of(event)):
             return 0.7
         if _SECTION.get(event.f) in ("Raft", "ZooKeeper", "Derived state and promises"):
             return 0.1
-        return 0.7 if any(map(self.has_broker, (event.node, value.get("broker"), value.get("to")))) else 0.3
+        receiver = event.to if isinstance(event, ev.ControlRequest) else broker
+        return 0.7 if self.has_broker(event.node) or self.has_broker(receiver) else 0.3

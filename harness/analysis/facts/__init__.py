@@ -1,5 +1,4 @@
-"""What was true in a cluster at any event, and how an event compares with that.
+"""Remarks about one event: how it compares with the timeline, and what its node knew or could not know.
 
-`past` and `logs` rebuild the state from the history alone. The other modules make remarks about one event: what its
-node knew, or could not know. They describe kinds of event. None of them knows a rule or a bug.
+They describe kinds of event. None of them knows a rule or a bug.
 """

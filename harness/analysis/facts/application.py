@@ -2,8 +2,9 @@
 
 from collections.abc import Iterator
 
-from fencepost.harness.analysis.facts.past import CONTEXT, Past, Remark
-from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
+from fencepost.harness.analysis.past import CONTEXT, Past, Remark
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INFO, OK, Event
 from fencepost.histories.plurals import count
 
 
@@ -13,50 +14,36 @@ def handling(past: Past, partition: str, offset: int, before: int) -> Iterator[t
     They are its first and last delivery, the first commit past it, and the first start from a committed offset after
     its first delivery. before: the index of the first event that is left out.
     """
-
-    def results(name: str) -> list[Event]:
-        return [one for one in past.all(name) if one.index < before and one.type not in (INVOKE, FAIL)]
-
     fetches = [
         one
-        for one in results("app-fetch")
-        if one.type == OK
-        and one.key == partition
-        and any(max(low, one.value["offset"]) <= offset < high for _, low, high in one.value["batches"])
+        for one in past.all(ev.AppFetch, key=partition)
+        if one.index < before
+        and one.type == OK
+        and any(max(low, one.offset) <= offset < high for _, low, high in one.batches)
     ]
     for fetch in fetches[:1] + fetches[1:][-1:]:
         yield fetch, [] if fetch is fetches[0] else [Remark(CONTEXT, f"this delivered offset {offset} again")]
-    commit = next((one for one in results("app-commit") if one.value["offsets"].get(partition, -1) > offset), None)
+    commits = (one for one in past.all(ev.AppCommit) if one.index < before and one.type in (OK, INFO))
+    commit = next((one for one in commits if one.offsets.get(partition, -1) > offset), None)
     if commit is not None:
         yield commit, [_output_before(past, commit, fetches[0], offset)] if fetches else []
-    since = fetches[0].index if fetches else -1
-    start = next(
-        (one for one in results("app-fetch-offsets") if one.index > since and partition in one.value["offsets"]), None
-    )
-    if start is not None:
-        yield start, []
+    for start in past.later(fetches[0].index if fetches else -1, ev.AppFetchOffsets):
+        if start.index < before and start.type in (OK, INFO) and partition in start.offsets:
+            yield start, []
+            return
 
 
-def _output_before(past: Past, commit: Event, fetch: Event, offset: int) -> Remark:
+def _output_before(past: Past, commit: ev.AppCommit, fetch: ev.AppFetch, offset: int) -> Remark:
     """Say how much output the committing instance had had acknowledged since the record was first delivered."""
     sinks = {
         sink
         for inputs, outputs in past.header["application"]["pipelines"]
         for sink in outputs.split(",")
-        if str(fetch.key).rpartition("-")[0] in inputs.split(",")
+        if fetch.key.rpartition("-")[0] in inputs.split(",")
     }
-    records = sum(
-        one.value["count"]
-        for one in past.all("app-produce")
-        if fetch.index < one.index < commit.index
-        and one.type == OK
-        and one.value["instance"] == commit.value["instance"]
-        and str(one.key).rpartition("-")[0] in sinks
-    )
+    sent = (one for one in past.later(fetch.index, ev.AppProduce) if one.index < commit.index and one.type == OK)
+    records = sum(one.count_ for one in sent if one.instance == commit.instance and one.key.rpartition("-")[0] in sinks)
     tried = "attempt to commit" if commit.type == INFO else "commit"
     output = count(records, "acknowledged output record") if records else "no acknowledged output"
-    return Remark(
-        CONTEXT,
-        f"this was the first {tried} past offset {offset} of {fetch.key}; the instance had {output} "
-        "since that record was first fetched",
-    )
+    first = f"this was the first {tried} past offset {offset} of {fetch.key}"
+    return Remark(CONTEXT, f"{first}; the instance had {output} since that record was first fetched")

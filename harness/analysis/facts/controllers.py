@@ -2,7 +2,8 @@
 
 from collections.abc import Iterator
 
-from fencepost.harness.analysis.facts.past import CONTEXT, CONTRARY, UNUSUAL, Past, Remark, at, epoch_of
+from fencepost.harness.analysis.past import CONTEXT, CONTRARY, UNUSUAL, Past, Remark, at
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 
@@ -10,248 +11,181 @@ from fencepost.histories.event import Event
 _SOON_US = 100_000
 
 
-def deposed(past: Past, node: int, before: int, weight: int = CONTRARY - 1) -> Iterator[Remark]:
+def deposed(past: Past, node: int, before: int) -> Iterator[Remark]:
     """Remark if a node that acts as the controller has a successor."""
-    claim = past.successor(node, before)
-    if claim is not None:
-        yield Remark(
-            weight,
-            f"{past.names(node)} was no longer the controller: {past.names(claim.node or 0)} had "
-            f"taken over {at(claim)}, in epoch {epoch_of(claim, 'controller_epoch')}",
-            claim,
-        )
+    if claim := past.successor(node, before):
+        takeover = f"{past.names(claim.node)} had taken over {at(claim)}, in epoch {claim.controller_epoch}"
+        yield Remark(CONTRARY - 1, f"{past.names(node)} was no longer the controller: {takeover}", claim)
 
 
-def acts_as_controller(past: Past, event: Event) -> Iterator[Remark]:
-    return deposed(past, event.node or 0, event.index)
+def acts_as_controller(past: Past, event: ev.Observation) -> Iterator[Remark]:
+    return deposed(past, event.node, event.index)
 
 
-def obeys_controller(past: Past, event: Event) -> Iterator[Remark]:
-    if "controller_epoch" in (event.epochs or {}):
-        yield from deposed(past, event.value["from"], event.index)
+def obeys_controller(past: Past, event: ev.RequestAccepted) -> Iterator[Remark]:
+    if event.controller_epoch is not None:
+        yield from deposed(past, event.from_, event.index)
 
 
-def control_request(past: Past, event: Event) -> Iterator[Remark]:
-    if epoch_of(event, "broker_epoch") < 0:
+def control_request(past: Past, event: ev.ControlRequest) -> Iterator[Remark]:
+    if event.broker_epoch < 0:
         yield Remark(UNUSUAL, "the request had no broker epoch")
 
 
-def raft_state(past: Past, event: Event) -> Iterator[Remark]:
-    value, epoch, node = event.value, epoch_of(event), event.node or 0
-    before = past.last(event.index, "raft-state", node=node)
-    start = past.last(event.index, "node-started", node=node)
+def raft_state(past: Past, event: ev.RaftState) -> Iterator[Remark]:
+    epoch, node = event.leader_epoch, event.node
+    before, start = past.last(event.index, ev.RaftState, node=node), past.node(node).at(event.index).start
     if before is not None and start is not None and before.index < start.index:
-        if before.value["state"] == "leader" and epoch_of(before) == epoch and value["state"] != "resigned":
-            yield Remark(
-                CONTRARY,
-                f"it had just restarted; before that it was the leader of epoch {epoch}, and it did not resign",
-            )
-        elif epoch < epoch_of(before):
-            yield Remark(CONTRARY, f"before its restart it had been in epoch {epoch_of(before)}")
-    durable_epoch, durable_vote = value.get("durable") or (epoch, value.get("voted"))
-    if value.get("voted") is not None and (durable_epoch, durable_vote) != (epoch, value["voted"]):
-        yield Remark(
-            CONTRARY - 1, f"its vote in epoch {epoch} was not synced: its disk still had epoch {durable_epoch}"
-        )
-    if value["state"] == "leader":
-        marks = past.earlier(event.index, "raft-high-watermark")
-        committed, end = (
-            max((mark.value["high_watermark"] for mark in marks), default=0),
-            past.metadata_end(node, event.index),
-        )
-        if end < committed:
+        if before.state == "leader" and before.leader_epoch == epoch and event.state != "resigned":
+            words = f"it had just restarted; before that it was the leader of epoch {epoch}, and it did not resign"
+            yield Remark(CONTRARY, words)
+        elif epoch < before.leader_epoch:
+            yield Remark(CONTRARY, f"before its restart it had been in epoch {before.leader_epoch}")
+    if event.voted is not None and event.durable and tuple(event.durable) != (epoch, event.voted):
+        words = f"its vote in epoch {epoch} was not synced: its disk still had epoch {event.durable[0]}"
+        yield Remark(CONTRARY - 1, words)
+    if event.state == "leader":
+        committed = max((mark.high_watermark for mark in past.earlier(event.index, ev.RaftHighWatermark)), default=0)
+        if (end := past.metadata_end(node, event.index)) < committed:
             yield Remark(UNUSUAL + 1, f"its log ended at offset {end}, but a high watermark had reached {committed}")
     voters = past.voters(node, event.index)
-    if value["state"] == "candidate" and len(voters) > 1 and before and before.value["state"] != "prospective":
+    if event.state == "candidate" and len(voters) > 1 and before and before.state != "prospective":
         yield Remark(UNUSUAL, "it raised its epoch without asking for pre-votes")
     if before is not None and node not in voters and node in (past.header.get("voters") or ()):
         yield Remark(UNUSUAL, f"by its own log it was no longer a voter: the voters were {voters}")
 
 
-def raft_vote(past: Past, event: Event) -> Iterator[Remark]:
-    for vote in past.earlier(event.index, "raft-vote-granted", node=event.node):
-        if epoch_of(vote) == epoch_of(event) and vote.value["candidate"] != event.value["candidate"]:
-            yield Remark(
-                CONTRARY, f"it had voted for {past.names(vote.value['candidate'])} in this epoch {at(vote)}", vote
-            )
+def raft_vote(past: Past, event: ev.RaftVoteGranted) -> Iterator[Remark]:
+    for vote in past.earlier(event.index, ev.RaftVoteGranted, node=event.node):
+        if vote.leader_epoch == event.leader_epoch and vote.candidate != event.candidate:
+            yield Remark(CONTRARY, f"it had voted for {past.names(vote.candidate)} in this epoch {at(vote)}", vote)
             return
 
 
-def raft_high_watermark(past: Past, event: Event) -> Iterator[Remark]:
-    if event.value["state"] != "leader":
+def raft_high_watermark(past: Past, event: ev.RaftHighWatermark) -> Iterator[Remark]:
+    if event.state != "leader":
         return
-    offset, voters = event.value["high_watermark"], past.voters(event.node, event.index)
-    reached = [voter for voter in voters if past.metadata_end(voter, event.index) >= offset]
+    voters = past.voters(event.node, event.index)
+    reached = [voter for voter in voters if past.metadata_end(voter, event.index) >= event.high_watermark]
     if 2 * len(reached) <= len(voters):
         itself = "" if event.node in voters else "; it was no longer a voter itself"
         yield Remark(CONTRARY, f"of the voters {voters}, only {reached} had that offset{itself}")
-    election = past.last(event.index, "raft-state", node=event.node)
-    start = past.metadata_end(event.node or 0, election.index) if election is not None else -1
-    if offset <= start and past.last(event.index, "raft-append", node=event.node):
+    election = past.last(event.index, ev.RaftState, node=event.node)
+    start = past.metadata_end(event.node, election.index) if election is not None else -1
+    if event.high_watermark <= start and past.last(event.index, ev.RaftAppend, node=event.node):
         yield Remark(CONTRARY, f"this committed no record of its own epoch, which began at offset {start}")
 
 
-def raft_voters(past: Past, event: Event) -> Iterator[Remark]:
-    before, state = (past.last(event.index, name, node=event.node) for name in ("raft-voters", "raft-state"))
-    mark, start = (past.last(event.index, name, node=event.node) for name in ("raft-high-watermark", "node-started"))
-    if (
-        before is None
-        or state is None
-        or mark is None
-        or state.value["state"] != "leader"
-        or (start is not None and start.index > state.index)
-    ):
+def raft_voters(past: Past, event: ev.RaftVoters) -> Iterator[Remark]:
+    before = past.last(event.index, ev.RaftVoters, node=event.node)
+    mark = past.last(event.index, ev.RaftHighWatermark, node=event.node)
+    if before is None or mark is None or not _leads(past, event):
         return
     yield Remark(UNUSUAL, f"it was the leader, and the voters had been {past.voters(event.node, event.index)}")
-    if before.value["offset"] >= mark.value["high_watermark"]:
+    if before.offset >= mark.high_watermark:
         yield Remark(CONTRARY, f"the previous change of the voters, {at(before)}, was not yet committed", before)
     if event.node not in past.voters(event.node, event.index + 1):
         yield Remark(UNUSUAL, f"it removed itself, and {_leads_until(past, event)}")
 
 
+def _leads(past: Past, event: ev.Observation) -> bool:
+    state = past.node(event.node).at(event.index).quorum
+    return state is not None and state.state == "leader"
+
+
 def _leads_until(past: Past, event: Event) -> str:
-    end = past.following(event, "raft-state", "node-stopped")
+    end = past.following(event, ev.RaftState, ev.NodeStopped)
     return "stayed the Raft leader " + ("to the end of the run" if end is None else f"until {seconds(end.time_us)}")
 
 
-def controller_claimed(past: Past, event: Event) -> Iterator[Remark]:
-    state, value = past.last(event.index, "raft-state", node=event.node), event.value
-    if state is None or not state.value.get("voter", True):
-        return
-    if state.value["state"] != "leader":
-        yield Remark(CONTRARY, f"its Raft state was {state.value['state']}, not leader")
-    elif value["next_offset"] <= value["epoch_start_offset"]:
-        yield Remark(
-            CONTRARY,
-            f"it had replayed its log only below offset {value['next_offset']}, and its epoch "
-            f"began at offset {value['epoch_start_offset']}",
-        )
+def controller_claimed(past: Past, event: ev.ControllerClaimed) -> Iterator[Remark]:
+    state = past.last(event.index, ev.RaftState, node=event.node)
+    if state is not None and state.voter:
+        if state.state != "leader":
+            yield Remark(CONTRARY, f"its Raft state was {state.state}, not leader")
+        elif event.next_offset <= event.epoch_start_offset:
+            replayed = f"it had replayed its log only below offset {event.next_offset}"
+            yield Remark(CONTRARY, f"{replayed}, and its epoch began at offset {event.epoch_start_offset}")
+    if before := past.last_of_process(event.index, ev.ControllerClaimed, node=event.node):
+        yield Remark(CONTEXT + 1, f"the same process had been the controller in epoch {before.controller_epoch}")
 
 
-def idle_driver(past: Past, event: Event) -> Iterator[Remark]:
-    is_migrating = past.header.get("mode") == "migration" and not any(
-        step.value["step"] == "finalise-controller" for step in past.earlier(event.index, "migration-step")
-    )
-    if (
-        is_migrating
-        and event.node in past.quorum
-        and past.events[-1].time_us - event.time_us > 10 * _SOON_US
-        and not (past.following(event, "migration-claimed", "controller-renounced", "node-stopped"))
-    ):
-        states = past.all("migration-state", node=event.node)
-        state = f"; its last state was {states[-1].value['state']}" if states else ""
+def idle_driver(past: Past, event: ev.ControllerClaimed) -> Iterator[Remark]:
+    is_finalised = any(one.step == "finalise-controller" for one in past.earlier(event.index, ev.MigrationStep))
+    must_take_over = past.header.get("mode") == "migration" and not is_finalised and event.node in past.quorum
+    end = past.following(event, ev.MigrationClaimed, ev.ControllerRenounced, ev.NodeStopped)
+    if must_take_over and end is None and past.end_us - event.time_us > 10 * _SOON_US:
+        states = past.all(ev.MigrationState, node=event.node)
+        state = f"; its last state was {states[-1].state}" if states else ""
         yield Remark(CONTRARY - 1, f"its migration driver never took over ZooKeeper after this{state}")
 
 
-def controller_renounced(past: Past, event: Event) -> Iterator[Remark]:
-    state, end = past.last(event.index, "raft-state", node=event.node), past.following(event, "raft-state")
-    if state is not None and state.value["state"] == "leader" and (end is None or end.time_us > event.time_us + 10_000):
+def controller_renounced(past: Past, event: ev.ControllerRenounced) -> Iterator[Remark]:
+    end = past.following(event, ev.RaftState)
+    if _leads(past, event) and (end is None or end.time_us > event.time_us + 10_000):
         yield Remark(CONTRARY, f"it {_leads_until(past, event)}")
 
 
-def uncommitted_write(past: Past, event: Event) -> Iterator[Remark]:
+def uncommitted_write(past: Past, event: ev.MetadataWrite) -> Iterator[Remark]:
     if event.node not in past.quorum:
         return
-    epoch, end = epoch_of(event, "controller_epoch"), event.value["end_offset"]
-    applied = next(
-        (
-            one
-            for one in past.all("metadata-applied")
-            if one.index > event.index
-            and one.node in past.quorum
-            and epoch_of(one) == epoch
-            and one.value["end_offset"] >= end
-        ),
-        None,
-    )
-    if applied is None and past.events[-1].time_us - event.time_us > _SOON_US:
-        yield Remark(UNUSUAL, "this write was never committed")
-    elif applied is not None and applied.time_us - event.time_us > _SOON_US:
-        yield Remark(UNUSUAL, f"this write was not committed until {seconds(applied.time_us)}")
+    later = (one for one in past.later(event.index, ev.MetadataApplied) if one.node in past.quorum)
+    of_epoch = (one for one in later if one.leader_epoch == event.controller_epoch)
+    commit = next((one for one in of_epoch if one.end_offset >= event.end_offset), None)
+    if past.waited_us(event, commit) > _SOON_US:
+        until = "never committed" if commit is None else f"not committed until {seconds(commit.time_us)}"
+        yield Remark(UNUSUAL, f"this write was {until}")
 
 
-def migration_progress(past: Past, event: Event) -> Iterator[Remark]:
-    before = past.last(event.index, "migration-state", node=event.node)
-    if event.f == "migration-state" and before is not None:
-        yield Remark(CONTEXT, f"its previous state was {before.value['state']}")
-    written = past.last(event.index, "migration-written")
-    committed = max(
-        (
-            one.value["end_offset"]
-            for one in past.earlier(event.index, "metadata-applied")
-            if one.node in past.quorum and one.value.get("records")
-        ),
-        default=0,
-    )
-    is_behind = written is not None and written.value["offset"] < committed - 1
-    if written and is_behind and (event.value.get("step") or event.value.get("state", "").startswith("KRAFT")):
-        yield Remark(
-            UNUSUAL + 1,
-            f"ZooKeeper had the metadata only up to offset {written.value['offset']}, and the "
-            f"quorum had committed up to {committed - 1}",
-        )
+def migration_progress(past: Past, event: ev.MigrationState | ev.MigrationStep) -> Iterator[Remark]:
+    if isinstance(event, ev.MigrationState):
+        if before := past.last(event.index, ev.MigrationState, node=event.node):
+            yield Remark(CONTEXT, f"its previous state was {before.state}")
+        if not event.state.startswith("KRAFT"):
+            return
+    written, applied = past.last(event.index, ev.MigrationWritten), past.earlier(event.index, ev.MetadataApplied)
+    committed = max((one.end_offset for one in applied if one.node in past.quorum and one.records), default=0) - 1
+    if written is not None and written.offset < committed:
+        words = f"ZooKeeper had the metadata only up to offset {written.offset}"
+        yield Remark(UNUSUAL + 1, f"{words}, and the quorum had committed up to {committed}")
 
 
-def snapshot(past: Past, event: Event) -> Iterator[Remark]:
-    applied = past.last(event.index, "metadata-applied", node=event.node)
-    if (
-        applied is not None
-        and applied.value["digest"] == event.value["digest"]
-        and (applied.value["end_offset"] > event.value["end_offset"])
-    ):
-        yield Remark(CONTRARY, f"the snapshot has its state up to offset {applied.value['end_offset']}")
+def snapshot(past: Past, event: ev.RaftSnapshotCreated) -> Iterator[Remark]:
+    applied = past.last(event.index, ev.MetadataApplied, node=event.node)
+    if applied is not None and applied.digest == event.digest and applied.end_offset > event.end_offset:
+        yield Remark(CONTRARY, f"the snapshot has its state up to offset {applied.end_offset}")
 
 
-def broker_list(past: Past, event: Event) -> Iterator[Remark]:
-    before = past.last(event.index, "broker-list", node=event.node)
-    known = dict(before.value["brokers"]) if before and before.epochs == event.epochs else {}
-    for broker, epoch in event.value["brokers"]:
+def broker_list(past: Past, event: ev.BrokerList) -> Iterator[Remark]:
+    before = past.last(event.index, ev.BrokerList, node=event.node)
+    known = dict(before.brokers) if before and before.controller_epoch == event.controller_epoch else {}
+    for broker, epoch in event.brokers:
         if known.get(broker, epoch) != epoch:
-            is_seen = broker in event.value["bounced"]
+            weight, did = (CONTEXT, "treated") if broker in event.bounced else (CONTRARY, "did not treat")
             yield Remark(
-                CONTEXT if is_seen else CONTRARY,
-                f"{past.names(broker)} had a new broker epoch, and the "
-                f"controller {'treated' if is_seen else 'did not treat'} it as restarted",
+                weight, f"{past.names(broker)} had a new broker epoch, and the controller {did} it as restarted"
             )
 
 
-def broker_registered(past: Past, event: Event) -> Iterator[Remark]:
-    if event.value["owner"] != event.value["session"]:
+def broker_registered(past: Past, event: ev.BrokerRegistered) -> Iterator[Remark]:
+    if event.owner != event.session:
         yield Remark(CONTRARY, "its znode belonged to another ZooKeeper session than its own")
-    claim = past.last(event.index, "controller-claimed", "migration-claimed")
-    if (
-        claim is not None
-        and claim.node not in past.quorum
-        and not any(0 <= one.time_us - event.time_us + _SOON_US < 10 * _SOON_US for one in past.all("broker-list"))
-    ):
-        yield Remark(
-            CONTRARY - 1,
-            f"the controller, {past.names(claim.node or 0)}, did not read the list of brokers "
-            f"in the next {9 * _SOON_US // 1000} ms",
-        )
+    claim = past.last(event.index, ev.ControllerClaimed, ev.MigrationClaimed)
+    is_read = any(-_SOON_US <= one.time_us - event.time_us < 9 * _SOON_US for one in past.all(ev.BrokerList))
+    if claim is not None and claim.node not in past.quorum and not is_read:
+        words = f"the controller, {past.names(claim.node)}, did not read the list of brokers"
+        yield Remark(CONTRARY - 1, f"{words} in the next {9 * _SOON_US // 1000} ms")
 
 
-def elected_again(past: Past, event: Event) -> Iterator[Remark]:
-    before = past.last(event.index, "controller-claimed", "node-started", node=event.node)
-    if before is not None and before.f == "controller-claimed":
-        yield Remark(
-            CONTEXT + 1, f"the same process had been the controller in epoch {epoch_of(before, 'controller_epoch')}"
-        )
+def broker_registration(past: Past, event: ev.BrokerRegistration) -> Iterator[Remark]:
+    if event.error is None and event.incarnation_id == event.previous_incarnation_id:
+        weight = CONTEXT if event.previous_broker_epoch == event.broker_epoch else CONTRARY
+        yield Remark(weight, f"the same process was already registered with broker epoch {event.previous_broker_epoch}")
 
 
-def broker_registration(past: Past, event: Event) -> Iterator[Remark]:
-    value = event.value
-    if event.error is None and value["incarnation_id"] == value.get("previous_incarnation_id"):
-        previous = epoch_of(event, "previous_broker_epoch")
-        yield Remark(
-            CONTEXT if previous == epoch_of(event, "broker_epoch") else CONTRARY,
-            f"the same process was already registered with broker epoch {previous}",
-        )
-
-
-def promise(past: Past, event: Event) -> Iterator[Remark]:
-    promised, durable = event.value["promised"], event.value.get("durable")
-    if durable is not None and durable != promised and not (isinstance(durable, int) and durable > promised):
-        yield Remark(CONTRARY, f"it had not synced that: its disk had only {durable}")
-    if "block" in event.value["what"]:
+def promise(past: Past, event: ev.Promise) -> Iterator[Remark]:
+    if event.what == "producer id block":
         yield from acts_as_controller(past, event)
+    durable = None if event.what.startswith("producer id") else event.durable  # Those are not on the node's disk.
+    if durable not in (None, event.promised) and not (isinstance(durable, int) and durable > event.promised):
+        yield Remark(CONTRARY, f"it had not synced that: its disk had only {durable}")

@@ -17,18 +17,23 @@ Roles are tracked for each broker, because a deposed leader or coordinator answe
 successor, and says nothing about that successor. Outages shorter than `SHORTEST_US` (an orderly handover) are left out.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from fencepost.checkers.state.roles import CLAIM_EVENTS, PROCESS_EVENTS, Replica, Replicas
+from fencepost.checkers.state.timeline import REPLICA_EVENTS, Timeline
 from fencepost.harness.analysis.outages.reachability import Reachability
-from fencepost.histories.event import FAULT, INVOKE, Event
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.event import INVOKE, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
 
 CONTROLLER, LEADER, WRITES, COORDINATOR = SERVICES = ("controller", "leader", "writes", "coordinator")
 SHORTEST_US = 20_000
 #: Used in place of a setting while a new coordinator is still loading its groups.
 _LOADING = "loading"
+_OF_CONTROLLERS = (*CLAIM_EVENTS, ev.RaftVoters, ev.RaftHighWatermark, ev.MigrationState, ev.MigrationStep)
+_OF_FAULTS = (ev.Injected, ev.Heal, ev.EndedEarly)
 
 
 @dataclass(slots=True)
@@ -54,362 +59,245 @@ class Outage:
         return self.until_us - self.from_us
 
 
-def outages(header: dict[str, Any], events: Iterable[Event]) -> list[Outage]:
+def outages(header: dict[str, Any], events: Sequence[Event]) -> list[Outage]:
     """Return every outage of a history, ordered by end time."""
-    observer = _Observer(header)
-    for event in events:
-        observer.feed(event)
-    return observer.finish()
-
-
-@dataclass(slots=True)
-class _Leadership:
-    """One broker's view of a partition that it leads.
-
-    appends: base offset and time of its uncommitted appends; kept only while a `hold` is active.
-    """
-
-    epoch: int = -1
-    isr: tuple[int, ...] = ()
-    replicas: tuple[int, ...] = ()
-    min_isr: int = 1
-    appends: list[tuple[int, int]] = field(default_factory=list)
+    return _Observer(Timeline.of(header, events)).measure(events[-1].time_us if events else 0)
 
 
 @dataclass(slots=True)
 class _Partition:
-    """The roles that brokers have for one partition.
+    """A partition that is measured. since: the index of its first event; earlier roles are of a deleted topic.
 
-    leaders: the brokers that act as its leader. latest: the leadership with the highest epoch, even if it has ended.
-    led: the last leader that served clients. coordinators: the brokers that have loaded its groups.
-    epochs: the leader epoch of each replica. stopped: replicas whose process ended and that do not follow again yet.
+    latest: the leader with the highest epoch, even if it leads no more. led: the last leader that served clients.
+    leaders: the brokers among `replicas` that lead, by their epochs.
     """
 
-    leaders: dict[int, _Leadership] = field(default_factory=dict)
-    latest: _Leadership = field(default_factory=_Leadership)
+    since: int
+    latest: Replica
     led: int | None = None
-    coordinators: dict[int, None] = field(default_factory=dict)
-    epochs: dict[int, int] = field(default_factory=dict)
-    stopped: dict[int, None] = field(default_factory=dict)
+    replicas: Replicas = field(default_factory=dict)
+    leaders: Sequence[int] = ()
+
+    def take(self, replicas: Replicas) -> None:
+        own = {node: one for node, one in replicas.items() if one.start is None or one.start.index >= self.since}
+        self.replicas = own
+        self.leaders = sorted((node for node in own if own[node].leads), key=lambda node: own[node].epoch)
+        if self.leaders and own[self.leaders[-1]].epoch >= self.latest.epoch:
+            self.latest = own[self.leaders[-1]]
+
+
+def _assignment(leader: Replica) -> tuple[Sequence[int], int]:
+    """Return the replicas and the min.insync.replicas with which a leader started."""
+    start = leader.start
+    return (start.replicas, start.min_isr or 1) if isinstance(start, ev.LeaderStart) else ((), 1)
 
 
 class _Observer:
-    """Tracks which node provides which service, and records an outage while none does."""
+    """Goes through a timeline, and records an outage while no node provides a service."""
 
-    def __init__(self, header: dict[str, Any]) -> None:
-        self._is_zk = header.get("mode") in ("zk", "migration")
-        #: During a migration, until KRaft takes over: its voters, and its active controller as (epoch, node).
-        self._kraft_voters: tuple[int, ...] = tuple(header["controllers"]) if header.get("mode") == "migration" else ()
-        self._kraft_controller: tuple[int, int | None] = (-1, None)
-        self._quorum: tuple[int, ...] = tuple(
-            header.get("zookeepers" if self._is_zk else "voters") or header.get("controllers") or ()
-        )
-        self._ensemble = self._quorum
-        self._clients: tuple[int, ...] = tuple(header.get("clients") or ())
-        self._properties: dict[str, str] = header.get("properties") or {}
-        #: The factor by which the run shortened the user's timeouts.
-        self._time_factor: int = header.get("times_divided_by", 1)
-        self._reach = Reachability()
-        self._controller: tuple[int, int | None] = (-1, None)
-        #: The voters as each controller knows them, where they can change.
-        self._voters: dict[int | None, tuple[int, ...]] = {}
+    def __init__(self, timeline: Timeline) -> None:
+        self._timeline, self._header = timeline, timeline.header
+        self._properties: dict[str, str] = self._header.get("properties") or {}
+        self._reach = Reachability(timeline)
+        self._controller = timeline.controller.at(-1)
         #: When messages last passed between the active controller and a majority, and between (leader, follower).
         self._quorum_passed_us = 0
         self._fetch_passed_us: dict[tuple[int, int], int] = {}
         self._partitions: dict[str, _Partition] = {}
-        #: The partitions of the offsets topic that hold a group.
-        self._group_partitions: dict[str, None] = {}
-        self._served: dict[tuple[str, str | None], None] = {}
+        self._served: set[tuple[str, str | None]] = set()
         self._open: dict[tuple[str, str | None], Outage] = {}
         self._found: list[Outage] = []
-        self._now_us = 0
-        self._handlers: dict[str, Callable[[Event], None]] = {
-            **dict.fromkeys(Reachability.CONSUMES, self._on_reachability),
-            "migration-state": self._on_migration_state,
-            "migration-step": self._on_migration_step,
-            "controller-claimed": self._claimed,
-            "controller-renounced": self._renounced,
-            "leader-start": self._on_leader_start,
-            "follower-start": self._on_leader_stop,
-            "replica-stopped": self._on_leader_stop,
-            "isr-changed": self._on_isr_change,
-            "coordinator-loaded": self._loaded,
-            "coordinator-unloaded": self._unloaded,
-            "raft-voters": self._voters_changed,
-            "raft-high-watermark": self._quorum_committed,
-            "log-append": self._appended,
-            "high-watermark": self._committed,
-            "subscribe": self._on_subscribe,
-            "delete-topic": self._deleted,
-        }
+        self._index = self._now_us = 0
 
-    def feed(self, event: Event) -> None:
-        self._now_us = event.time_us
-        if event.time_us >= self._reach.next_end_us:
-            self._end_cuts(event.time_us)
-        handler = self._on_reachability if event.type == FAULT else self._handlers.get(event.f)
-        if handler is not None:
-            handler(event)
-
-    def finish(self) -> list[Outage]:
-        """Close the outages that are still open, and return all outages."""
+    def measure(self, end_us: int) -> list[Outage]:
+        """Return all outages. Those that are still open at `end_us` end there."""
+        kinds = (*_OF_CONTROLLERS, *_OF_FAULTS, *PROCESS_EVENTS, *REPLICA_EVENTS, ev.HighWatermark, ev.DeleteTopic)
+        for event in self._timeline.all(*kinds):
+            self._wait_until(event.time_us)
+            self._index = event.index
+            self._take(event)
+        self._wait_until(end_us)
         for outage in self._open.values():
-            outage.until_us, outage.ended = self._now_us, False
+            outage.until_us, outage.ended = end_us, False
             if ".ms=" in (outage.setting or ""):
                 outage.setting = None  # No timeout has ended it.
-            self._found.append(outage)
-        return [
-            outage
-            for outage in self._found
-            if outage.length_us >= SHORTEST_US and (outage.what != COORDINATOR or outage.key in self._group_partitions)
-        ]
+        count = int(self._properties.get("offsets.topic.num.partitions", 50))
+        with_groups = {f"{OFFSETS_TOPIC}-{group_partition(one.key, count)}" for one in self._timeline.all(ev.Subscribe)}
+        found = (one for one in (*self._found, *self._open.values()) if one.length_us >= SHORTEST_US)
+        return [outage for outage in found if outage.what != COORDINATOR or outage.key in with_groups]
 
-    # --- nodes and links ------------------------------------------------------------------------------------------
+    # --- events ---------------------------------------------------------------------------------------------------
 
-    def _on_reachability(self, event: Event) -> None:
-        if event.f == "node-stopped" and event.node is not None:
-            self._stopped(event.node)
-        if self._reach.feed(event):
-            self._update_all(event.node if event.f in ("node-stopped", "node-paused") else None)
-
-    def _end_cuts(self, now_us: int) -> None:
+    def _wait_until(self, now_us: int) -> None:
         """End the network faults that have expired, each at its own end time."""
         while self._reach.next_end_us <= now_us:
             self._now_us = self._reach.next_end_us
-            self._reach.end_cuts(self._now_us)
-            self._update_all()
+            if self._reach.move_to(self._index, self._now_us):
+                self._update_all()
         self._now_us = now_us
 
-    def _stopped(self, node: int) -> None:
-        if self._controller[1] == node:
-            self._controller = (self._controller[0], None)
-        if self._kraft_controller[1] == node:
-            self._kraft_controller = (-1, None)
-        for partition in self._partitions.values():
-            partition.stopped[node] = None
-            partition.leaders.pop(node, None)
-            partition.coordinators.pop(node, None)
+    def _take(self, event: Event) -> None:
+        if isinstance(event, ev.HighWatermark):
+            if self._open or self._reach.holds:
+                self._committed(event)
+        elif isinstance(event, ev.RaftHighWatermark):
+            if self._reach.holds and event.node == self._controller.node:
+                self._quorum_passed_us = event.time_us
+                self._update_controller()
+        elif isinstance(event, PROCESS_EVENTS):
+            self._process_changed(event)
+        elif isinstance(event, _OF_FAULTS):
+            if self._reach.move_to(event.index, event.time_us) or isinstance(event, ev.Heal):
+                self._update_all()
+        elif isinstance(event, _OF_CONTROLLERS):
+            self._controller_changed(event)
+        elif isinstance(event, ev.KeyedObservation):
+            self._role_changed(event)
+        elif event.type == INVOKE:  # A topic that a client asked to delete has no outages.
+            for name in [name for name in self._partitions if name.rpartition("-")[0] == event.key]:
+                self._forget(name)
 
-    def _serves(self, node: int) -> bool:
-        """Whether a broker runs and a client can reach it. A client that is down or paused is no outage."""
-        return self._reach.runs(node) and (
-            not self._clients or not all(self._reach.is_cut(node, client) for client in self._clients)
-        )
+    def _process_changed(self, event: ev.Observation) -> None:
+        node, gone = event.node, event.node if isinstance(event, ev.NodeStopped | ev.NodePaused) else None
+        self._controller = self._timeline.controller.at(event.index)
+        self._reach.move_to(event.index, event.time_us)
+        self._update_controller(gone)
+        for name, partition in self._partitions.items():
+            if node in partition.replicas or node in partition.latest.isr:
+                if isinstance(event, ev.NodeStopped):
+                    partition.take(self._timeline.replicas(name).at(event.index))
+                self._update_partition(name, gone)
 
-    # --- roles ----------------------------------------------------------------------------------------------------
-
-    def _claimed(self, event: Event) -> None:
-        epoch = (event.epochs or {}).get("controller_epoch", 0)
-        if event.node in self._kraft_voters:
-            self._kraft_controller = (epoch, event.node)
-        elif epoch >= self._controller[0]:
-            self._controller, self._quorum_passed_us = (epoch, event.node), event.time_us
-            self._update_controller()
-
-    def _voters_changed(self, event: Event) -> None:
-        self._voters[event.node] = tuple(voter[0] for voter in event.value["voters"])
-        self._update_controller()
-
-    def _quorum_committed(self, event: Event) -> None:
-        if self._reach.has_holds and event.node == self._controller[1]:
+    def _controller_changed(self, event: Event) -> None:
+        before, self._controller = self._controller, self._timeline.controller.at(event.index)
+        if isinstance(event, ev.ControllerClaimed) and event.node == self._controller.node:
             self._quorum_passed_us = event.time_us
-            self._update_controller()
+        if self._controller._replace(waiting=before.waiting) != before or isinstance(event, ev.RaftVoters):
+            self._update_controller(event.node if isinstance(event, ev.ControllerRenounced) else None)
 
-    def _renounced(self, event: Event) -> None:
-        if event.node == self._controller[1]:
-            self._controller = (self._controller[0], None)
-            self._update_controller(event.node)
-
-    def _on_migration_state(self, event: Event) -> None:
-        """The KRaft quorum is the controller from its first write to ZooKeeper on."""
-        if self._kraft_voters and event.value["state"] == "SYNC_KRAFT_TO_ZK":
-            self._is_zk, self._quorum, self._kraft_voters = False, self._kraft_voters, ()
-            self._controller = self._kraft_controller
-            self._update_controller()
-
-    def _on_migration_step(self, event: Event) -> None:
-        """After the operator deletes /controller, a broker can be the controller again."""
-        if event.value["step"] == "delete-znodes":
-            self._is_zk, self._quorum, self._controller = True, self._ensemble, (-1, None)
-            self._update_controller()
-
-    def _on_leader_start(self, event: Event) -> None:
-        assert event.node is not None
-        partition, value = self._partitions.setdefault(event.key or "", _Partition()), event.value
-        leadership = partition.leaders[event.node] = _Leadership(
-            (event.epochs or {}).get("leader_epoch", 0),
-            tuple(value["isr"]),
-            tuple(value.get("replicas", value["isr"])),
-            value.get("min_isr") or 1,
-        )
-        if leadership.epoch >= partition.latest.epoch:
-            partition.latest = leadership
-        partition.epochs[event.node] = leadership.epoch
-        partition.stopped.pop(event.node, None)
-        self._update_partition(event.key or "", partition)
-
-    def _on_leader_stop(self, event: Event) -> None:
-        partition = self._partitions.get(event.key or "")
-        if partition is None or event.node is None:
+    def _role_changed(self, event: ev.KeyedObservation) -> None:
+        name = event.key
+        if isinstance(event, ev.LeaderStart | ev.CoordinatorLoaded):
+            self._partitions.setdefault(name, _Partition(event.index, Replica()))
+        if (partition := self._partitions.get(name)) is None:
             return
-        if event.f == "follower-start":
-            partition.epochs[event.node] = (event.epochs or {}).get("leader_epoch", 0)
-            partition.stopped.pop(event.node, None)
-        ended = partition.leaders.pop(event.node, None)
-        if ended is partition.latest and event.value.get("deleted"):
-            self._forget(event.key or "")
-        else:
+        before = partition.replicas.get(event.node, Replica())
+        partition.take(self._timeline.replicas(name).at(event.index))
+        if isinstance(event, ev.ReplicaStopped) and event.deleted and before is partition.latest:
+            self._forget(name)
+        elif isinstance(event, ev.FollowerStart) and before.leads:
             # A successor that does not take over is as likely a cause as the leader that resigned.
-            gone = () if ended is None else (event.node, event.value.get("leader"))
-            self._update_partition(event.key or "", partition, *gone)
+            self._update_partition(name, event.node, event.leader)
+        elif isinstance(event, ev.CoordinatorUnloaded) or (isinstance(event, ev.ReplicaStopped) and before.leads):
+            self._update_partition(name, event.node)
+        else:
+            self._update_partition(name)
 
-    def _leadership(self, event: Event) -> _Leadership | None:
-        """Return the leadership of the event's broker, if it leads the event's partition."""
-        partition = self._partitions.get(event.key or "")
-        return None if partition is None or event.node is None else partition.leaders.get(event.node)
-
-    def _on_isr_change(self, event: Event) -> None:
-        leadership = self._leadership(event)
-        if leadership is not None:
-            leadership.isr = tuple(event.value["isr"])
-            self._update_partition(event.key or "", self._partitions[event.key or ""])
-
-    def _appended(self, event: Event) -> None:
-        leadership = self._leadership(event) if self._reach.has_holds else None
-        if leadership is not None:
-            leadership.appends.append((event.value["base_offset"], event.time_us))
-
-    def _committed(self, event: Event) -> None:
+    def _committed(self, event: ev.HighWatermark) -> None:
         """A leader committed records with enough replicas, which ends an outage of writes.
 
         Another one may begin at once: a follower that is down can have fetched these records before.
         """
-        leadership, name = self._leadership(event), event.key or ""
-        if leadership is None or event.node is None:
+        name, partition = event.key, self._partitions.get(event.key)
+        if partition is None or event.node not in partition.leaders:
             return
-        if (WRITES, name) in self._open and len(leadership.isr) >= leadership.min_isr:
+        leader = partition.replicas[event.node]
+        if (WRITES, name) in self._open and len(leader.isr) >= _assignment(leader)[1]:
             self._record(WRITES, name, True, (), None)
-            self._update_partition(name, self._partitions[name])
+            self._update_partition(name)
         # Each of the records has reached every ISR member since its append, so these connections worked then.
-        committed_us = [time_us for offset, time_us in leadership.appends if offset < event.value["high_watermark"]]
-        if committed_us:
-            del leadership.appends[: len(committed_us)]
-            for member in event.value["isr"]:
+        if not self._reach.holds:
+            return
+        appends = self._timeline.earlier(event.index, ev.LogAppend, node=event.node, key=name)
+        append = next((one for one in appends if one.base_offset < event.high_watermark), None)
+        if append is not None and append.role == "leader":
+            for member in event.isr or ():
                 link = (event.node, member)
-                self._fetch_passed_us[link] = max(committed_us[-1], self._fetch_passed_us.get(link, 0))
+                self._fetch_passed_us[link] = max(append.time_us, self._fetch_passed_us.get(link, 0))
             self._update_all()
-
-    def _loaded(self, event: Event) -> None:
-        assert event.node is not None
-        partition = self._partitions.setdefault(event.key or "", _Partition())
-        partition.coordinators[event.node] = None
-        self._update_partition(event.key or "", partition)
-
-    def _unloaded(self, event: Event) -> None:
-        partition = self._partitions.get(event.key or "")
-        if partition is not None and event.node in partition.coordinators:
-            del partition.coordinators[event.node]
-            self._update_partition(event.key or "", partition, event.node)
-
-    def _on_subscribe(self, event: Event) -> None:
-        """A client subscribes, so the partition of the offsets topic that holds its group is needed."""
-        if event.type == INVOKE:
-            count = int(self._properties.get("offsets.topic.num.partitions", 50))
-            self._group_partitions[f"{OFFSETS_TOPIC}-{group_partition(event.key or '', count)}"] = None
-
-    def _deleted(self, event: Event) -> None:
-        """A topic that a client asked to delete has no outages."""
-        if event.type == INVOKE:
-            for name in [name for name in self._partitions if name.rpartition("-")[0] == event.key]:
-                self._forget(name)
 
     def _forget(self, name: str) -> None:
         del self._partitions[name]
         for what in SERVICES:
             self._open.pop((what, name), None)
-            self._served.pop((what, name), None)
+            self._served.discard((what, name))
 
     # --- availability ---------------------------------------------------------------------------------------------
 
-    def _update_all(self, gone: int | None = None) -> None:
-        self._update_controller(gone)
-        for name, partition in self._partitions.items():
-            self._update_partition(name, partition, gone)
+    def _serves(self, node: int) -> bool:
+        """Whether a broker runs and a client can reach it. A client that is down or paused is no outage."""
+        clients = self._header.get("clients") if self._reach.cuts else None
+        return self._reach.runs(node) and not (clients and all(self._reach.is_cut(node, one) for one in clients))
+
+    def _update_all(self) -> None:
+        self._update_controller()
+        for name in self._partitions:
+            self._update_partition(name)
 
     def _update_controller(self, gone: int | None = None) -> None:
-        node = self._controller[1]
-        quorum = self._quorum if self._is_zk else self._voters.get(node, self._quorum)
-        works = (
-            node is not None
-            and self._reach.runs(node)
-            and (
-                self._has_session(node)
-                if self._is_zk
-                else self._reach.reaches_majority(node, quorum, self._quorum_passed_us)
+        node, reach = self._controller.node, self._reach
+        if self._controller.on_zookeeper:
+            quorum, timeout = self._header.get("zookeepers") or (), "zookeeper.session.timeout.ms"
+            # It needs a server that can lead a majority, or follow such a leader.
+            leaders = [one for one in quorum if reach.runs(one) and reach.reaches_majority(one, quorum)]
+            servers = [one for one in quorum if any(reach.connected(one, leader) for leader in leaders)]
+            works = node is not None and any(reach.connected(node, server) for server in servers)
+        else:
+            quorum, timeout = self._timeline.voters(node, self._index + 1), "controller.quorum.fetch.timeout.ms"
+            works = (
+                node is not None and reach.runs(node) and reach.reaches_majority(node, quorum, self._quorum_passed_us)
             )
-        )
-        timeout = "zookeeper.session.timeout.ms" if self._is_zk else "controller.quorum.fetch.timeout.ms"
         self._record(CONTROLLER, None, works, (node, gone, *quorum), timeout)
 
-    def _has_session(self, node: int) -> bool:
-        """Return whether a ZooKeeper-mode controller reaches a server that can lead a majority or follow its leader."""
-        reach = self._reach
-        can_lead = [one for one in self._quorum if reach.runs(one) and reach.reaches_majority(one, self._quorum)]
-        return any(
-            reach.connected(node, server) and reach.connected(server, leader)
-            for server in self._quorum
-            for leader in can_lead
-        )
-
-    def _update_partition(self, name: str, partition: _Partition, *gone: int | None) -> None:
-        serving = sorted(filter(self._serves, partition.leaders), key=lambda node: partition.leaders[node].epoch)
-        if serving:
+    def _update_partition(self, name: str, *gone: int | None) -> None:
+        partition = self._partitions[name]
+        if serving := list(filter(self._serves, partition.leaders)):
             partition.led = serving[-1]
         nodes = (partition.led, *gone)
-        takes_over = self._failover_setting(name, partition)
+        takes_over = None if serving else self._failover_setting(name, partition)
         self._record(LEADER, name, bool(serving), nodes, takes_over)
         blocked = [self._blocks_writes(partition, leader) for leader in serving]
         missing, setting = (blocked[-1] if blocked else None) or ([], takes_over)
         self._record(WRITES, name, None in blocked, (*missing, *nodes), setting)
         if name.startswith(OFFSETS_TOPIC):
-            works = any(map(self._serves, partition.coordinators))
+            works = any(one.is_coordinator and self._serves(node) for node, one in partition.replicas.items())
             self._record(COORDINATOR, name, works, nodes, _LOADING if serving else takes_over)
 
     def _blocks_writes(self, partition: _Partition, leader: int) -> tuple[list[int], str | None] | None:
         """Return the replicas and the setting that prevent a leader from committing; None if it can commit."""
-        own, reach = partition.leaders[leader], self._reach
-        missing = [
-            member
-            for member in own.isr
-            if member != leader
-            and (
-                member in partition.stopped
-                or partition.epochs.get(member, -1) > own.epoch
-                or not reach.connected(leader, member)
-                or reach.is_stalled(leader, member, self._fetch_passed_us.get((leader, member), 0))
-            )
-        ]
-        if len(own.isr) < own.min_isr:
+        own = partition.replicas[leader]
+        missing = [member for member in own.isr if member != leader and not self._fetches(partition, leader, member)]
+        assigned, min_isr = _assignment(own)
+        if len(own.isr) < min_isr:
             # The replicas that left the ISR are the cause, however long ago they left.
-            return [*missing, *(replica for replica in own.replicas if replica not in own.isr)], "min.insync.replicas"
-        return (missing, self._isr_shrink_setting()) if missing else None
+            return [*missing, *(replica for replica in assigned if replica not in own.isr)], "min.insync.replicas"
+        if not missing:
+            return None
+        # The shorter of two timeouts removes an unresponsive replica from the ISR.
+        timeouts = self._session_timeout, "replica.lag.time.max.ms"
+        return missing, min(timeouts, key=lambda name: float(self._properties.get(name, "inf")))
+
+    def _fetches(self, partition: _Partition, leader: int, member: int) -> bool:
+        replica, reach = partition.replicas.get(member) or Replica(), self._reach
+        stop = None if replica.role else self._timeline.node(member).at(self._index).stop
+        if stop is not None and stop.index > (replica.start.index if replica.start else partition.since):
+            return False  # It has not begun to follow since its process stopped.
+        if reach.holds and reach.is_stalled(leader, member, self._fetch_passed_us.get((leader, member), 0)):
+            return False
+        return reach.connected(leader, member) and replica.epoch <= partition.replicas[leader].epoch
+
+    @property
+    def _session_timeout(self) -> str:
+        return "zookeeper.session.timeout.ms" if self._controller.on_zookeeper else "broker.session.timeout.ms"
 
     def _failover_setting(self, name: str, partition: _Partition) -> str | None:
         """Return the setting that delays a leader failover: a timeout, or a replication factor of 1."""
         if any(member != partition.led and self._reach.runs(member) for member in partition.latest.isr):
-            return "zookeeper.session.timeout.ms" if self._is_zk else "broker.session.timeout.ms"
-        if len(partition.latest.replicas) == 1:
+            return self._session_timeout
+        if len(_assignment(partition.latest)[0]) == 1:
             offsets = name.rpartition("-")[0] == OFFSETS_TOPIC
             return "offsets.topic.replication.factor" if offsets else "default.replication.factor"
         return None
-
-    def _isr_shrink_setting(self) -> str:
-        """Return the shorter of the two timeouts that remove an unresponsive replica from the ISR."""
-        names = (
-            "zookeeper.session.timeout.ms" if self._is_zk else "broker.session.timeout.ms",
-            "replica.lag.time.max.ms",
-        )
-        return min(names, key=lambda name: float(self._properties.get(name, "inf")))
 
     def _record(
         self, what: str, key: str | None, works: bool, nodes: Iterable[int | None], setting: str | None
@@ -417,7 +305,7 @@ class _Observer:
         place = (what, key)
         outage = self._open.get(place)
         if works:
-            self._served[place] = None
+            self._served.add(place)
             if outage is not None:
                 del self._open[place]
                 outage.until_us = self._now_us
@@ -433,14 +321,11 @@ class _Observer:
     def _with_value(self, setting: str | None, key: str | None) -> str | None:
         if setting is None:
             return None
-        partition = self._partitions.get(key or "")
-        latest = _Leadership() if partition is None else partition.latest
-        by_topic = {
-            "min.insync.replicas": latest.min_isr,
-            "default.replication.factor": len(latest.replicas),
-            "offsets.topic.replication.factor": len(latest.replicas),
-        }
-        value = str(by_topic.get(setting, self._properties.get(setting, "?")))
-        if self._time_factor > 1 and setting.endswith(".ms") and value != "?":
-            value = f"{float(value) * self._time_factor:.12g}"
-        return f"{setting}={value}"
+        assigned, min_isr = _assignment(Replica() if key is None else self._partitions[key].latest)
+        if setting == "min.insync.replicas":
+            return f"{setting}={min_isr}"
+        if setting.endswith(".replication.factor"):
+            return f"{setting}={len(assigned)}"
+        # The run may have shortened the user's timeouts by a factor.
+        value, factor = self._properties.get(setting, "?"), self._header.get("times_divided_by", 1)
+        return f"{setting}={float(value) * factor:.12g}" if factor > 1 and value != "?" else f"{setting}={value}"

@@ -1,7 +1,7 @@
 """Downtime statistics for one run or many: the median and the worst outage, by service and by fault."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from itertools import accumulate
 from typing import Any
 
@@ -83,14 +83,7 @@ def _figures(*counts: dict[int, int]) -> dict[str, int]:
 
 
 def outage_data(outage: Outage) -> dict[str, Any]:
-    return {
-        "key": outage.key,
-        "from_us": outage.from_us,
-        "until_us": outage.until_us,
-        "ended": outage.ended,
-        "fault": outage.fault,
-        "setting": outage.setting,
-    }
+    return {name: value for name, value in asdict(outage).items() if name != "what"}
 
 
 def outage_lines(data: dict[str, Any], verbose: bool = False, times: int = 1) -> list[str]:

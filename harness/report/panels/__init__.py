@@ -5,10 +5,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fencepost.harness.analysis.causes.subject import Subject
-from fencepost.harness.analysis.facts.past import Past
+from fencepost.harness.analysis.past import Past
 from fencepost.harness.report.panels.logs import log_panel
-from fencepost.harness.report.panels.moments import Moment
-from fencepost.harness.report.panels.tables import controller_panel, group_panel, transaction_panel
+from fencepost.harness.report.panels.tables import Moment, controller_panel, group_panel, transaction_panel
+from fencepost.histories import vocabulary as ev
 
 #: The maximum number of partitions whose logs are shown.
 _MAX_LOGS = 2
@@ -19,12 +19,8 @@ _COMMIT_US = 20_000
 def panels(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
     """Return the panels for a violation, the most important first. steps: as in `results.json`."""
     moments = _moments(past, subject, steps)
-    found = [
-        panel(past, key, moments)
-        for key in subject.keys
-        if key not in subject.partitions
-        for panel in (group_panel, transaction_panel)
-    ]
+    owners = [key for key in subject.keys if key not in subject.partitions]
+    found = [panel(past, key, moments) for key in owners for panel in (group_panel, transaction_panel)]
     found += [log_panel(past, partition, moments, steps) for partition in shown_partitions(past, subject)[:_MAX_LOGS]]
     is_deposed = any("no longer the controller" in remark for step in steps for remark in step["remarks"])
     if is_deposed or not (any(found) or subject.has_coordinator or subject.partitions):
@@ -38,7 +34,7 @@ def shown_partitions(past: Past, subject: Subject) -> list[str]:
         one
         for one in subject.partitions
         if not (subject.has_coordinator and one in subject.further)
-        or len({start.node for start in past.earlier(subject.end, "leader-start", key=one)}) > 1
+        or len({start.node for start in past.earlier(subject.end, ev.LeaderStart, key=one)}) > 1
     ]
 
 
@@ -53,20 +49,12 @@ def _moments(past: Past, subject: Subject, steps: Sequence[Mapping[str, Any]]) -
         if step["kind"] == "fault":
             index = past.events[bisect_right(past.events, step["time_us"], key=lambda one: one.time_us) - 1].index
         limit = steps[number]["position"] if number < len(steps) else subject.end
-        for write in (one for one in past.all("metadata-write") if one.index in step["events"]):
-            index = max(
-                index,
-                next(
-                    (
-                        one.index
-                        for one in past.all("metadata-applied")
-                        if write.index < one.index < limit
-                        and one.time_us - write.time_us <= _COMMIT_US
-                        and one.value.get("end_offset") == write.value.get("end_offset")
-                    ),
-                    index,
-                ),
-            )
+        for write in (one for one in past.all(ev.MetadataWrite) if one.index in step["events"]):
+            for applied in past.later(write.index, ev.MetadataApplied):
+                if applied.end_offset == write.end_offset:
+                    is_prompt = applied.index < limit and applied.time_us - write.time_us <= _COMMIT_US
+                    index = max(index, applied.index) if is_prompt else index
+                    break
         moments.append(Moment(str(number), step["time_us"], max([index, *(one.index for one in moments)])))
     shown = [event.index for event in subject.evidence if event.time_us == subject.time_us] or [subject.end - 1]
     return [*moments, Moment("!", subject.time_us, max([*shown, *(moment.index for moment in moments)]))]

@@ -7,11 +7,13 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from typing import Any
 
-from fencepost.harness.analysis.facts.logs import Entry, Log, PartitionLogs
-from fencepost.harness.analysis.facts.past import Past
-from fencepost.harness.report.panels.moments import Moment, distinct, heading
-from fencepost.harness.report.panels.tables import table
+from fencepost.checkers.state.snapshots import Log, Logs
+from fencepost.harness.analysis.past import Past, producer_of
+from fencepost.harness.report.panels.tables import Cells, Moment, distinct, heading, table
+from fencepost.histories import vocabulary as ev
 
+#: (record, leader epoch) -> (producer id, "data" | "COMMIT" | "ABORT"), for transactional records and markers
+_Kinds = Mapping[tuple[str, int], tuple[int, str]]
 _MAX_MOMENTS, _MAX_COLUMNS = 3, 6
 
 
@@ -23,35 +25,19 @@ def log_panel(
     A cell is None or {epoch, text, state: committed/uncommitted/diverging/missing, aborted}. A row's high_watermark is
     the number of columns below it. Empty logs give a table of roles, and a history without logs gives None.
     """
-    logs = past.logs(partition)
-    brokers = sorted(logs.after(moments[-1].index))
+    brokers = sorted(past.logs(partition).at(moments[-1].index).replicas)
     if not brokers:
         return None
-    shown = _decisive(past, partition, moments, steps)
-    states = [
-        log
-        for group in shown
-        for index in (group[0].index,)
-        for log in (*logs.after(index).values(), logs.committed(index))
-    ]
-    columns = _columns(
-        logs,
-        states,
-        [(log, logs.committed(group[0].index)) for group in shown for log in logs.after(group[0].index).values()],
-    )
+
+    def roles(index: int) -> Cells:
+        found = {past.names(broker): _role(past, partition, broker, index) for broker in brokers}
+        cells = {name: (role, "leads" if role.startswith("leader") else "") for name, role in found.items()}
+        return {"controller": (_metadata_words(past, partition, index).removeprefix("Controller: "), ""), **cells}
+
+    shown, kinds = _decisive(past, partition, moments, steps), _kinds(past, partition)
+    columns = _columns([past.logs(partition).at(group[0].index) for group in shown], kinds)
     if not columns:
-        return table(
-            f"The replicas of {partition}, all empty",
-            moments,
-            lambda index: {
-                "controller": (_metadata_words(past, partition, index).removeprefix("Controller: "), ""),
-                **{
-                    past.names(broker): (role, "leads" if role.startswith("leader") else "")
-                    for broker in brokers
-                    for role in (_role(past, logs.after(index).get(broker, Log()), broker, index),)
-                },
-            },
-        )
+        return table(f"The replicas of {partition}, all empty", moments, roles)
     return {
         "kind": "logs",
         "title": f"The replicas of {partition}",
@@ -60,10 +46,19 @@ def log_panel(
             {
                 **heading(group),
                 "note": _metadata_words(past, partition, group[0].index),
-                "rows": [_row(past, partition, broker, group[0].index, columns) for broker in brokers],
+                "rows": [_row(past, partition, broker, group[0].index, columns, kinds) for broker in brokers],
             }
             for group in shown
         ],
+    }
+
+
+def _kinds(past: Past, partition: str) -> _Kinds:
+    return {
+        (record, append.leader_epoch): (producer, append.marker[0] if append.marker else "data")
+        for append in past.all(ev.LogAppend, key=partition)
+        if (producer := producer_of(append)) is not None
+        for record in append.records
     }
 
 
@@ -79,36 +74,26 @@ def _decisive(
         before = Moment(f"before {moment.mark}", moment.time_us, min([*step["events"], step["position"] + 1]) - 1)
         wanted += [moment, before]
         moments = sorted([*moments, before], key=lambda one: (one.index, not one.mark.startswith("before")))
-    groups = [
-        group
-        for group, _ in distinct(
-            moments,
-            lambda index: (
-                {node: (*log[2:], past.stopped(node, index + 1)) for node, log in logs.after(index).items()},
-                _metadata_words(past, partition, index),
-            ),
-        )
-    ]
-    groups = [
-        [one for one in group if not one.mark.startswith("before")] or group
-        for group in groups
-        if logs.after(group[0].index)
-    ]
+
+    def state(index: int) -> Any:
+        replicas = logs.at(index).replicas.items()
+        rows = {node: (log.end, log.high_watermark, _role(past, partition, node, index)) for node, log in replicas}
+        return rows, _metadata_words(past, partition, index)
+
+    groups = [group for group, (rows, _) in distinct(moments, state) if rows]
+    groups = [[one for one in group if not one.mark.startswith("before")] or group for group in groups]
     ranked = sorted(groups, key=lambda group: (not any(one in wanted for one in group), -group[0].index))
     return sorted(ranked[:_MAX_MOMENTS], key=lambda group: group[0].index)
 
 
-def _columns(logs: PartitionLogs, states: Sequence[Log], pairs: Sequence[tuple[Log, Log]]) -> list[tuple[int, int]]:
+def _columns(states: Sequence[Logs], kinds: _Kinds) -> list[tuple[int, int]]:
     """Return the ranges of offsets: the last ones, or those from the first lost or diverging record on."""
-
-    def kind(entry: Entry | None) -> Any:
-        return entry and (entry.epoch, logs.transactions.get(entry))
-
-    wrong = [offset for log, committed in pairs if (offset := log.differs_from(committed)) is not None]
+    differences = (log.differs_from(logs.committed) for logs in states for log in logs.replicas.values())
+    wrong = [offset for offset in differences if offset is not None]
     edges = {0, *wrong}
-    for log in states:
-        edges.update((log.end, log.high_watermark))
-        edges.update(offset for offset in range(1, log.end) if kind(log.at(offset)) != kind(log.at(offset - 1)))
+    for log in (log for logs in states for log in (*logs.replicas.values(), logs.committed)):
+        each = [(entry.epoch, kinds.get((entry.record, entry.epoch))) for entry in log.entries[: log.end]]
+        edges.update((log.end, log.high_watermark), (one for one in range(1, log.end) if each[one] != each[one - 1]))
     if max(edges) <= _MAX_COLUMNS:
         edges.update(range(max(edges)))
     ranges = list(pairwise(sorted(edges)))
@@ -117,68 +102,58 @@ def _columns(logs: PartitionLogs, states: Sequence[Log], pairs: Sequence[tuple[L
 
 
 def _metadata_words(past: Past, partition: str, index: int) -> str:
-    change, state = past.metadata(partition, index + 1)
-    if not state:
-        return "" if change is None else "Controller: the topic is deleted"
-    eligible = list(state.get("eligible_leader_replicas", ()))
-    leader = "no leader" if state.get("leader", -1) < 0 else f"leader {state['leader']}"
-    return f"Controller: {leader}, ISR {list(state.get('isr', ()))}, replicas {list(state.get('replicas', ()))}" + (
-        f", eligible {eligible}" if eligible else ""
-    )
+    metadata = past.metadata.at(index)
+    state = metadata.partitions.get(partition)
+    if state is None:
+        return "Controller: the topic is deleted" if partition in metadata.changed else ""
+    leader = "no leader" if state.leader < 0 else f"leader {state.leader}"
+    eligible = f", eligible {list(state.eligible_leader_replicas)}" if state.eligible_leader_replicas else ""
+    return f"Controller: {leader}, ISR {list(state.isr)}, replicas {list(state.replicas)}{eligible}"
 
 
-def _row(past: Past, partition: str, broker: int, index: int, columns: Sequence[tuple[int, int]]) -> dict[str, Any]:
-    logs, state = past.logs(partition), past.metadata(partition, index + 1)[1]
-    log, committed = logs.after(index).get(broker, Log()), logs.committed(index)
-    leader = logs.after(index).get(state.get("leader", -1), committed)
-    may_lead = broker in (*state.get("isr", ()), *state.get("eligible_leader_replicas", ()))
+def _row(
+    past: Past, partition: str, broker: int, index: int, columns: Sequence[tuple[int, int]], kinds: _Kinds
+) -> dict[str, Any]:
+    logs, state = past.logs(partition).at(index), past.metadata.at(index).partitions.get(partition)
+    log, committed = logs.of(broker), logs.committed
+    leader = committed if state is None else logs.of(state.leader)
     cells: list[dict[str, Any] | None] = []
     for low, high in columns:
         entry = log.at(low)
-        if low >= log.end:
-            cells.append({"state": "missing", "text": "missing"} if may_lead and low < committed.end else None)
+        if entry is None:
+            is_required = state is not None and state.may_elect(broker) and low < committed.end
+            cells.append({"state": "missing", "text": "missing"} if is_required else None)
             continue
         right = (committed.at(low) or leader.at(low)) if log.topic_id == committed.topic_id else None
-        producer, kind = logs.transactions.get(entry, (None, "data")) if entry else (None, "data")
-        cells.append(
-            {
-                "state": "diverging"
-                if entry and right and entry != right
-                else "committed"
-                if low < log.high_watermark
-                else "uncommitted",
-                "epoch": entry and entry.epoch,
-                "aborted": kind == "data" and _ending(logs, log, low, producer) == "ABORT",
-                "text": kind
-                if kind != "data"
-                else entry.record
-                if entry and high == low + 1
-                else f"{high - low} records",
-            }
-        )
-    return {
-        "name": past.names(broker),
-        "role": _role(past, log, broker, index),
-        "cells": cells,
-        "high_watermark": sum(high <= log.high_watermark for _, high in columns),
-    }
+        is_diverging = right is not None and (right.record, right.epoch) != (entry.record, entry.epoch)
+        status = "diverging" if is_diverging else "committed" if low < log.high_watermark else "uncommitted"
+        producer, kind = kinds.get((entry.record, entry.epoch), (None, "data"))
+        text = kind if kind != "data" else entry.record if high == low + 1 else f"{high - low} records"
+        is_aborted = kind == "data" and producer is not None and _ending(kinds, log, low, producer) == "ABORT"
+        cells.append({"state": status, "epoch": entry.epoch, "aborted": is_aborted, "text": text})
+    name, role = past.names(broker), _role(past, partition, broker, index)
+    below = sum(high <= log.high_watermark for _, high in columns)
+    return {"name": name, "role": role, "cells": cells, "high_watermark": below}
 
 
-def _ending(logs: PartitionLogs, log: Log, offset: int, producer: int | None) -> str | None:
+def _ending(kinds: _Kinds, log: Log, offset: int, producer: int) -> str | None:
     """Return the marker that ends the transaction of a record, if the log has it."""
-    if producer is None:
-        return None
-    later = (logs.transactions.get(entry) for entry in log.entries[offset : log.end] if entry)
-    return next((one[1] for one in later if one is not None and one[0] == producer and one[1] != "data"), None)
+    later = filter(None, (kinds.get((entry.record, entry.epoch)) for entry in log.entries[offset : log.end]))
+    return next((kind for writer, kind in later if writer == producer and kind != "data"), None)
 
 
-def _role(past: Past, log: Log, broker: int, index: int) -> str:
+def _role(past: Past, partition: str, broker: int, index: int) -> str:
+    topic_id, replica = (
+        past.logs(partition).at(index).of(broker).topic_id,
+        past.replicas(partition).at(index).get(broker),
+    )
     if past.stopped(broker, index + 1):
         return "down"
-    if log.topic_id is None:
+    if topic_id is None:
         return "no replica"
-    if past.deletion(log.topic_id, index + 1):
+    if past.deletion(topic_id, index + 1):
         return "has the deleted topic"
-    if log.role == "leader":
-        return f"leader, epoch {log.epoch}, ISR\N{NO-BREAK SPACE}{','.join(map(str, log.isr))}"
-    return f"follower, epoch {log.epoch}" if log.role else "not started"
+    if replica is None or not replica.role:
+        return "not started"
+    isr = f", ISR\N{NO-BREAK SPACE}{','.join(map(str, replica.isr))}" if replica.leads else ""
+    return f"{replica.role}, epoch {replica.epoch}{isr}"

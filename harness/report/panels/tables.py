@@ -2,20 +2,47 @@
 
 from collections import Counter
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import Any, NamedTuple, TypeVar
 
 from fencepost.harness.analysis.causes.subject import Subject
-from fencepost.harness.analysis.facts.groups import owned
-from fencepost.harness.analysis.facts.past import Past, epoch_of
+from fencepost.harness.analysis.past import Past
 from fencepost.harness.analysis.sentences import without_topic_ids
-from fencepost.harness.report.panels.moments import Moment, distinct, heading
-from fencepost.histories.event import Event
+from fencepost.histories import vocabulary as ev
 
-#: A row's name -> (its text, "leads" | "wrong" | "")
-Cells = dict[str, tuple[str, str]]
+#: A text and its style: "leads", "wrong" or "".
+Cell = tuple[str, str]
+#: By the name of the row.
+Cells = dict[str, Cell]
 _MAX_COLUMNS, _MAX_ROWS = 5, 12
 #: The row that follows those of a group's members.
 _LAST_COMMIT = "last commit"
+
+T = TypeVar("T")
+
+
+class Moment(NamedTuple):
+    """A step or the violation. mark: its number, or "!". index: that of the last event up to it."""
+
+    mark: str
+    time_us: int
+    index: int  # type: ignore[assignment]  # shadows tuple.index, as in `Event`
+
+
+def heading(group: Sequence[Moment]) -> dict[str, Any]:
+    """Return {marks, time_us, until_us} of moments that share a state."""
+    return {"marks": [one.mark for one in group], "time_us": group[0].time_us, "until_us": group[-1].time_us}
+
+
+def distinct(moments: Sequence[Moment], state: Callable[[int], T]) -> list[tuple[list[Moment], T]]:
+    """Return the state after each moment. Consecutive moments with the same state share it."""
+    found: list[tuple[list[Moment], T]] = []
+    for moment in moments:
+        now = state(moment.index)
+        if found and found[-1][1] == now:
+            found[-1][0].append(moment)
+        else:
+            found.append(([moment], now))
+    return found
 
 
 def table(title: str, moments: Sequence[Moment], state: Callable[[int], Cells]) -> dict[str, Any] | None:
@@ -23,16 +50,9 @@ def table(title: str, moments: Sequence[Moment], state: Callable[[int], Cells]) 
     columns = [column for column in distinct(moments, state) if column[1]][-_MAX_COLUMNS:]
     names = list(dict.fromkeys(name for _, cells in reversed(columns) for name in cells))[:_MAX_ROWS]
     names.sort(key=lambda name: name == _LAST_COMMIT)
-    return (
-        {
-            "kind": "table",
-            "title": title,
-            "columns": [heading(group) for group, _ in columns],
-            "rows": [[name, [cells.get(name, ("", "")) for _, cells in columns]] for name in names],
-        }
-        if names
-        else None
-    )
+    rows = [[name, [cells.get(name, ("", "")) for _, cells in columns]] for name in names]
+    headings = [heading(group) for group, _ in columns]
+    return {"kind": "table", "title": title, "columns": headings, "rows": rows} if rows else None
 
 
 def _listed(partitions: Sequence[str]) -> str:
@@ -52,47 +72,41 @@ def group_panel(past: Past, group: str, moments: Sequence[Moment]) -> dict[str, 
 
 
 def _assigned(past: Past, group: str, before: int) -> Cells:
-    last = past.last(before, "group-assignment", "consumer-group-changed", key=group)
-    if last is None:
-        return {}
-    if last.f == "group-assignment":
-        epoch = f"generation {epoch_of(last, 'generation')}"
-        members = {member: f"assigned {_listed(own)}" for member, own in last.value["assignment"].items()}
-    else:
-        epoch = f"group epoch {epoch_of(last, 'group_epoch')}"
+    last = past.last(before, ev.GroupAssignment, ev.ConsumerGroupChanged, key=group)
+    if isinstance(last, ev.GroupAssignment):
+        epoch = f"generation {last.generation}"
+        members = {member: f"assigned {_listed(own)}" for member, own in last.assignment.items()}
+    elif isinstance(last, ev.ConsumerGroupChanged):
+        epoch = f"group epoch {last.group_epoch}"
         members = {
             member: f"epoch {one['epoch']}, assigned {_listed(one['assigned'])}"
             + (f", revoking {_listed(one['revoking'])}" if one["revoking"] else "")
-            for member, one in last.value["members"].items()
+            for member, one in last.members.items()
         }
-    join = past.last(before, "group-generation", key=group)
+    else:
+        return {}
+    join = past.last(before, ev.GroupGeneration, key=group)
     if join is not None and join.index > last.index:
         members = {member: f"{text} in {epoch}" for member, text in members.items()}
-        epoch = f"generation {epoch_of(join, 'generation')}, not yet assigned"
-    for removal in past.earlier(before, "group-member-removed", key=group):
+        epoch = f"generation {join.generation}, not yet assigned"
+    for removal in past.earlier(before, ev.GroupMemberRemoved, key=group):
         if removal.index > last.index:
-            members[removal.value["member"]] = f"removed ({removal.value['why']})"
-    return {
-        "coordinator": (f"{past.names(last.node or 0)}, {epoch}", "leads"),
-        **{member: (text, "") for member, text in members.items()},
-    }
+            members[removal.member] = f"removed ({removal.why})"
+    coordinator = _coordinator(past, max(last, join or last), epoch, before)
+    return {"coordinator": coordinator, **{member: (text, "") for member, text in members.items()}}
+
+
+def _coordinator(past: Past, last: ev.Observation, epoch: str, before: int, has_resigned: bool = False) -> Cell:
+    """Name the coordinator that recorded the event `last`. It is none if its process has stopped since."""
+    words, stop = f"{past.names(last.node)}, {epoch}", past.node(last.node).at(before - 1).stop
+    return (f"none (last: {words})", "") if has_resigned or (stop and stop.index > last.index) else (words, "leads")
 
 
 def _believed(past: Past, group: str, before: int) -> Cells:
     """Return, by member, what the consumers that own something believe they own."""
-    latest = {
-        str(one.value["consumer"]): one for one in past.all("consumer-rebalanced", key=group) if one.index < before
-    }
-    held = {
-        (latest[consumer].value["member"], past.names(latest[consumer].node or 0)): list(partitions)
-        for consumer, partitions in owned(past, group, before).items()
-        if partitions
-    }
-    claims = {
-        one.value["partition"]: one.value["owner"]
-        for one in past.all("partition-owned", key=group)
-        if one.index < before
-    }
+    consumers = [one for one in past.consumers.at(before - 1).values() if one.group == group and one.owned]
+    held = {(one.member, past.names(one.node)): list(one.owned) for one in consumers}
+    claims = {one.partition: one.owner for one in past.all(ev.PartitionOwned, key=group) if one.index < before}
     for partition, owner in claims.items():
         if owner is not None:
             held.setdefault((owner, "the consumer"), []).append(partition)
@@ -104,15 +118,13 @@ def _believed(past: Past, group: str, before: int) -> Cells:
 
 
 def _offsets(past: Past, group: str, before: int) -> Cells:
-    commit = past.last(before, "offset-commit-accepted", "txn-offsets-accepted", key=group)
+    commit = past.last(before, ev.OffsetCommitAccepted, ev.TxnOffsetsAccepted, key=group)
     if commit is None:
         return {}
-    offsets = ", ".join(f"{partition} at {offset}" for partition, offset in commit.value["offsets"].items())
-    generation = epoch_of(commit, "generation")
-    sender = f" by {commit.value['member']} in generation {generation}" if commit.value.get("member") else ""
-    is_stale = 0 <= generation < epoch_of(commit, "current_generation") or commit.value.get(
-        "current_member_of_instance"
-    ) not in (None, commit.value.get("member"))
+    offsets = ", ".join(f"{partition} at {offset}" for partition, offset in commit.offsets.items())
+    sender = f" by {commit.member} in generation {commit.generation}" if commit.member else ""
+    is_replaced = commit.current_member_of_instance not in (None, commit.member)
+    is_stale = is_replaced or 0 <= commit.generation < (commit.current_generation or 0)
     return {_LAST_COMMIT: (offsets + sender, "wrong" if is_stale else "")}
 
 
@@ -120,91 +132,58 @@ def transaction_panel(past: Past, transactional_id: str, moments: Sequence[Momen
     """Return the state that the coordinator had last written for a transactional id."""
 
     def state(index: int) -> Cells:
-        last = past.last(index + 1, "txn-state-written", key=transactional_id)
-        return (
-            {}
-            if last is None
-            else {
-                "coordinator": _coordinator(past, last, index + 1),
-                "state": (", ".join([last.value["state"], *last.value["partitions"]]), ""),
-                "producer": (f"id {epoch_of(last, 'producer_id')}, epoch {epoch_of(last, 'producer_epoch')}", ""),
-            }
-        )
+        last = past.last(index + 1, ev.TxnStateWritten, key=transactional_id)
+        if last is None:
+            return {}
+        loads = past.earlier(index + 1, ev.TxnCoordinatorLoaded, key=last.partition)
+        newest = max([last, *loads], key=lambda one: (one.coordinator_epoch, one.index))
+        unload = past.following(newest, ev.TxnCoordinatorUnloaded, key=last.partition)
+        has_resigned = unload is not None and unload.index <= index
+        return {
+            "coordinator": _coordinator(past, newest, f"epoch {newest.coordinator_epoch}", index + 1, has_resigned),
+            "state": (", ".join([last.state, *last.partitions]), ""),
+            "producer": (f"id {last.producer_id}, epoch {last.producer_epoch}", ""),
+        }
 
     return table(f"The transactions of {transactional_id}", moments, state)
-
-
-def _coordinator(past: Past, written: Event, before: int) -> tuple[str, str]:
-    """Return the newest coordinator of the partition that holds a transaction's state."""
-    key = written.value["partition"]
-    newest = max(
-        [written, *past.earlier(before, "txn-coordinator-loaded", key=key)],
-        key=lambda one: (epoch_of(one, "coordinator_epoch"), one.index),
-    )
-    words = f"{past.names(newest.node or 0)}, epoch {epoch_of(newest, 'coordinator_epoch')}"
-    ends = (
-        past.last(before, "txn-coordinator-unloaded", node=newest.node, key=key),
-        past.last(before, "node-stopped", node=newest.node),
-    )
-    return (f"none (last: {words})", "") if any(end and end.index > newest.index for end in ends) else (words, "leads")
 
 
 def controller_panel(past: Past, subject: Subject, moments: Sequence[Moment]) -> dict[str, Any] | None:
     """Return each node's role and epoch in its own view."""
     ensemble, brokers = past.header.get("zookeepers") or (), past.header.get("brokers") or ()
     is_about_ensemble = bool(subject.nodes) and subject.nodes <= set(ensemble) and not past.quorum
-    nodes = (
-        ensemble
-        if is_about_ensemble
-        else [*past.quorum, *(broker for broker in brokers if ensemble or broker in subject.nodes)]
-    )
-    return table(
-        "Who believed in which epoch",
-        moments,
-        lambda index: {past.names(node): belief for node in nodes if (belief := _belief(past, node, index + 1))[0]},
-    )
+    others = [*past.quorum, *(broker for broker in brokers if ensemble or broker in subject.nodes)]
+
+    def state(index: int) -> Cells:
+        cells = {
+            past.names(node): _belief(past, node, index + 1) for node in (ensemble if is_about_ensemble else others)
+        }
+        return {name: cell for name, cell in cells.items() if cell[0]}
+
+    return table("Who believed in which epoch", moments, state)
 
 
-def _belief(past: Past, node: int, before: int) -> tuple[str, str]:
-    process = past.last(before, "node-started", "node-stopped", "node-paused", "node-resumed", node=node)
-    if process is not None and process.f == "node-stopped":
+def _belief(past: Past, node: int, before: int) -> Cell:
+    state = past.node(node).at(before - 1)
+    if state.is_down:
         return "down", ""
-    start = past.last(before, "node-started", node=node)
-    office, state, obeyed = (
-        event if event is not None and (start is None or event.index > start.index) else None
-        for event in (
-            past.last(before, "controller-claimed", "controller-renounced", node=node),
-            past.last(before, "raft-state", "zk-state", node=node),
-            next(
-                (
-                    one
-                    for one in past.earlier(before, "request-accepted", node=node)
-                    if epoch_of(one, "controller_epoch") >= 0
-                ),
-                None,
-            ),
-        )
-    )
-    parts, style = ["paused"] if process is not None and process.f == "node-paused" else [], ""
-    if state is not None:
-        role, voted = state.value["state"], state.value.get("voted")
-        epoch = max(epoch_of(state), epoch_of(state, "current_epoch"))
-        parts.append(f"{role} in epoch {epoch}" + (f", voted for {voted}" if voted and role != "leader" else ""))
-        style = "leads" if role in ("leader", "leading") else ""
-    if office is not None and office.f == "controller-claimed":
-        is_replaced = past.successor(node, before) is not None
-        if state is None or state.value["state"] != "resigned":  # after resigning it can append nothing
-            parts.append(
-                ("active" if state else f"controller in epoch {epoch_of(office, 'controller_epoch')}")
-                + ", but replaced" * is_replaced
-            )
-            style = "wrong" if is_replaced else "leads"
-    elif obeyed is not None and state is None:
-        parts.append(f"obeys {past.names(obeyed.value['from'])} in epoch {epoch_of(obeyed, 'controller_epoch')}")
-        known = obeyed.value.get("local_controller_epoch", -1)
-        if known > epoch_of(obeyed, "controller_epoch"):
-            parts.append(f"knew epoch {known}")
-        style = "wrong" if parts[-1].startswith("knew") or past.successor(obeyed.value["from"], obeyed.index) else ""
-    mark = past.last(before, "raft-high-watermark", node=node)
-    log = f"\nlog end {past.metadata_end(node, before)}" if state and past.all("raft-append", node=node) else ""
-    return "; ".join(parts) + log + (f", high watermark {mark.value['high_watermark']}" if log and mark else ""), style
+    quorum, parts, style = state.quorum, ["paused"] if state.is_paused else [], ""
+    if quorum is not None:
+        voted = quorum.voted if isinstance(quorum, ev.RaftState) and quorum.state != "leader" else None
+        parts.append(f"{quorum.state} in epoch {state.quorum_epoch}" + (f", voted for {voted}" if voted else ""))
+        style = "leads" if quorum.state in ("leader", "leading") else ""
+    accepted = past.earlier(before, ev.RequestAccepted, node=node)
+    obeyed = next((one for one in accepted if one.controller_epoch is not None), None)
+    if state.claim is not None:
+        if quorum is None or quorum.state != "resigned":  # after resigning it can append nothing
+            role = "active" if quorum else f"controller in epoch {state.claim.controller_epoch}"
+            role, style = (f"{role}, but replaced", "wrong") if past.successor(node, before) else (role, "leads")
+            parts.append(role)
+    elif quorum is None and obeyed is not None and (state.start is None or obeyed.index > state.start.index):
+        parts.append(f"obeys {past.names(obeyed.from_)} in epoch {obeyed.controller_epoch}")
+        knew_better = (obeyed.local_controller_epoch or 0) > (obeyed.controller_epoch or 0)
+        parts += [f"knew epoch {obeyed.local_controller_epoch}"] if knew_better else []
+        style = "wrong" if knew_better or past.successor(obeyed.from_, obeyed.index) else ""
+    mark = past.last(before, ev.RaftHighWatermark, node=node)
+    log = f"\nlog end {past.metadata_end(node, before)}" if quorum and past.all(ev.RaftAppend, node=node) else ""
+    return "; ".join(parts) + log + (f", high watermark {mark.high_watermark}" if log and mark else ""), style

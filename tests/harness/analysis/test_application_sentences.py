@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from fencepost.harness.analysis.causes import Causes
-from fencepost.harness.analysis.describer import Describer
+from fencepost.harness.analysis.past import Past
 from fencepost.harness.analysis.sentences import event_sentence
 from fencepost.histories.event import FAIL, INFO, INVOKE, OBSERVE, OK, Event
 
@@ -19,6 +19,11 @@ HEADER = {
 SENT = {"count": 6, "acks": 1}
 
 
+def _plain(f: str) -> dict[str, Any]:
+    """The field of a request that is not in a transaction."""
+    return {"transactional_id": None} if f in ("app-produce", "app-commit") else {}
+
+
 def _event(index: int, kind: str, f: str, key: str, error: str | None = None, **value: Any) -> Event:
     return Event(
         index=index,
@@ -28,7 +33,7 @@ def _event(index: int, kind: str, f: str, key: str, error: str | None = None, **
         process=0,
         node=None,
         key=key,
-        value={"instance": 0, "broker": 1, **value},
+        value={"instance": 0, "broker": 1, **_plain(f), **value},
         error=error,
         epochs=None,
     )
@@ -65,7 +70,7 @@ def _event(index: int, kind: str, f: str, key: str, error: str | None = None, **
     ],
 )
 def test_requests_in_words(event: Event, words: str) -> None:
-    assert event_sentence(event, Describer(HEADER, [event])) == f"instance 0 {words}"
+    assert event_sentence(event, Past(HEADER, [event])) == f"instance 0 {words}"
 
 
 def test_the_steps_to_a_skipped_input_follow_that_record() -> None:

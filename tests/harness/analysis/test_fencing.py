@@ -2,7 +2,7 @@
 
 from summaries import HEADER
 
-from fencepost.harness.analysis.fencing import fenced_requests
+from fencepost.harness.analysis.sentences import fenced_requests
 from fencepost.histories.recorder import Recorder
 
 

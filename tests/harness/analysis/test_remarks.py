@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from fencepost.harness.analysis.facts.past import Past
 from fencepost.harness.analysis.facts.remarks import remarks_on
+from fencepost.harness.analysis.past import Past
 from fencepost.histories.recorder import Recorder
 
 HEADER = {"mode": "kraft", "controllers": [101], "brokers": [1, 2]}

@@ -19,7 +19,7 @@ from prompt_toolkit.output import DummyOutput
 from zombie_controller import zombie_run
 
 import fencepost
-from fencepost.harness.analysis.describer import Describer
+from fencepost.harness.analysis.past import Past
 from fencepost.harness.analysis.sentences import event_sentence
 from fencepost.harness.debugger import terminal
 from fencepost.harness.debugger.session import Session
@@ -299,9 +299,9 @@ def test_at_a_terminal(
 
 
 def test_every_observation_has_a_sentence(zombie: StoredRun) -> None:
-    describer = Describer(zombie.header, zombie.events)
+    past = Past(zombie.header, zombie.events)
     output = {
-        f: event_sentence(Event(0, 0, "observe", f, node=1, key="orders-0", value={"records": []}), describer)
+        f: event_sentence(Event(0, 0, "observe", f, node=1, key="orders-0", value={"records": []}), past)
         for f in OBSERVATIONS
     }
     assert [f for f, sentence in output.items() if sentence == f"broker 1: {f.replace('-', ' ')}"] == []

@@ -36,7 +36,9 @@ def _replicated() -> _History:
     """Both replicas have a record, an aborted record and its marker. Only the leader knows that they are committed."""
     history, epoch = _History(), {"leader_epoch": 0}
     state = {"topic_id": "orders@1", "partition": 0, "leader": 1, "isr": [1, 2], "replicas": [1, 2]}
-    history.add("metadata-applied", 101, None, epoch, end_offset=1, records=[[0, "PartitionRecord", state]])
+    state |= {"leader_epoch": 0, "partition_epoch": 0}
+    records = [[0, "TopicRecord", {"topic_id": "orders@1", "name": "orders"}], [1, "PartitionRecord", state]]
+    history.add("metadata-applied", 101, None, epoch, end_offset=2, records=records)
     history.add("leader-start", 1, "orders-0", epoch, isr=[1, 2], replicas=[1, 2], end_offset=0, high_watermark=0)
     history.add("follower-start", 2, "orders-0", epoch, leader=1, end_offset=0, high_watermark=0)
     batches = (
@@ -85,6 +87,26 @@ def test_a_diverging_record_is_marked() -> None:
     history = _replicated()
     history.add("log-append", 2, "orders-0", {"leader_epoch": 1}, role="follower", base_offset=2, records=["other"])
     assert _states(history.panel("orders-0")["cards"][-1])[1] == ["uncommitted", "uncommitted", "diverging"]
+
+
+def test_a_killed_broker_is_not_shown_as_the_leader_after_its_restart() -> None:
+    history = _replicated()
+    assert history.panel("orders-0")["cards"][-1]["rows"][0]["role"].startswith("leader")
+    history.add("node-stopped", 1, None, {}, how="kill")
+    assert history.panel("orders-0")["cards"][-1]["rows"][0]["role"] == "down"
+    history.add("node-started", 1, None, {})
+    assert history.panel("orders-0")["cards"][-1]["rows"][0]["role"] == "not started"
+
+
+def test_a_killed_coordinator_and_a_killed_consumer_hold_nothing() -> None:
+    history, epoch = _History(), {"generation": 1}
+    history.add("group-assignment", 1, "billing", epoch, assignment={"a": ["orders-0"]})
+    gain = {"consumer": "a", "member": "a", "how": "assigned", "partitions": ["orders-0"]}
+    history.add("consumer-rebalanced", 1001, "billing", epoch, **gain)
+    for node in (1, 1001):
+        history.add("node-stopped", node, None, {}, how="kill")
+    rows = {name: cells[-1] for name, cells in history.panel("billing")["rows"]}
+    assert rows == {"coordinator": ("none (last: broker 1, generation 1)", ""), "a": ("assigned orders-0", "")}
 
 
 def test_two_owners_of_a_partition_are_marked() -> None:

@@ -1,0 +1,127 @@
+"""The lanes of nodes and partitions, as JSON data. A span begins with [from_us, to_us]."""
+
+from functools import partial
+from itertools import groupby
+from typing import Any
+
+from fencepost.checkers.state.roles import LEADER, Node, Replicas
+from fencepost.harness.analysis.past import Past, fault_nodes
+from fencepost.histories import vocabulary as ev
+from fencepost.histories.fault_traits import Trait, kinds_with
+
+#: kind of fault -> the condition of the nodes that it hits
+_CONDITIONS = {
+    **dict.fromkeys(kinds_with(Trait.DELAYS_MESSAGES | Trait.LOSES_PACKETS), "slow"),
+    **dict.fromkeys(kinds_with(Trait.SLOWS_PROCESS | Trait.DELAYS_FSYNC), "slow"),
+    **dict.fromkeys(kinds_with(Trait.CUTS_LINKS | Trait.HOLDS_MESSAGES), "cut"),
+}
+#: The state of a replica, in Raft or in ZooKeeper -> the role in the picture. All other states follow.
+_ROLES = {"leader": "leads", "leading": "leads", "candidate": "elects", "prospective": "elects", "looking": "elects"}
+#: The resolution of the high watermark's curve: at most about this many rising steps in a run.
+_STEPS = 400
+
+
+def node_lanes(past: Past) -> list[dict[str, Any]]:
+    """Return the lanes of all controllers, ZooKeeper servers and brokers.
+
+    roles: spans with "leads" | "follows" | "elects", and the epoch.
+    epoch: what its epochs are called; empty for a broker that only observes the quorum.
+    conditions: spans with "paused" | "down" | "cut" | "slow". At all other times it is up and connected.
+    """
+    brokers = past.header.get("brokers") or ()
+    return [
+        {
+            "node": node,
+            "name": past.names(node),
+            "kind": "broker" if node in brokers and not past.quorum else "server",
+            "epoch": _epoch_name(past, node),
+            "roles": [[from_us, to_us, *role] for from_us, to_us, role in past.node(node).spans(_role, past.end_us)],
+            "conditions": _conditions(past, node),
+        }
+        for node in dict.fromkeys((*past.quorum, *(past.header.get("zookeepers") or ()), *brokers))
+    ]
+
+
+def _role(node: Node) -> tuple[str, int] | None:
+    if node.quorum is not None:
+        return _ROLES.get(node.quorum.state, "follows"), node.quorum_epoch
+    return None if node.controller_epoch is None else ("leads" if node.claim else "follows", node.controller_epoch)
+
+
+def _epoch_name(past: Past, node: int) -> str:
+    if states := past.all(ev.RaftState, node=node):
+        return "quorum epoch" if any(state.voter for state in states) else ""
+    return "ZooKeeper epoch" if past.all(ev.ZkState, node=node) else "controller epoch"
+
+
+def _process(node: Node) -> str | None:
+    return "down" if node.is_down else "paused" if node.is_paused else None
+
+
+def _conditions(past: Past, node: int) -> list[list[Any]]:
+    spans = past.node(node).spans(_process, past.end_us)
+    faults = [fault for fault in past.faults if fault.f in _CONDITIONS and node in fault_nodes(fault)]
+    spans += [(*past.fault_span_us(fault), _CONDITIONS[fault.f]) for fault in faults]
+    return sorted(map(list, spans))
+
+
+def partition_lanes(past: Past) -> list[dict[str, Any]]:
+    """Return the lanes of all partitions that had a leader, sorted by name, with internal topics last.
+
+    roles: spans with "leads" | "follows", the leader epoch and the node.
+    isr: [time_us, [node, ...]], and watermarks: [time_us, offset], both according to the leader.
+    truncations: [time_us, node, new end offset, old end offset].
+    """
+    keys = {event.key for event in past.all(ev.LeaderStart, ev.LeaderSeen)}
+    return [_partition_lane(past, key) for key in sorted(keys, key=lambda key: (key.startswith("__"), key))]
+
+
+def _partition_lane(past: Past, key: str) -> dict[str, Any]:
+    brokers: dict[int, None] = {}
+    isrs = []
+    for event, replicas in past.replicas(key).changes():
+        if isinstance(event, ev.LeaderSeen) and not any(replica.start is event for replica in replicas.values()):
+            continue  # a report with an old epoch
+        if isinstance(event, ev.LeaderStart | ev.LeaderSeen):
+            brokers.update(dict.fromkeys(sorted(event.replicas)))
+        if isinstance(event, ev.LeaderStart | ev.LeaderSeen | ev.IsrChanged):
+            isrs.append([event.time_us, sorted(event.isr)])
+        brokers.update((node, None) for node, replica in replicas.items() if replica.role)
+    roles = [
+        [from_us, to_us, *role, node]
+        for node in brokers
+        for from_us, to_us, role in past.replicas(key).spans(partial(_replica_role, node), past.end_us)
+    ]
+    marks: list[ev.LeaderStart | ev.HighWatermark] = [
+        *past.all(ev.LeaderStart, key=key),
+        *(one for one in past.all(ev.HighWatermark, key=key) if one.role == LEADER),
+    ]
+    cuts = [cut for cut in past.all(ev.LogTruncate, key=key) if cut.end_offset < cut.old_end_offset]
+    return {
+        "key": key,
+        "replicas": list(brokers),
+        "roles": sorted(roles),
+        "isr": _changes(isrs),
+        "watermarks": _thinned(_changes([[mark.time_us, mark.high_watermark] for mark in sorted(marks)]), past.end_us),
+        "truncations": [[cut.time_us, cut.node, cut.end_offset, cut.old_end_offset] for cut in cuts],
+    }
+
+
+def _replica_role(node: int, replicas: Replicas) -> tuple[str, int] | None:
+    replica = replicas.get(node)
+    return (_ROLES.get(replica.role, "follows"), replica.epoch) if replica and replica.role else None
+
+
+def _changes(steps: list[list[Any]]) -> list[list[Any]]:
+    """Drop each [time_us, value] that repeats the value before it."""
+    return [next(same) for _, same in groupby(steps, lambda step: step[1])]
+
+
+def _thinned(steps: list[list[int]], end_us: int) -> list[list[int]]:
+    """Drop rising steps that are too close together to see. Keep every decrease."""
+    kept: list[list[int]] = []
+    for place, step in enumerate(steps):
+        falls = place + 1 < len(steps) and steps[place + 1][1] < step[1]
+        if not kept or falls or step[1] < kept[-1][1] or (step[0] - kept[-1][0]) * _STEPS > end_us:
+            kept.append(step)
+    return kept if not steps or kept[-1] is steps[-1] else [*kept, steps[-1]]
