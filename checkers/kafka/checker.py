@@ -4,7 +4,7 @@ A checker gets the events of a history in order, and knows nothing else but the 
 findings; the policy decides which of them are violations.
 """
 
-from collections.abc import Iterable
+from collections.abc import Hashable, Iterable
 from enum import Enum
 from typing import Any, ClassVar
 
@@ -47,6 +47,7 @@ class BaseChecker(Consumer):
         "__dict__",
         "_expected_counts",
         "_gap_kinds",
+        "_seen",
         "counts",
         "excused",
         "gaps",
@@ -78,6 +79,7 @@ class BaseChecker(Consumer):
         self.gaps: list[str] = []
         self._gap_kinds: dict[str, GapKind] = {}
         self._expected_counts: dict[str, int] = {}
+        self._seen: set[tuple[Hashable, ...]] = set()
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -123,6 +125,12 @@ class BaseChecker(Consumer):
             self.violations.append(Violation(rule.name, message, events, *place, tuple(records)))
         else:
             self.excused.append(Excuse(rule.name, decision.reason.name, message, events, *place))
+
+    def is_new(self, *finding: Hashable) -> bool:
+        """Return True only for the first call with these arguments, so that a lasting breach is reported once."""
+        is_new = finding not in self._seen
+        self._seen.add(finding)
+        return is_new
 
     def gap(self, reason: str, kind: GapKind | None = None) -> None:
         """Record why something could not be checked. The verdict then cannot be VALID."""

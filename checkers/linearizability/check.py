@@ -5,10 +5,9 @@ from dataclasses import replace
 from functools import partial
 from typing import Literal
 
-from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited
+from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, paced
 from fencepost.checkers.core.decision import Evidence, decide
 from fencepost.checkers.core.findings import INVALID, UNKNOWN
-from fencepost.checkers.core.pace import paced
 from fencepost.checkers.linearizability import compiled
 from fencepost.checkers.linearizability.analysis import Analysis, AnalysisDetails, Undecided
 from fencepost.checkers.linearizability.counterexample import Counterexample

@@ -9,7 +9,7 @@ import os
 from operator import methodcaller
 from typing import Any
 
-from fencepost.checkers.core.pace import Spend
+from fencepost.checkers.core.budget import Spend
 from fencepost.checkers.linearizability.models.base import SequentialModel
 from fencepost.checkers.linearizability.models.effects import EffectModel
 from fencepost.checkers.linearizability.operation import Model

@@ -3,11 +3,10 @@
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.application.checker import Application
 from fencepost.checkers.kafka.black_box.kept_writes import KeptWrites
-from fencepost.checkers.kafka.black_box.leaders import ReportedEpochs, ReportedLeaders
+from fencepost.checkers.kafka.black_box.leaders import ReportedEpochs, ReportedLeaders, StaleRequests
 from fencepost.checkers.kafka.black_box.owners import DescribedOwners
 from fencepost.checkers.kafka.black_box.refusals import Refusals
 from fencepost.checkers.kafka.black_box.services import Services
-from fencepost.checkers.kafka.black_box.stale_requests import StaleRequests
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.clients.access import DenialEnforced
 from fencepost.checkers.kafka.clients.consistent_read import ConsistentRead
@@ -18,9 +17,9 @@ from fencepost.checkers.kafka.clients.metadata import ClientMetadata
 from fencepost.checkers.kafka.clients.offsets import ClientOffsets
 from fencepost.checkers.kafka.clients.validation import InvalidRequestRefused
 from fencepost.checkers.kafka.derived.compaction import Compactions
-from fencepost.checkers.kafka.derived.indexes import Indexes
 from fencepost.checkers.kafka.derived.logs import DerivedFromLogs
 from fencepost.checkers.kafka.derived.metadata import Images, ZkCaches
+from fencepost.checkers.kafka.derived.rows import Indexes
 from fencepost.checkers.kafka.derived.stable_offsets import StableOffsets
 from fencepost.checkers.kafka.groups.convergence import Convergence
 from fencepost.checkers.kafka.groups.coordinators import ConsumerGroupStates
@@ -60,8 +59,7 @@ from fencepost.checkers.kafka.replication.isr_membership import IsrMembership
 from fencepost.checkers.kafka.replication.logs import Replication
 from fencepost.checkers.kafka.replication.min_isr import MinIsr
 from fencepost.checkers.kafka.replication.reassignments import Reassignments
-from fencepost.checkers.kafka.run.catastrophes import BeyondPromises
-from fencepost.checkers.kafka.run.gaps import RunGaps
+from fencepost.checkers.kafka.run.gaps import BeyondPromises, RunGaps
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.checkers.kafka.run.served_clients import ServedClients
 from fencepost.checkers.kafka.run.unanswered_operations import UnansweredOperations
@@ -79,9 +77,8 @@ from fencepost.checkers.kafka.zookeeper.client_losses import ClientLosses
 from fencepost.checkers.kafka.zookeeper.client_reads import ClientReads
 from fencepost.checkers.kafka.zookeeper.client_service import ClientService
 from fencepost.checkers.kafka.zookeeper.client_writes import ClientWrites
-from fencepost.checkers.kafka.zookeeper.eligible_members import EligibleMembers
 from fencepost.checkers.kafka.zookeeper.log import ZooKeeperLog
-from fencepost.checkers.kafka.zookeeper.registration import ZkRegistration
+from fencepost.checkers.kafka.zookeeper.registration import EligibleMembers, ZkRegistration
 from fencepost.checkers.kafka.zookeeper.sessions import ZooKeeperSessions
 from fencepost.checkers.kafka.zookeeper.stats import ZooKeeperStats
 from fencepost.checkers.kafka.zookeeper.write_fencing import ZkWriteFencing

@@ -29,9 +29,8 @@ from fencepost.checkers.anomalies.logs.within_operations import (
 )
 from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport, report
 from fencepost.checkers.anomalies.transactions.analysis import metered
-from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited
+from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, paced
 from fencepost.checkers.core.decision import Evidence
-from fencepost.checkers.core.pace import paced
 from fencepost.histories.pairing import INFO, OK, Call
 
 #: The detector of each anomaly that is not a cycle.

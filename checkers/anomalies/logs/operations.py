@@ -16,8 +16,8 @@ from typing import Any, NamedTuple
 
 from fencepost.checkers.anomalies.function_names import TRANSACTIONS, Functions, wrong_shape
 from fencepost.checkers.anomalies.report import completed_value
+from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.core.decision import Evidence
-from fencepost.checkers.core.pace import Spend, paced
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.event import FAIL, OK

@@ -14,7 +14,7 @@ from collections.abc import Container
 from typing import NamedTuple
 
 from fencepost.checkers.anomalies.logs.operations import KEPT_VALUES, LogOperation, Record
-from fencepost.checkers.core.pace import Spend, paced
+from fencepost.checkers.core.budget import Spend, paced
 from fencepost.histories.event import FAIL, INFO, OK
 
 _CERTAINTY = {FAIL: 0, INFO: 1, OK: 2}

@@ -8,8 +8,8 @@ from typing import Any
 
 from fencepost.checkers.anomalies.transactions.observations import INITIAL, Observations
 from fencepost.checkers.anomalies.transactions.transaction import READ, Transaction
+from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.core.decision import Evidence
-from fencepost.checkers.core.pace import Spend, paced
 from fencepost.histories.event import OK
 
 

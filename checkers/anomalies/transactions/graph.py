@@ -19,7 +19,7 @@ with an rw edge from each reader and a ww edge to each writer. That keeps the si
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol
 
-from fencepost.checkers.core.pace import Spend, no_limit, paced
+from fencepost.checkers.core.budget import Spend, no_limit, paced
 from fencepost.histories.event import OK
 
 WW, WR, RW, PROCESS, REALTIME = 1, 2, 4, 8, 16

@@ -34,8 +34,7 @@ from fencepost.checkers.anomalies.transactions.observations import (
 from fencepost.checkers.anomalies.transactions.observed import Observed
 from fencepost.checkers.anomalies.transactions.transaction import READ, MicroOperation, Transaction, shown, transactions
 from fencepost.checkers.anomalies.transactions.weak_levels import check_weak_levels
-from fencepost.checkers.core.budget import Budget, Unlimited
-from fencepost.checkers.core.pace import paced
+from fencepost.checkers.core.budget import Budget, Unlimited, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import OK
 from fencepost.histories.pairing import Call

@@ -9,7 +9,7 @@ from math import inf
 from typing import Any, NamedTuple
 
 from fencepost.checkers.anomalies.transactions.observations import INITIAL, Observations
-from fencepost.checkers.core.pace import Spend, paced
+from fencepost.checkers.core.budget import Spend, paced
 from fencepost.histories.event import OK
 
 

@@ -19,7 +19,7 @@ from fencepost.checkers.anomalies.report import Anomaly
 from fencepost.checkers.anomalies.transactions.graph import real_time_order, strong_components
 from fencepost.checkers.anomalies.transactions.observations import Observations
 from fencepost.checkers.anomalies.transactions.transaction import READ, Transaction, shown
-from fencepost.checkers.core.pace import Spend, no_limit, paced
+from fencepost.checkers.core.budget import Spend, no_limit, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.event import OK
 

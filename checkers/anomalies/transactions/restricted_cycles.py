@@ -10,7 +10,7 @@ from fencepost.checkers.anomalies.transactions.consistency import G_UPDATE, NON_
 from fencepost.checkers.anomalies.transactions.cycles import Cycle
 from fencepost.checkers.anomalies.transactions.graph import RW, WR, WW, DependencyGraph, strong_components
 from fencepost.checkers.anomalies.transactions.search import Effort, shortest_cycle, within
-from fencepost.checkers.core.pace import Spend, paced
+from fencepost.checkers.core.budget import Spend, paced
 
 #: state -> following state -> the kind of the edge; 0 between the two states of one transaction.
 _States = dict[int, dict[int, int]]

@@ -39,8 +39,7 @@ from fencepost.checkers.anomalies.transactions.observed import Observed
 from fencepost.checkers.anomalies.transactions.register_versions import VersionOrders, cyclic_versions
 from fencepost.checkers.anomalies.transactions.transaction import READ, Transaction, shown, transactions
 from fencepost.checkers.anomalies.transactions.weak_levels import check_weak_levels
-from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited
-from fencepost.checkers.core.pace import paced
+from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.histories.event import OK

@@ -5,7 +5,7 @@ The work limit (in visited edges) only ends the search for a shorter result. It 
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from fencepost.checkers.core.pace import Spend, no_limit, paced
+from fencepost.checkers.core.budget import Spend, no_limit, paced
 
 #: A directed graph: node -> the nodes that its edges lead to.
 Adjacency = dict[int, list[int]]

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 from fencepost.checkers.anomalies.transactions.observations import INITIAL
 from fencepost.checkers.anomalies.transactions.observed import Observed, Read
-from fencepost.checkers.core.pace import Spend, paced
+from fencepost.checkers.core.budget import Spend, paced
 from fencepost.histories.event import OK
 
 #: A transaction that wrote the key of the read, is visible to it, and is not its source.

@@ -12,7 +12,7 @@ from fencepost.checkers.anomalies.transactions.search import Effort, shortest_pa
 from fencepost.checkers.anomalies.transactions.shortening import order_between
 from fencepost.checkers.anomalies.transactions.transaction import shown
 from fencepost.checkers.anomalies.transactions.visibility import Visible
-from fencepost.checkers.core.pace import Spend
+from fencepost.checkers.core.budget import Spend
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.escaping import printable
 

@@ -26,7 +26,7 @@ from fencepost.checkers.anomalies.transactions.observed import Observed
 from fencepost.checkers.anomalies.transactions.search import Adjacency, Effort, shortest_cycle, within
 from fencepost.checkers.anomalies.transactions.visibility import CausalPast, Visible, directly_visible
 from fencepost.checkers.anomalies.transactions.visibility_explanation import VisibilityExplanation
-from fencepost.checkers.core.pace import Spend, paced
+from fencepost.checkers.core.budget import Spend, paced
 
 #: The limit on reported cases. Explaining each one costs a search.
 MOST_CASES = 10

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import NamedTuple
 
-from fencepost.checkers.core.pace import Spend, no_limit, paced
+from fencepost.checkers.core.budget import Spend, no_limit, paced
 from fencepost.histories.pairing import Call
 
 

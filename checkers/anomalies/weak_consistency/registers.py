@@ -14,8 +14,8 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from fencepost.checkers.anomalies.function_names import READS, Functions
+from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.core.decision import Evidence
-from fencepost.checkers.core.pace import Spend, paced
 from fencepost.checkers.linearizability.models.reading import done, hashable, pair_of
 from fencepost.histories.errors import HistoryError
 from fencepost.histories.pairing import FAIL, INFO, OK, Call

@@ -29,9 +29,8 @@ from fencepost.checkers.anomalies.weak_consistency.registers import (
     read_gaps,
     registers,
 )
-from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited
+from fencepost.checkers.core.budget import Budget, Exhausted, Spend, Unlimited, paced
 from fencepost.checkers.core.decision import Evidence
-from fencepost.checkers.core.pace import Spend, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.pairing import Call
 

@@ -12,9 +12,8 @@ from typing import Any
 
 from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport, report
 from fencepost.checkers.anomalies.weak_consistency.registers import FUNCTIONS, read_gaps
-from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited
+from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, paced
 from fencepost.checkers.core.decision import Evidence
-from fencepost.checkers.core.pace import paced
 from fencepost.checkers.linearizability import Analysis, Model, Operation, linearizable
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models import MODELS as OBJECTS

@@ -14,8 +14,7 @@ from typing import Any
 from fencepost.checkers.anomalies.function_names import READS, Functions, wrong_shape
 from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport
 from fencepost.checkers.anomalies.workloads.findings import NO_READ, Check, group_by_key, listed, named, run_rule
-from fencepost.checkers.core.budget import Budget
-from fencepost.checkers.core.pace import paced
+from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import done, hashable
 from fencepost.histories.pairing import OK, Call

@@ -14,8 +14,7 @@ from collections.abc import Iterable, Iterator
 from fencepost.checkers.anomalies.function_names import READS, Functions, wrong_shape
 from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport
 from fencepost.checkers.anomalies.workloads.findings import NO_READ, Check, group_by_key, is_final, named, run_rule
-from fencepost.checkers.core.budget import Budget
-from fencepost.checkers.core.pace import paced
+from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.histories.pairing import FAIL, INFO, OK, Call
 

@@ -5,9 +5,8 @@ from typing import Any
 
 from fencepost.checkers.anomalies.function_names import Functions, wrong_shape
 from fencepost.checkers.anomalies.report import Anomaly, AnomalyReport, report
-from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited
+from fencepost.checkers.core.budget import Budget, Exhausted, Unlimited, paced
 from fencepost.checkers.core.decision import Evidence
-from fencepost.checkers.core.pace import paced
 from fencepost.checkers.linearizability.models.reading import done, hashable
 from fencepost.histories.pairing import INFO, OK, Call
 

@@ -12,8 +12,7 @@ from collections.abc import Hashable, Iterable, Iterator
 from fencepost.checkers.anomalies.function_names import Functions
 from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport
 from fencepost.checkers.anomalies.workloads.findings import Check, named, run_rule
-from fencepost.checkers.core.budget import Budget
-from fencepost.checkers.core.pace import paced
+from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable, pair_of
 from fencepost.histories.pairing import INFO, Call

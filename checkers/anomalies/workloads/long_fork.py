@@ -14,8 +14,7 @@ from fencepost.checkers.anomalies.function_names import READS, TRANSACTIONS, Fun
 from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport
 from fencepost.checkers.anomalies.weak_consistency.orders import OrderConstraints, Reason
 from fencepost.checkers.anomalies.workloads.findings import NO_READ, Check, listed, named, run_rule
-from fencepost.checkers.core.budget import Budget
-from fencepost.checkers.core.pace import paced
+from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable
 from fencepost.histories.errors import HistoryError

@@ -25,8 +25,7 @@ from fencepost.checkers.anomalies.workloads.findings import (
     named,
     run_rule,
 )
-from fencepost.checkers.core.budget import Budget
-from fencepost.checkers.core.pace import paced
+from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.histories.pairing import FAIL, OK, Call
 

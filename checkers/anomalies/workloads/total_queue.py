@@ -14,8 +14,7 @@ from collections.abc import Hashable, Iterable, Iterator
 from fencepost.checkers.anomalies.function_names import Functions
 from fencepost.checkers.anomalies.report import Anomaly, AnomalyModel, AnomalyReport
 from fencepost.checkers.anomalies.workloads.findings import Check, element_of, elements, group_by_key, named, run_rule
-from fencepost.checkers.core.budget import Budget
-from fencepost.checkers.core.pace import paced
+from fencepost.checkers.core.budget import Budget, paced
 from fencepost.checkers.linearizability.counterexample import plain_value
 from fencepost.checkers.linearizability.models.reading import hashable, refused_as
 from fencepost.histories.pairing import FAIL, INFO, OK, Call

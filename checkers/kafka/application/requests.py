@@ -4,10 +4,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.core.observations import NEVER, setting_that_permits_loss
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.application.facts import Facts
-from fencepost.checkers.kafka.black_box.settings import setting_that_permits_loss
 from fencepost.checkers.kafka.guarantees.traffic import Batch, Commit, Log, Partition, Read, Reader, Send, Sequenced
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.shared import SharedState

@@ -1,9 +1,11 @@
-"""Checks the partition leaders that real brokers report. The brokers are polled, so some epochs may be missed.
+"""Checks the leaders and epochs of a real cluster. The brokers are polled, so some epochs may be missed.
 
 Examples of violations:
 
 - AtMostOneLeaderPerLeaderEpoch: broker 1 reports that broker 2 leads orders-0 in epoch 7, and broker 3 reports itself.
 - MetadataGoesForward: broker 3 reports the leader of epoch 8, and later sends clients to the leader of epoch 7.
+- EpochFencing: the controller accepts a heartbeat of broker 2 with the broker epoch from before its restart. Fencepost
+  sends such requests after the workload, and only to clusters that it started itself.
 """
 
 from typing import Any
@@ -11,10 +13,11 @@ from typing import Any
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.kafka.metadata.epoch_fencing import EPOCH_FENCING
 from fencepost.checkers.kafka.replication.isr_membership import ONE_LEADER
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.vocabulary import LeaderSeen, NodeStarted
+from fencepost.histories.vocabulary import LeaderSeen, NodeStarted, StaleRequest
 
 FORWARD = Rule(
     "MetadataGoesForward",
@@ -86,3 +89,23 @@ class ReportedEpochs(BaseChecker):
             (newest.index,),
             event.told_by,
         )
+
+
+class StaleRequests(BaseChecker):
+    """Reports every `stale-request` that was accepted."""
+
+    name = "stale-requests"
+    rules = (EPOCH_FENCING,)
+    targets = (Target.REAL_KAFKA,)
+    needs = frozenset({"stale-request"})
+
+    @handles()
+    def _check(self, event: StaleRequest) -> None:
+        if event.error is None:
+            epochs = ", ".join(f"{name.replace('_', ' ')} {epoch}" for name, epoch in (event.epochs or {}).items())
+            self.report(
+                EPOCH_FENCING,
+                f"At {seconds(event.time_us)} node {event.node} accepted {event.request} with "
+                f"{epochs}. It must refuse this stale request.",
+                event,
+            )

@@ -33,7 +33,6 @@ class DescribedOwners(BaseChecker):
         #: (group, partition) -> consumer -> the callback that assigned it, oldest first
         self._owners: dict[tuple[str | None, str], dict[str, ConsumerRebalanced]] = {}
         self._begun: dict[int | None, int] = {}
-        self._reported: set[tuple[str, int]] = set()
         self._is_described = False
 
     @handles()
@@ -66,9 +65,8 @@ class DescribedOwners(BaseChecker):
             return
         others = description.members.keys() - {member, *description.static}
         for first in callbacks:
-            if first.index > heir.index or first.member not in others or (partition, heir.index) in self._reported:
+            if first.index > heir.index or first.member not in others or not self.is_new(partition, heir.index):
                 continue
-            self._reported.add((partition, heir.index))
             self.report(
                 DOUBLE_OWNER,
                 f"{partition} has two owners in group {description.key}. Consumer "

@@ -15,7 +15,7 @@ from typing import Any
 
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.derived.producer_batches import ProducerBatches
+from fencepost.checkers.kafka.derived.log_transactions import ProducerBatches
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.groups.rules import REPLAY
 from fencepost.checkers.state.metadata_view import identity

@@ -1,12 +1,22 @@
-"""The base class of the checkers that compare the rows of a `derived-state` with the rows of its source."""
+"""Compares the rows of a `derived-state` with the rows of its source.
+
+*IndexMatchesSource.* An index that is updated step by step equals a scan of the data that it indexes.
+
+The history has neither a broker's metadata log nor the data of znodes, so the node reports the scan with the index.
+Example: a voter truncates its log, and its epoch index keeps the removed epoch.
+
+A ZooKeeper server's sessions are compared with the history: a tree has no session that was closed.
+"""
 
 from collections.abc import Mapping
 from typing import Any
 
+from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
-from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.checkers.kafka.checker import BaseChecker, View
+from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.vocabulary import DerivedState
+from fencepost.histories.vocabulary import DerivedState, ZkSession
 
 #: `table/key` -> value
 Rows = dict[str, Any]
@@ -40,3 +50,37 @@ class RowChecker(BaseChecker):
             f"differs from {source}: {'; '.join(differences)}.",
             event,
         )
+
+
+INDEX = Rule(
+    "IndexMatchesSource",
+    "Raft's epoch index and voters, ZooKeeper's ephemerals and sessions, and other indexes equal their source.",
+    "KIP-595, Zab",
+)
+
+
+class Indexes(RowChecker):
+    """Each report costs time in proportion to its rows and to the number of sessions."""
+
+    name = "derived-indexes"
+    rules = (INDEX,)
+    views = (View.WHOLE,)
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        #: session -> the zxid that closed it
+        self._closed: dict[int, int] = {}
+
+    @handles()
+    def _on_session(self, event: ZkSession) -> None:
+        if event.what == "closed":
+            self._closed[event.session] = event.zxid
+
+    @handles()
+    def _on_report(self, event: DerivedState) -> None:
+        if event.source is None:
+            return
+        self.compare(INDEX, event, event.rows, event.source, "a scan of its source")
+        closed = [one for one in event.sessions or () if self._closed.get(one, event.offset + 1) <= event.offset]
+        rows = {f"session/{session}": "open" for session in closed}
+        self.compare(INDEX, event, rows, {}, "the transactions that it has applied")

@@ -33,7 +33,6 @@ class Guarantees(BaseChecker):
         super().__init__(header, state)
         self.reader = reader
         self.consumes = reader.consumes
-        self._reported: set[str] = set()
 
     def handler_for(self, event: Event) -> Handler | None:
         return self.reader.handler_for(event)
@@ -73,8 +72,7 @@ class Guarantees(BaseChecker):
     def found(self, rule: Rule, damage: Damage | None) -> None:
         """Report a finding, unless another log has shown the same."""
         message = "" if damage is None else f"{damage.what}. {damage.blame}"
-        if damage is not None and message not in self._reported:
-            self._reported.add(message)
+        if damage is not None and self.is_new(message):
             self.report(
                 rule,
                 message,

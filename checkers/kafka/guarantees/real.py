@@ -8,9 +8,8 @@ Losses after an unclean election that an administrator requested are expected.
 from itertools import pairwise
 from typing import Any
 
-from fencepost.checkers.core.observations import NEVER
+from fencepost.checkers.core.observations import NEVER, setting_that_permits_loss
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.kafka.black_box.settings import setting_that_permits_loss
 from fencepost.checkers.kafka.guarantees.operations import OperationReader, final_log
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Send
 from fencepost.checkers.policy import causes

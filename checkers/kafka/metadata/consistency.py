@@ -97,7 +97,6 @@ class MetadataConsistency(BaseChecker):
         #: broker epoch -> (broker, incarnation, event); broker -> (broker epoch, incarnation, event)
         self._broker_epochs: dict[int, tuple[int, str, int]] = {}
         self._brokers: dict[int, tuple[int, str, int]] = {}
-        self._reregistered: dict[tuple[int, int], bool] = {}
         #: name -> topic id; topic id -> (name, event); (topic id, partition) -> [leader epoch, partition epoch]
         self._topics: dict[str, str] = {}
         self._topic_ids: dict[str, tuple[str, int]] = {}
@@ -241,9 +240,8 @@ class MetadataConsistency(BaseChecker):
     def _report_needless_epoch(
         self, event: Event, broker: int, incarnation: str, before: int, epoch: int, index: int
     ) -> None:
-        if not self._keeps_broker_epochs or self._reregistered.setdefault((broker, epoch), False):
+        if not self._keeps_broker_epochs or not self.is_new(broker, epoch):
             return
-        self._reregistered[(broker, epoch)] = True
         self.report(
             EPOCH_ON_RESTART,
             f"At {seconds(event.time_us)} controller {event.node} gave broker {broker} the broker epoch {epoch}, "

@@ -102,7 +102,6 @@ class IsrMembership(BaseChecker):
         self._leaders: dict[tuple[str, int], LeaderStart] = {}
         #: (partition, leader epoch, partition epoch before the change) -> the proposals
         self._proposals: dict[tuple[str, int, int], list[IsrProposed]] = {}
-        self._reported: set[tuple[Rule, str, int, int]] = set()
 
     @property
     def _with_zookeeper(self) -> bool:
@@ -145,7 +144,7 @@ class IsrMembership(BaseChecker):
             if leader.partition_epoch is None or leader.partition_epoch > state.partition_epoch:
                 continue
             uncounted = [node for node in state.isr if node not in leader.maximal]
-            if uncounted and self._is_new(SUPERSET, partition.name, leader.node, state.partition_epoch):
+            if uncounted and self.is_new(SUPERSET, partition.name, leader.node, state.partition_epoch):
                 self.report(
                     SUPERSET,
                     f"The controller's committed ISR of {partition.key} is {list(state.isr)} (partition "
@@ -183,7 +182,7 @@ class IsrMembership(BaseChecker):
             reached = max([log.end, *(fault.end for fault in log.outstanding)])
             if node in leader.isr or node == leader.node or reached >= required or log.deleted:
                 continue
-            if self._is_new(IN_SYNC, partition.name, node, event.index):
+            if self.is_new(IN_SYNC, partition.name, node, event.index):
                 self.report(
                     IN_SYNC,
                     f"Broker {leader.node}, the leader of {partition.key} in epoch {epoch}, proposed replica "
@@ -243,7 +242,7 @@ class IsrMembership(BaseChecker):
         state = self.state.metadata.partitions.get(name)
         if state is None or state.leader < 0 or state.leader in state.isr:
             return
-        if self._is_new(LEADER_IN_ISR, name, state.leader, state.partition_epoch):
+        if self.is_new(LEADER_IN_ISR, name, state.leader, state.partition_epoch):
             key = name.partition("/")[0]
             self.report(
                 LEADER_IN_ISR,
@@ -282,7 +281,7 @@ class IsrMembership(BaseChecker):
             if not view.was_registered(node) or (broker is not None and broker.eligible):
                 continue
             epoch = -1 if broker is None else broker.broker_epoch
-            if self._is_new(FENCED, name, node, epoch):
+            if self.is_new(FENCED, name, node, epoch):
                 why = "is not registered" if broker is None else "is fenced" if broker.fenced else "is shutting down"
                 key = name.partition("/")[0]
                 self.report(
@@ -306,7 +305,7 @@ class IsrMembership(BaseChecker):
                 if not returned or fault.was_last_replica or fault.exempt_in_committed_isr:
                     continue
                 lost = [entry for entry in fault.still_lost if partition.is_committed(entry) and not log.holds(entry)]
-                if lost and self._is_new(UNCLEAN, partition.name, node, fault.event):
+                if lost and self.is_new(UNCLEAN, partition.name, node, fault.event):
                     self.report(
                         UNCLEAN,
                         f"Broker {node} lost {lost[0]} of {partition.key} in the disk fault at "
@@ -345,14 +344,6 @@ class IsrMembership(BaseChecker):
                     node,
                     key,
                 )
-
-    def _is_new(self, rule: Rule, name: str, node: int, number: int) -> bool:
-        """Whether the finding has not been reported yet."""
-        key = (rule, name, node, number)
-        if key in self._reported:
-            return False
-        self._reported.add(key)
-        return True
 
 
 def _proposed_epoch(proposal: IsrProposed, node: int) -> int | None:

@@ -106,7 +106,6 @@ class Replication(BaseChecker):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._high_watermarks: dict[tuple[str, int], _LastHighWatermark] = {}
-        self._reported: set[tuple[Rule, str, int, int, int]] = set()
 
     # --- events ---------------------------------------------------------------------------------------------------
 
@@ -219,7 +218,7 @@ class Replication(BaseChecker):
             mine, theirs = log.entries[offset], other.entries[offset]
             if self._is_settled(partition, (mine, theirs), event):
                 continue
-            if self._is_new(MATCHING, partition, log.node, other.node, mine.epoch):
+            if self.is_new(MATCHING, partition, log.node, other.node, mine.epoch):
                 self.report(
                     MATCHING,
                     f"Two replicas of {partition.key} differ below their high watermarks "
@@ -282,7 +281,7 @@ class Replication(BaseChecker):
         held = theirs.entries[offset] if offset < theirs.end else None
         if self._is_settled(partition, (entry,) if held is None else (entry, held), event):
             return
-        if not self._is_new(rule, partition, leader.node, member, leader.epoch):
+        if not self.is_new(rule, partition, leader.node, member, leader.epoch):
             return
         isr = "the leader's ISR" if rule == WEAK else "the controller's committed ISR"
         difference = f"its log ends at offset {theirs.end}" if held is None else f"it has {held}"
@@ -326,7 +325,7 @@ class Replication(BaseChecker):
                 for entry in partition.missing(partition.replica(node))
                 if self.state.ledger.is_required(partition, entry, event)
             ]
-            if missing and self._is_new(CANDIDATES, partition, node, -1, missing[0].offset):
+            if missing and self.is_new(CANDIDATES, partition, node, -1, missing[0].offset):
                 self._report_candidate(partition, node, missing, event)
 
     def _report_candidate(self, partition: PartitionLedger, node: int, missing: list[LogEntry], event: Event) -> None:
@@ -353,19 +352,9 @@ class Replication(BaseChecker):
             and not self.state.ledger.is_exempt(partition, log)
         )
 
-    # --- reporting each finding once ------------------------------------------------------------------------------
-
     def _is_settled(self, partition: PartitionLedger, entries: tuple[LogEntry, ...], event: Event) -> bool:
         """Whether the loss of one of the differing entries is already recorded, or is expected."""
         return any(not self.state.ledger.is_required(partition, entry, event) for entry in entries)
-
-    def _is_new(self, rule: Rule, partition: PartitionLedger, node: int, other: int, epoch: int) -> bool:
-        """Whether the finding has not been reported yet."""
-        key = (rule, partition.name, node, other, epoch)
-        if key in self._reported:
-            return False
-        self._reported.add(key)
-        return True
 
 
 def _behind(partition: PartitionLedger, leader: LeaderView, members: Sequence[int]) -> Sequence[int]:

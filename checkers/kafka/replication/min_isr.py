@@ -58,7 +58,6 @@ class MinIsr(BaseChecker):
         super().__init__(header, state)
         #: The records that clients sent with acks=all.
         self._sent: set[str] = set()
-        self._reported: set[tuple[Rule, str, int, int, tuple[int, ...]]] = set()
 
     @handles(INVOKE)
     def _on_produce(self, event: Produce) -> None:
@@ -96,10 +95,8 @@ class MinIsr(BaseChecker):
         partition = self.state.ledger.of(event)
         leader = partition.leaders[event.node]
         required = self.state.ledger.required_isr_size(partition, leader)
-        key = (rule, partition.name, leader.node, leader.epoch, leader.isr)
-        if key in self._reported:
+        if not self.is_new(rule, partition.name, leader.node, leader.epoch, leader.isr):
             return
-        self._reported.add(key)
         self.report(
             rule,
             f"Broker {leader.node}, the leader of {partition.key} in epoch {leader.epoch}, {action} at "

@@ -1,15 +1,21 @@
-"""Checks that a run on real servers went as planned.
+"""Says what a run left unchecked because of what happened to the run itself.
 
-The header's `gaps` has one sentence for each problem, and any of them makes the verdict UNKNOWN. Examples: the run was
+On real servers, the header's `gaps` has a sentence for each problem, and any makes the verdict UNKNOWN: the run was
 interrupted; a client did not stop; the command that kills a broker failed. If `recovery_checked` is false, such a
 problem may be the reason why requests failed, so the recovery rules report no violation.
+
+After a catastrophic fault, the rules that assume what it destroyed are not checked.
+Example: two of three controllers restart with empty disks and elect one of themselves. The third exits, because the
+leader's log lacks metadata that it knows to be committed. The topics that are gone are an expected loss.
 """
 
 from typing import Any
 
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
-from fencepost.checkers.kafka.checker import BaseChecker, Target
+from fencepost.checkers.core.rule import Assumption
+from fencepost.checkers.kafka.checker import BaseChecker, Target, View
+from fencepost.histories.durations import seconds
 
 
 class RunGaps(BaseChecker):
@@ -33,3 +39,32 @@ class RunGaps(BaseChecker):
 def is_recovery_checked(header: dict[str, Any]) -> bool:
     """Whether requests that still fail after the faults can be blamed on the servers."""
     return bool(header.get("recovery_checked", True))
+
+
+#: assumption -> the consequence of its destruction, and the rules that are then not checked
+_CONSEQUENCES = {
+    Assumption.METADATA: (
+        "the quorum may have lost committed metadata",
+        "all rules except those that each node can keep on its own",
+    ),
+    Assumption.RECORDS: ("partitions may have lost acknowledged records", "the rules about records and offsets"),
+    Assumption.TIME: ("timeouts are unreliable", "the rules with a time limit"),
+}
+
+
+class BeyondPromises(BaseChecker):
+    """Adds one note for each destroyed assumption."""
+
+    name = "beyond-promises"
+    views = (View.WHOLE,)
+    consumes: frozenset[str] = frozenset()
+
+    @classmethod
+    def is_wanted(cls, header: dict[str, Any]) -> bool:
+        return bool(header.get("beyond"))
+
+    def finish(self) -> Result:
+        for assumption, (time_us, fault) in self.state.policy.catastrophes.destroyed.items():
+            consequence, rules = _CONSEQUENCES[assumption]
+            self.notes.append(f"not checked from {seconds(time_us)} on ({fault}), because {consequence}: {rules}")
+        return super().finish()

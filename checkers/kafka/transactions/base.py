@@ -3,9 +3,8 @@
 from collections.abc import Collection, Iterable
 from typing import Any
 
-from fencepost.checkers.core.observations import ACKS_ALL, NEVER, has_transactions
+from fencepost.checkers.core.observations import ACKS_ALL, NEVER, has_transactions, setting_that_permits_loss
 from fencepost.checkers.core.rule import INTACT_CLOCKS, INTACT_RECORDS, Assumption, Rule
-from fencepost.checkers.kafka.black_box.settings import setting_that_permits_loss
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.transactions.version_1 import known_flaw
 from fencepost.checkers.policy import causes

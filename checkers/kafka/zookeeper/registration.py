@@ -1,7 +1,12 @@
-"""Checks that a broker's own session owns its znode in /brokers/ids (RegisteredImpliesOwnedByLiveSession).
+"""Checks the registrations of ZooKeeper-mode brokers, and what a controller concludes from them.
 
+*RegisteredImpliesOwnedByLiveSession.*
 Example: broker 2 crashes and restarts before its old session expires. It finds /brokers/ids/2 and considers itself
 registered. The old session expires 10 s later, and the znode is deleted (KAFKA-7165, KAFKA-1387, KAFKA-992).
+
+*IneligibleReplicaRefused.*
+Example: broker 3 begins a controlled shutdown, and the controller removes it from the ISR of orders-0. It still
+fetches, so the leader proposes it again, and the controller accepts. Writes then wait for a broker that is stopping.
 """
 
 from typing import Any
@@ -11,7 +16,8 @@ from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
 from fencepost.histories.durations import seconds
-from fencepost.histories.vocabulary import BrokerRegistered, ZkSession
+from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import AlterPartition, BrokerList, BrokerRegistered, ControlledShutdown, ZkSession
 
 OWNED_BY_SESSION = Rule(
     "RegisteredImpliesOwnedByLiveSession",
@@ -55,4 +61,60 @@ class ZkRegistration(BaseChecker):
                 f"session {owner:#x}. {subject} {fate}.",
                 event,
                 others,
+            )
+
+
+REFUSED = Rule(
+    "IneligibleReplicaRefused",
+    "A controller accepts no ISR with a broker that it knows to be unregistered or shutting down.",
+    "KIP-841",
+    modes=WITH_ZOOKEEPER,
+)
+
+
+class EligibleMembers(BaseChecker):
+    """Compares each accepted ISR with the registrations and shutdown requests that this controller has seen."""
+
+    name = "eligible-members"
+    rules = (REFUSED,)
+    views = (View.ZOOKEEPER,)
+    needs = frozenset({"broker-list"})
+
+    def __init__(self, header: dict[str, Any], state: SharedState) -> None:
+        super().__init__(header, state)
+        #: (controller, its epoch) -> broker -> broker epoch, as it last read them
+        self._registered: dict[tuple[int, int], dict[int, int]] = {}
+        #: (controller, its epoch, broker, broker epoch) -> the request for a controlled shutdown
+        self._stopping: dict[tuple[int, int, int, int], Event] = {}
+        #: controller -> its epoch
+        self._epochs: dict[int, int] = {}
+
+    @handles()
+    def _on_list(self, event: BrokerList) -> None:
+        epoch = self._epochs[event.node] = event.controller_epoch
+        self._registered[event.node, epoch] = dict(event.brokers)
+
+    @handles()
+    def _on_shutdown(self, event: ControlledShutdown) -> None:
+        epoch = self._epochs[event.node] = event.controller_epoch
+        self._stopping.setdefault((event.node, epoch, event.broker, event.broker_epoch), event)
+
+    @handles()
+    def _on_alter_partition(self, event: AlterPartition) -> None:
+        node, isr, epoch = event.node, event.isr, self._epochs.get(event.node)
+        if event.error is not None or event.unchanged or epoch is None:
+            return
+        registered = self._registered.get((node, epoch), {})
+        for member in isr:
+            stopping = self._stopping.get((node, epoch, member, registered.get(member, -1)))
+            if member in registered and stopping is None:
+                continue
+            why = "is not registered" if stopping is None else f"began to shut down at {seconds(stopping.time_us)}"
+            self.report(
+                REFUSED,
+                f"At {seconds(event.time_us)} controller {node} accepted the ISR {isr} of {event.key}, "
+                f"although it knew that broker {member} {why}.",
+                event,
+                () if stopping is None else (stopping.index,),
+                member,
             )

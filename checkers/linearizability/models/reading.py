@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from fencepost.checkers.core.pace import paced
+from fencepost.checkers.core.budget import paced
 from fencepost.checkers.linearizability.models.base import rank
 from fencepost.checkers.linearizability.operation import Operation, Recorded
 from fencepost.histories.errors import HistoryError

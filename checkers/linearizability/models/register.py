@@ -13,7 +13,7 @@ from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from fencepost.checkers.core.pace import Spend
+from fencepost.checkers.core.budget import Spend
 from fencepost.checkers.linearizability.models.base import unknown_function
 from fencepost.checkers.linearizability.models.effects import (
     ALWAYS_SAME,

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 from itertools import chain, islice, permutations, product
 from typing import Any
 
-from fencepost.checkers.core.pace import Spend, paced
+from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.linearizability.near_linear.blocks import (
     Value,
     block_of,

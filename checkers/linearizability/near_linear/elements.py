@@ -15,7 +15,7 @@ from collections.abc import Iterable, Sequence
 from math import inf
 from typing import Any
 
-from fencepost.checkers.core.pace import Spend, paced
+from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome, out_of_order
 
 NAME = "set elements"

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from heapq import heappop, heappush
 from typing import Any, NamedTuple
 
-from fencepost.checkers.core.pace import Spend, paced
+from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.linearizability.operation import Operation
 
 #: Maps a level to the lowest level, at or above it, that an operation may see.

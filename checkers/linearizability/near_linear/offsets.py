@@ -15,7 +15,7 @@ from collections.abc import Iterable
 from itertools import chain
 from typing import Any
 
-from fencepost.checkers.core.pace import Spend, paced
+from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.linearizability.near_linear.ladder import Contradiction, Ladder, UnplacedWrite, fill
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
 

@@ -16,7 +16,7 @@ from collections.abc import Iterable
 from math import inf
 from typing import Any, NamedTuple
 
-from fencepost.checkers.core.pace import Spend, paced
+from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.linearizability.operation import Operation, PartOutcome
 
 NAME = "queue order"

@@ -14,7 +14,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from fencepost.checkers.core.pace import Spend, paced
+from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.linearizability.near_linear.ladder import (
     Contradiction,
     HoleAssignment,

@@ -14,7 +14,7 @@ another order.
 from collections.abc import Iterable
 from typing import Any
 
-from fencepost.checkers.core.pace import Spend, paced
+from fencepost.checkers.core.budget import Spend, paced
 from fencepost.checkers.linearizability.near_linear.blocks import (
     Block,
     Value,

@@ -13,8 +13,7 @@ from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol
 
-from fencepost.checkers.core.budget import Budget, Exhausted
-from fencepost.checkers.core.pace import Spend
+from fencepost.checkers.core.budget import Budget, Exhausted, Spend
 from fencepost.checkers.linearizability.operation import Model, Operation
 from fencepost.checkers.linearizability.search.interface import Progress, Search
 

@@ -23,7 +23,7 @@ from unique_histories import (
     versioned,
 )
 
-from fencepost.checkers.core.pace import no_limit
+from fencepost.checkers.core.budget import no_limit
 from fencepost.checkers.linearizability import Exhausted, Model, Operation, compiled, linearizable
 from fencepost.checkers.linearizability.models import Register, make_model
 

@@ -12,7 +12,7 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.replication.logs import MATCHING
-from fencepost.checkers.kafka.run.catastrophes import BeyondPromises
+from fencepost.checkers.kafka.run.gaps import BeyondPromises
 from fencepost.checkers.suite.checker_set import CheckerSet
 from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED, conclude
 from fencepost.harness.analysis.coverage import Coverage

@@ -13,7 +13,7 @@ from typing import Any
 from fencepost.checkers.anomalies.transactions.exact.event_order import EventOrder
 from fencepost.checkers.anomalies.transactions.exact.precedence import CHOSEN, Edge, Precedence, WriteOrder
 from fencepost.checkers.anomalies.transactions.exact.solver import Solver
-from fencepost.checkers.core.pace import paced
+from fencepost.checkers.core.budget import paced
 
 #: The number of clauses up to which a core is minimised. That costs a call of the solver for each.
 _MOST_MINIMISED = 200

@@ -13,7 +13,7 @@ from fencepost.checkers.anomalies.transactions.exact.proof import Proof, proof_o
 from fencepost.checkers.anomalies.transactions.exact.pruning import prune
 from fencepost.checkers.anomalies.transactions.exact.solver import SolverMissing
 from fencepost.checkers.anomalies.transactions.observations import INITIAL
-from fencepost.checkers.core.pace import Spend
+from fencepost.checkers.core.budget import Spend
 
 #: The work per transaction after which an attempt with a stronger variant is given up.
 _ATTEMPT_WORK = 400

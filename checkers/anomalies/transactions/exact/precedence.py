@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 from fencepost.checkers.anomalies.transactions.consistency import NO_PREFIX_ORDER, NO_SERIAL_ORDER, REALTIME
 from fencepost.checkers.anomalies.transactions.exact.problem import Level, Problem
 from fencepost.checkers.anomalies.transactions.observations import INITIAL
-from fencepost.checkers.core.pace import Spend, paced
+from fencepost.checkers.core.budget import Spend, paced
 from fencepost.histories.event import OK
 
 #: A version with more readers than this gets a junction.

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from fencepost.checkers.anomalies.transactions.observations import INITIAL
 from fencepost.checkers.anomalies.transactions.observed import Observed
 from fencepost.checkers.anomalies.transactions.transaction import Transaction
-from fencepost.checkers.core.pace import Spend, paced
+from fencepost.checkers.core.budget import Spend, paced
 from fencepost.histories.event import OK
 
 #: key -> a writer -> writers that are known to have written the key later.

@@ -10,7 +10,7 @@ from typing import Any
 
 from fencepost.checkers.anomalies.transactions.exact.precedence import Precedence, WriteOrder
 from fencepost.checkers.anomalies.transactions.observations import INITIAL
-from fencepost.checkers.core.pace import paced
+from fencepost.checkers.core.budget import paced
 
 #: Reachability needs memory quadratic in the number of events. A graph with more than `WHOLE` events is pruned in
 #: overlapping ranges, which shrink to `WINDOW` events as it grows. What that misses is left to the search of choices.

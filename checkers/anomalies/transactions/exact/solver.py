@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from types import TracebackType
 from typing import Any
 
-from fencepost.checkers.core.pace import Spend
+from fencepost.checkers.core.budget import Spend
 
 #: The conflicts after which the solver returns, so that the budget is checked.
 _CONFLICTS = 2_000

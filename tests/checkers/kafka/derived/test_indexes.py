@@ -4,7 +4,7 @@ import pytest
 from checked_history import broken_rules
 from written_history import WrittenHistory
 
-from fencepost.checkers.kafka.derived.indexes import Indexes
+from fencepost.checkers.kafka.derived.rows import Indexes
 
 
 @pytest.mark.parametrize(("rows", "is_wrong"), [({"epoch/1": 0}, False), ({"epoch/1": 0, "epoch/2": 4}, True)])
