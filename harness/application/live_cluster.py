@@ -32,6 +32,7 @@ from fencepost.harness.wire.spec import wire_spec
 from fencepost.histories.durations import duration, rough_duration
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
+from fencepost.histories.vocabulary import Injected
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.nemesis.kinds import KINDS
 
@@ -202,8 +203,8 @@ class LiveCluster:
             self.course.scenarios += scenarios
         with self.server.locked() as execution:
             for event in execution.recorder.events[seen:]:
-                if event.type == "fault" and event.error is not None and event.value.get("fault", -1) >= first:
-                    self.course.refused.add(event.value["fault"])
+                if isinstance(event, Injected) and event.error and event.fault is not None and event.fault >= first:
+                    self.course.refused.add(event.fault)
                     raise InputError(f"{event.f} was not injected: {event.error}")
 
     def _faults_of(self, fault: str | Mapping[str, Any], prefix: str) -> list[dict[str, Any]]:

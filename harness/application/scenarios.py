@@ -5,6 +5,7 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from fencepost.histories.event import OK, Event
+from fencepost.histories.vocabulary import AppRequest, GroupGeneration
 
 Faults = list[dict[str, Any]]
 #: The longest wait for a timeout of the application, such as its session timeout.
@@ -110,9 +111,9 @@ def _pause(when: dict[str, Any], until: str, delay: str) -> Faults:
 
 def _has_rebalanced(events: Sequence[Event]) -> bool:
     """Whether the late instance joined a group while another instance still worked."""
-    if any(event.f == "group-generation" and len(event.value["members"]) > 1 for event in events):
+    if any(isinstance(event, GroupGeneration) and len(event.members) > 1 for event in events):
         return True
-    instances = [event.value["instance"] for event in events if event.type == OK and event.f.startswith("app-")]
+    instances = [event.instance for event in events if event.type == OK and isinstance(event, AppRequest)]
     return any(one > other for one, other in pairwise(instances))
 
 

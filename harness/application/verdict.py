@@ -27,6 +27,7 @@ from fencepost.histories.errors import FencepostError
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.plurals import count
 from fencepost.histories.store import RECORDING, RunWriter
+from fencepost.histories.vocabulary import AppCommit, AppProduce
 
 #: The fields of a violation that hold the application's own text.
 _PRIVATE = ("keys", "output")
@@ -162,11 +163,9 @@ def check_application(
     answers = [
         event
         for event in events[course.first_event : course.last_event]
-        if event.type != INVOKE
-        and event.f in ("app-produce", "app-commit")
-        and event.value["client_id"] != OWN_CLIENT_ID
+        if event.type != INVOKE and isinstance(event, AppProduce | AppCommit) and event.client_id != OWN_CLIENT_ID
     ]
-    produces = [event for event in answers if event.f == "app-produce"]
+    produces = [event for event in answers if isinstance(event, AppProduce)]
     about = {
         "pipelines": course.pipelines,
         "allow": course.allow,
@@ -180,7 +179,7 @@ def check_application(
         "failures": course.failures,
         "output": course.output,
         "restarts": course.restarts,
-        "acknowledged": sum(event.value["count"] for event in produces if event.type == OK),
+        "acknowledged": sum(event.count_ for event in produces if event.type == OK),
         "unacknowledged_batches": sum(event.type != OK for event in produces),
         "commits": sum(event.f == "app-commit" and event.type == OK for event in answers),
         "requests": execution.gateway.requests.total(),

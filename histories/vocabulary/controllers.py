@@ -23,8 +23,8 @@ class RaftState(RaftEvent, f="raft-state"):
     """
 
     state: RaftRole
-    leader: int | None = None
-    voted: int | None = None
+    leader: int | None
+    voted: int | None
     voter: bool = True
     durable: tuple[int, int | None] | None = None
 

@@ -146,7 +146,7 @@ class ListOffsets(Read, f="list-offsets", key="partition"):
 
     key: str
     offset: int = SOME
-    leader_epoch: Epoch = -1
+    leader_epoch: Epoch = SOME
 
 
 class Administration(KeyedOperation):
@@ -183,7 +183,7 @@ class SettingChange(Administration):
     """An operation that sets one value, or deletes it."""
 
     name: str
-    value_: str | None = None
+    value_: str | None
     repeated: bool = False
 
 

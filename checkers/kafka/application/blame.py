@@ -6,9 +6,10 @@ from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.kafka.application.requests import ApplicationReader
 from fencepost.checkers.kafka.guarantees.damage import Party
 from fencepost.checkers.kafka.guarantees.traffic import Commit, Partition, Send, Stored
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import ACKS_ALL, AppCommit
+from fencepost.histories.vocabulary import ACKS_ALL
 
 _NOT_ONE_TO_ONE = "If it is meant to filter or to fan out, use --expect baseline"
 
@@ -141,7 +142,7 @@ def _passing_commits(reader: ApplicationReader, record: Stored, before: int = NE
     )
 
 
-def _crash_after_commit(reader: ApplicationReader, record: Stored) -> tuple[AppCommit, Event] | None:
+def _crash_after_commit(reader: ApplicationReader, record: Stored) -> tuple[ev.AppCommit, Event] | None:
     """Return the first attempt to commit past a record, and the stop of that process, if it was stopped."""
     for commit in reader.commit_attempts:
         if commit.offsets.get(record.send.sent.key or "", -1) > record.offset:

@@ -19,9 +19,9 @@ from fencepost.checkers.kafka.guarantees.damage import Damage
 from fencepost.checkers.kafka.guarantees.losses import NOT_READ, Losses
 from fencepost.checkers.kafka.guarantees.traffic import Partition
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
-from fencepost.histories.vocabulary import QuietEnd
 
 
 class Application(Guarantees):
@@ -56,9 +56,9 @@ class Application(Guarantees):
         self._end: Event | None = None
 
     def handler_for(self, event: Event) -> Handler | None:
-        return self._on_end if isinstance(event, QuietEnd) else super().handler_for(event)
+        return self._on_end if isinstance(event, ev.QuietEnd) else super().handler_for(event)
 
-    def _on_end(self, event: QuietEnd) -> None:
+    def _on_end(self, event: ev.QuietEnd) -> None:
         self._end = event
 
     def finish(self) -> Result:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from fencepost.checkers.kafka.application.requests import ApplicationReader, Group
 from fencepost.checkers.kafka.guarantees.traffic import Batch, Partition, Read, Stored
-from fencepost.histories.vocabulary import AppAssignment, AppJoin
+from fencepost.histories import vocabulary as ev
 
 #: A consumer that has gone back so often without a fault is rebalancing endlessly.
 _MOST_REREADS = 2
@@ -78,9 +78,9 @@ def _partitions(reader: ApplicationReader, group: Group) -> list[Partition]:
     A client may take minutes to notice a topic that is created after it has subscribed. A partition of a
     pipeline's input that nobody reads counts too.
     """
-    joins = {(one.instance, one.client_id): one for one in group.membership if isinstance(one, AppJoin)}
+    joins = {(one.instance, one.client_id): one for one in group.membership if isinstance(one, ev.AppJoin)}
     subscribed = {topic: one.index for one in joins.values() for topic in one.topics}
-    assigned = {key for one in group.membership if isinstance(one, AppAssignment) for key in one.partitions}
+    assigned = {key for one in group.membership if isinstance(one, ev.AppAssignment) for key in one.partitions}
     committed = {each.topic for each in reader.partitions.values() if group.name in each.commits}
     inputs = committed.intersection(topic for sources, _ in reader.facts.topics for topic in sources)
     return [

@@ -10,30 +10,9 @@ from fencepost.checkers.kafka.application.facts import Facts
 from fencepost.checkers.kafka.guarantees.traffic import Batch, Commit, Log, Partition, Read, Reader, Send, Sequenced
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import COMPLETIONS, FAIL, INFO, INVOKE, OK, Event
-from fencepost.histories.vocabulary import (
-    ACKS_ALL,
-    AppAssignment,
-    AppCommit,
-    AppEndTransaction,
-    AppFetch,
-    AppFetchOffsets,
-    AppInitProducer,
-    AppJoin,
-    AppLeave,
-    AppLog,
-    AppProduce,
-    AppRecords,
-    AppRequest,
-    AppWait,
-    CreateTopic,
-    DeleteTopic,
-    EndedEarly,
-    Injected,
-    LeaderStart,
-    NodeStopped,
-    OffsetCommitAccepted,
-)
+from fencepost.histories.vocabulary import ACKS_ALL
 
 
 class Contents(NamedTuple):
@@ -60,7 +39,7 @@ class Group:
     """
 
     name: str
-    membership: list[AppRequest] = field(default_factory=list)
+    membership: list[ev.AppRequest] = field(default_factory=list)
     has_tried_to_commit: bool = False
 
     @property
@@ -88,14 +67,14 @@ class ApplicationReader(Reader):
         self.faults: dict[int | None, Window] = {}
         self.open_transactions: dict[int, Send] = {}
         self.timeouts_ms: dict[str, int] = {}
-        self.commit_attempts: list[AppCommit] = []
+        self.commit_attempts: list[ev.AppCommit] = []
         self._deleted: list[Partition] = []
         self._deletions: dict[str, int] = {}
         self._sends: dict[str, Send] = {}
         #: (producer id, epoch) -> the acknowledged batches and commits of its open transaction
-        self._pending: dict[tuple[int, ...], list[Send | AppCommit]] = {}
+        self._pending: dict[tuple[int, ...], list[Send | ev.AppCommit]] = {}
 
-    def is_own(self, request: AppRequest) -> bool:
+    def is_own(self, request: ev.AppRequest) -> bool:
         """Whether the application made this request, and not its setup, its verification or Fencepost."""
         facts = self.facts
         return facts.first_event <= request.index < facts.last_event and (
@@ -127,29 +106,29 @@ class ApplicationReader(Reader):
         return self.partitions[key]
 
     @handles()
-    def _on_fault(self, event: Injected | Event) -> None:
-        if isinstance(event, EndedEarly) and event.ended in self.faults:
+    def _on_fault(self, event: ev.Injected | Event) -> None:
+        if isinstance(event, ev.EndedEarly) and event.ended in self.faults:
             self.faults[event.ended].end_us = event.time_us
-        elif isinstance(event, Injected) and event.error is None:
+        elif isinstance(event, ev.Injected) and event.error is None:
             self.faults[event.fault] = Window(event, event.time_us + (0 if event.remains else event.duration_us))
 
     @handles()
-    def _on_leader(self, event: LeaderStart) -> None:
+    def _on_leader(self, event: ev.LeaderStart) -> None:
         self._partition(event.key).leaders.append(event)
 
     @handles()
-    def _on_stopped(self, event: NodeStopped) -> None:
+    def _on_stopped(self, event: ev.NodeStopped) -> None:
         if event.node in self.facts.hosts:
             instance = self.facts.hosts.index(event.node)
             self.stops.setdefault(instance, []).append(event)
             self.open_transactions.pop(instance, None)
 
     @handles(OK)
-    def _on_creation(self, event: CreateTopic) -> None:
+    def _on_creation(self, event: ev.CreateTopic) -> None:
         self.created[event.key] = event.index
 
     @handles()
-    def _on_deletion(self, event: DeleteTopic) -> None:
+    def _on_deletion(self, event: ev.DeleteTopic) -> None:
         """The logs were recorded with the request. They are the last ones if it may have succeeded."""
         partitions = [each for each in self.partitions.values() if each.topic == event.key]
         if event.type == OK:
@@ -163,8 +142,8 @@ class ApplicationReader(Reader):
     # --- requests -----------------------------------------------------------------------------------------------------
 
     @handles(INVOKE)
-    def _note_timeouts(self, event: AppProduce | AppInitProducer | AppJoin) -> None:
-        if isinstance(event, AppJoin):
+    def _note_timeouts(self, event: ev.AppProduce | ev.AppInitProducer | ev.AppJoin) -> None:
+        if isinstance(event, ev.AppJoin):
             timeouts_ms = {"session": event.session_timeout_ms, "rebalance": event.rebalance_timeout_ms}
         else:
             timeouts_ms = {event.f: event.timeout_ms}
@@ -172,31 +151,31 @@ class ApplicationReader(Reader):
             self.timeouts_ms[kind] = max(self.timeouts_ms.get(kind, 0), timeout_ms or 0)
 
     @handles(OK)
-    def _on_response(self, event: AppRequest) -> None:
+    def _on_response(self, event: ev.AppRequest) -> None:
         if not self.is_own(event):
             return
         match event:
-            case AppFetch() | AppWait():
-                offsets = range(event.offset, event.batches[-1][2] if isinstance(event, AppFetch) else event.offset)
+            case ev.AppFetch() | ev.AppWait():
+                offsets = range(event.offset, event.batches[-1][2] if isinstance(event, ev.AppFetch) else event.offset)
                 read = Read(event, event, offsets, (), False, event.offset, event.instance, event.connection)
                 self._partition(event.key).reads.append(read)
-            case AppFetchOffsets():  # it resolves a transaction whose acknowledgement is lost
+            case ev.AppFetchOffsets():  # it resolves a transaction whose acknowledgement is lost
                 self._commit(event, event)
-            case AppInitProducer():
+            case ev.AppInitProducer():
                 self.open_transactions.pop(event.instance, None)
-            case AppJoin() | AppLeave() | AppAssignment():
+            case ev.AppJoin() | ev.AppLeave() | ev.AppAssignment():
                 self._group(event).membership.append(event)
 
     @handles()
-    def _on_accepted(self, event: OffsetCommitAccepted) -> None:
+    def _on_accepted(self, event: ev.OffsetCommitAccepted) -> None:
         """Resolve a commit whose acknowledgement is lost."""
         self._commit(event, event)
 
-    def _group(self, event: AppRequest) -> Group:
+    def _group(self, event: ev.AppRequest) -> Group:
         return self.groups.setdefault(event.key, Group(event.key))
 
     @handles(INVOKE)
-    def _on_send(self, event: AppProduce) -> None:
+    def _on_send(self, event: ev.AppProduce) -> None:
         instance = event.instance
         is_transactional = event.transactional_id is not None
         # Two producers can have one client id, but not one connection. After an abort, any order is right.
@@ -218,7 +197,7 @@ class ApplicationReader(Reader):
         self._partition(event.key).sends.append(send)
 
     @handles(*COMPLETIONS)
-    def _on_answer(self, event: AppProduce) -> None:
+    def _on_answer(self, event: ev.AppProduce) -> None:
         send = self._sends[event.batch]
         send.answer = event
         if event.type != OK:
@@ -236,7 +215,7 @@ class ApplicationReader(Reader):
             self.open_transactions[send.owner] = send
 
     @handles()
-    def _on_commit(self, event: AppCommit) -> None:
+    def _on_commit(self, event: ev.AppCommit) -> None:
         if self.is_own(event):
             self._group(event).has_tried_to_commit = True
             self.commit_attempts += [event] * (event.type == INVOKE)
@@ -245,14 +224,14 @@ class ApplicationReader(Reader):
         elif event.type == OK:
             self._commit(event, event)
 
-    def _commit(self, commit: AppCommit | AppFetchOffsets | OffsetCommitAccepted, done: Event) -> None:
+    def _commit(self, commit: ev.AppCommit | ev.AppFetchOffsets | ev.OffsetCommitAccepted, done: Event) -> None:
         for key, offset in commit.offsets.items() if commit.index < self.facts.last_event else ():
             known = self._partition(key).commits.get(commit.key)
             if offset >= 0 and not (known and known[-1].offset == offset):
                 self._partition(key).commits.setdefault(commit.key, []).append(Commit(offset, done))
 
     @handles()
-    def _on_end(self, event: AppEndTransaction) -> None:
+    def _on_end(self, event: ev.AppEndTransaction) -> None:
         """A commit that was not acknowledged stays pending, because the client may repeat it."""
         producer, commits = tuple(event.producer), event.commit
         if event.type in (OK, FAIL):
@@ -271,7 +250,7 @@ class ApplicationReader(Reader):
     # --- the end ------------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_records(self, event: AppRecords) -> None:
+    def _on_records(self, event: ev.AppRecords) -> None:
         send, records = self._sends[event.batch], list(event.bodies or event.hashes)
         if isinstance(send.records, list):  # a log that was recorded before a deletion shares this list
             send.records[:] = records
@@ -281,13 +260,13 @@ class ApplicationReader(Reader):
         self.contents[send] = Contents(event.ids, event.ids if event.keys is None else event.keys, event.values)
 
     @handles()
-    def _on_log(self, event: AppLog) -> None:
+    def _on_log(self, event: ev.AppLog) -> None:
         partition, batches = self._partition(event.key), []
         for name, offset, state in event.batches:
             if (
                 state == "committed"
                 and (send := self._sends.get(name)) is not None
-                and isinstance(send.sent, AppProduce)
+                and isinstance(send.sent, ev.AppProduce)
             ):
                 send.records = send.records or [""] * send.sent.count_
                 batches.append(Batch(offset, send.records, send))
@@ -303,9 +282,9 @@ class ApplicationReader(Reader):
         )
         partition.finals = [partition.log]
 
-    def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, LeaderStart | None]:
+    def why_lost(self, partition: Partition, send: Send) -> tuple[Cause, ev.LeaderStart | None]:
         end_offset = NEVER if send.offset is None else send.offset + len(send.records)
-        later = (one for one in partition.leaders if isinstance(one, LeaderStart) and one.index > send.sent.index)
+        later = (one for one in partition.leaders if isinstance(one, ev.LeaderStart) and one.index > send.sent.index)
         leader = next((one for one in later if one.end_offset < end_offset), None)
         setting = setting_that_permits_loss(self.header, send.acks) if leader or send.acks != ACKS_ALL else None
         if leader is not None and send.acks == ACKS_ALL and len(leader.replicas) == 1:

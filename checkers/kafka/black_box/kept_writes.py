@@ -23,19 +23,9 @@ from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.metadata.reads import ACKNOWLEDGED
 from fencepost.checkers.kafka.offsets.committed_offsets import READABLE
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
-from fencepost.histories.vocabulary import (
-    AlterConfig,
-    CommitOffsets,
-    CreateTopic,
-    DeleteTopic,
-    DescribeConfig,
-    DescribeTopics,
-    FinalOffsets,
-    Poll,
-    Txn,
-)
 
 GRACE_US = 5_000_000
 #: The two values of a topic. Its id is not compared.
@@ -44,8 +34,8 @@ _PRESENT, _ABSENT = "present", "absent"
 _DEFAULT = "its default"
 #: What Kafka answers for a partition without a committed offset.
 _NO_OFFSET = -1
-_Writing = CommitOffsets | CreateTopic | DeleteTopic | AlterConfig
-_Reading = FinalOffsets | DescribeTopics | DescribeConfig
+_Writing = ev.CommitOffsets | ev.CreateTopic | ev.DeleteTopic | ev.AlterConfig
+_Reading = ev.FinalOffsets | ev.DescribeTopics | ev.DescribeConfig
 
 #: The target of a write or read: ("offset", group, partition), ("topic", name) or ("setting", topic, name).
 Place = tuple[str, ...]
@@ -70,7 +60,7 @@ class KeptWrites(BaseChecker):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         if (header.get("consumer_properties") or {}).get("enable.auto.commit") == "true":
-            self.consumes = frozenset({*(self.consumes or ()), Poll.F})
+            self.consumes = frozenset({*(self.consumes or ()), ev.Poll.F})
         self._open: dict[int, Event] = {}
         self._writes: dict[Place, list[_Write]] = {}
         #: place -> (value, invocation, completion) of its last read
@@ -79,7 +69,7 @@ class KeptWrites(BaseChecker):
         self._described: dict[str, frozenset[str]] = {}
 
     @handles()
-    def _on_operation(self, event: _Writing | _Reading | Txn | Event) -> None:
+    def _on_operation(self, event: _Writing | _Reading | ev.Txn | Event) -> None:
         if event.process is None:
             return
         if event.type == INVOKE:
@@ -91,13 +81,13 @@ class KeptWrites(BaseChecker):
         answer = event if event.type == OK else None
         if isinstance(invocation, _Writing):
             self._note(_values_written(invocation), invocation, answer)
-        elif isinstance(event, Txn):
+        elif isinstance(event, ev.Txn):
             self._note(_offsets(event.group, event.offsets), invocation, answer)
-        elif isinstance(event, Poll) and answer:
+        elif isinstance(event, ev.Poll) and answer:
             positions = {partition: records[-1][0] + 1 for partition, records in event.records.items()}
             self._note(_offsets(event.group, positions), invocation, None)
         elif isinstance(event, _Reading) and answer:
-            if isinstance(event, DescribeConfig):
+            if isinstance(event, ev.DescribeConfig):
                 self._described[event.key] = frozenset(event.entries)
             for place, value in _values_read(event, self._writes).items():
                 self._read[place] = (value, invocation, event)
@@ -176,17 +166,17 @@ def _offsets(group: str | None, offsets: Mapping[str, int]) -> dict[Place, Any]:
 
 
 def _values_written(write: _Writing) -> dict[Place, Any]:
-    if isinstance(write, CommitOffsets):
+    if isinstance(write, ev.CommitOffsets):
         return _offsets(write.key, write.offsets or {})
-    if isinstance(write, AlterConfig):
+    if isinstance(write, ev.AlterConfig):
         return {("setting", write.key, write.name): _DEFAULT if write.value_ is None else str(write.value_)}
-    return {("topic", write.key): _PRESENT if isinstance(write, CreateTopic) else _ABSENT}
+    return {("topic", write.key): _PRESENT if isinstance(write, ev.CreateTopic) else _ABSENT}
 
 
 def _values_read(read: _Reading, written: Iterable[Place]) -> dict[Place, Any]:
-    if isinstance(read, FinalOffsets):
+    if isinstance(read, ev.FinalOffsets):
         return _offsets(read.key, read.offsets)
-    if isinstance(read, DescribeConfig):
+    if isinstance(read, ev.DescribeConfig):
         return {("setting", read.key, name): str(setting) for name, setting in read.entries.items()}
     return {place: _PRESENT if place[1] in read.topics else _ABSENT for place in written if place[0] == "topic"}
 

@@ -16,8 +16,8 @@ from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.metadata.epoch_fencing import EPOCH_FENCING
 from fencepost.checkers.kafka.replication.isr_membership import ONE_LEADER
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.vocabulary import LeaderSeen, NodeStarted, StaleRequest
 
 FORWARD = Rule(
     "MetadataGoesForward",
@@ -37,10 +37,10 @@ class ReportedLeaders(BaseChecker):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: (partition, topic id, epoch) -> the first report of its leader
-        self._named: dict[tuple[str | None, str, int], LeaderSeen] = {}
+        self._named: dict[tuple[str | None, str, int], ev.LeaderSeen] = {}
 
     @handles()
-    def _check(self, event: LeaderSeen) -> None:
+    def _check(self, event: ev.LeaderSeen) -> None:
         epoch = event.leader_epoch
         first = self._named.setdefault((event.key, event.topic_id or "", epoch), event)
         if first.node != event.node:
@@ -65,14 +65,14 @@ class ReportedEpochs(BaseChecker):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: broker -> (partition, topic id) -> its report with the highest epoch
-        self._newest: dict[int, dict[tuple[str | None, str], LeaderSeen]] = {}
+        self._newest: dict[int, dict[tuple[str | None, str], ev.LeaderSeen]] = {}
 
     @handles()
-    def _on_started(self, event: NodeStarted) -> None:
+    def _on_started(self, event: ev.NodeStarted) -> None:
         self._newest.pop(event.node, None)
 
     @handles()
-    def _check(self, event: LeaderSeen) -> None:
+    def _check(self, event: ev.LeaderSeen) -> None:
         reports = self._newest.setdefault(event.told_by, {})
         about = event.key, event.topic_id or ""
         newest = reports.setdefault(about, event)
@@ -100,7 +100,7 @@ class StaleRequests(BaseChecker):
     needs = frozenset({"stale-request"})
 
     @handles()
-    def _check(self, event: StaleRequest) -> None:
+    def _check(self, event: ev.StaleRequest) -> None:
         if event.error is None:
             epochs = ", ".join(f"{name.replace('_', ' ')} {epoch}" for name, epoch in (event.epochs or {}).items())
             self.report(

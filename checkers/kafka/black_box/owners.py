@@ -15,9 +15,9 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK
-from fencepost.histories.vocabulary import ConsumerRebalanced, DescribeGroup
 
 
 class DescribedOwners(BaseChecker):
@@ -31,12 +31,12 @@ class DescribedOwners(BaseChecker):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: (group, partition) -> consumer -> the callback that assigned it, oldest first
-        self._owners: dict[tuple[str | None, str], dict[str, ConsumerRebalanced]] = {}
+        self._owners: dict[tuple[str | None, str], dict[str, ev.ConsumerRebalanced]] = {}
         self._begun: dict[int | None, int] = {}
         self._is_described = False
 
     @handles()
-    def _on_rebalanced(self, event: ConsumerRebalanced) -> None:
+    def _on_rebalanced(self, event: ev.ConsumerRebalanced) -> None:
         for partition in event.partitions:
             owners = self._owners.setdefault((event.key, partition), {})
             owners.pop(event.consumer, None)
@@ -44,7 +44,7 @@ class DescribedOwners(BaseChecker):
                 owners[event.consumer] = event
 
     @handles()
-    def _on_description(self, event: DescribeGroup) -> None:
+    def _on_description(self, event: ev.DescribeGroup) -> None:
         if event.type == INVOKE:
             self._begun[event.process] = event.index
         elif event.type == OK:
@@ -53,7 +53,7 @@ class DescribedOwners(BaseChecker):
                 for partition in partitions:
                     self._check(partition, member, event)
 
-    def _check(self, partition: str, member: str, description: DescribeGroup) -> None:
+    def _check(self, partition: str, member: str, description: ev.DescribeGroup) -> None:
         """Look for a member that got the partition before `member`, to which the coordinator has assigned it."""
         callbacks = [
             callback

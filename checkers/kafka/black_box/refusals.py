@@ -10,8 +10,8 @@ from typing import Any
 from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
-from fencepost.histories.vocabulary import Poll
 
 LOGIN_REFUSED = "SASL_AUTHENTICATION_FAILED"
 #: Errors that follow from the settings of the cluster or client, even if the cluster is healthy.
@@ -69,7 +69,7 @@ class Refusals(BaseChecker):
     def feed(self, event: Event) -> None:
         if event.type == INVOKE:
             return
-        about = event.f, (event.group if isinstance(event, Poll) else event.key) or ""
+        about = event.f, (event.group if isinstance(event, ev.Poll) else event.key) or ""
         if event.type == OK:
             self._refused[about] = None
         elif is_refusal(event.error) and self._refused.get(about, "") is not None:

@@ -15,9 +15,9 @@ from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.recovery.services import SERVICE_RULES, SERVICES
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
-from fencepost.histories.vocabulary import Heal
 
 
 class Services(BaseChecker):
@@ -30,7 +30,7 @@ class Services(BaseChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._heal: Heal | None = None
+        self._heal: ev.Heal | None = None
         #: topic -> whether every attempt to create it was refused. Requests for such a topic cannot succeed.
         self._lacking: dict[str | None, bool] = {}
         #: (operation, key) -> its last failure after the heal, or None once it has succeeded
@@ -39,7 +39,7 @@ class Services(BaseChecker):
     def feed(self, event: Event) -> None:
         if event.f == "create-topic" and (event.type == OK or is_refusal(event.error)):
             self._lacking[event.key] = event.type != OK and self._lacking.get(event.key, True)
-        if isinstance(event, Heal):
+        if isinstance(event, ev.Heal):
             self._heal = event
         elif self._heal is not None and event.type != INVOKE:
             about = (event.f, event.key or "" if SERVICES[event.f].about != "cluster" else "")

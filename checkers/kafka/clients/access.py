@@ -20,18 +20,9 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INFO, INVOKE, OK, Event
-from fencepost.histories.vocabulary import (
-    CommitOffsets,
-    CreateAcl,
-    DeleteAcl,
-    DescribeConfig,
-    FetchOffsets,
-    MetadataApplied,
-    Poll,
-    Produce,
-)
 
 DENIAL = Rule(
     "DenialEnforced",
@@ -44,7 +35,7 @@ DENIAL = Rule(
 #: principal, operation, resource type, resource name
 Denial = tuple[str, str, str, str]
 #: The operations whose permissions are checked.
-Checked = Produce | Poll | CommitOffsets | FetchOffsets | DescribeConfig
+Checked = ev.Produce | ev.Poll | ev.CommitOffsets | ev.FetchOffsets | ev.DescribeConfig
 
 
 class DenialEnforced(BaseChecker):
@@ -53,7 +44,7 @@ class DenialEnforced(BaseChecker):
     name = "access"
     rules = (DENIAL,)
     needs = frozenset({"metadata-applied"})
-    consumes = frozenset({CreateAcl.F})
+    consumes = frozenset({ev.CreateAcl.F})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -79,7 +70,7 @@ class DenialEnforced(BaseChecker):
     # --- the denials in force -------------------------------------------------------------------------------------
 
     @handles()
-    def _on_applied(self, event: MetadataApplied) -> None:
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
         for offset, kind, fields in event.records:
             if offset >= self._known_end and kind == "AccessControlEntryRecord" and fields["permission"] == "DENY":
                 denial = (fields["principal"], fields["operation"], fields["resource_type"], fields["resource_name"])
@@ -97,7 +88,7 @@ class DenialEnforced(BaseChecker):
                 self._in_force[denial] = index
 
     @handles()
-    def _on_deletion(self, event: DeleteAcl) -> None:
+    def _on_deletion(self, event: ev.DeleteAcl) -> None:
         """A deletion may take effect as soon as it is requested, and at any later time if it is indeterminate."""
         if event.type == INVOKE:
             resource_type, _, name = event.key.partition(":")
@@ -150,17 +141,17 @@ def _denies(denial: Denial, principal: str, operation: str, resource_type: str, 
 def needed_permissions(invocation: Event, completion: Event) -> Iterator[tuple[str, str, str]]:
     """Yield the permissions that a successful request needed: (operation, resource type, resource name)."""
     match invocation, completion:
-        case Produce(), _ if invocation.acks != 0:
+        case ev.Produce(), _ if invocation.acks != 0:
             yield from _on_topics("WRITE", [invocation.key])
-        case Poll(), Poll():
+        case ev.Poll(), ev.Poll():
             yield from _on_topics("READ", completion.records)
-        case CommitOffsets(), CommitOffsets():
+        case ev.CommitOffsets(), ev.CommitOffsets():
             yield "READ", "group", invocation.key
             yield from _on_topics("READ", completion.offsets or invocation.offsets or ())
-        case FetchOffsets(), _:
+        case ev.FetchOffsets(), _:
             yield "DESCRIBE", "group", invocation.key
             yield from _on_topics("DESCRIBE", invocation.partitions)
-        case DescribeConfig(), _:
+        case ev.DescribeConfig(), _:
             yield "DESCRIBE", "topic", invocation.key
 
 

@@ -14,13 +14,12 @@ from fencepost.checkers.core.observations import polls_of
 from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
-from fencepost.checkers.state import partition_ledger
-from fencepost.checkers.state.partition_ledger import PartitionLedger
+from fencepost.checkers.state.partition_ledger import LeaderStart, PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import COMPLETIONS, OK, Event
-from fencepost.histories.vocabulary import FinalRead, LeaderStart, Poll, Records, Txn
 
 CONSISTENT = Rule(
     "ConsistentRead", "A record that a consumer has read stays at its offset.", "TLA+", assumes=INTACT_RECORDS
@@ -42,16 +41,16 @@ class ConsistentRead(BaseChecker):
         self._uncommitted_reads: dict[str, list[tuple[LogEntry, Event]]] = {}
 
     @handles(*COMPLETIONS)
-    def _on_polls(self, event: Poll | Txn) -> None:
+    def _on_polls(self, event: ev.Poll | ev.Txn) -> None:
         for poll in polls_of(event):
             for key, records in poll.items():
                 self._read(key, None, records, event)
 
     @handles(OK)
-    def _on_final_read(self, event: FinalRead) -> None:
+    def _on_final_read(self, event: ev.FinalRead) -> None:
         self._read(event.key, event.topic_id, event.records, event)
 
-    def _read(self, key: str, topic_id: str | None, records: Records, event: Event) -> None:
+    def _read(self, key: str, topic_id: str | None, records: ev.Records, event: Event) -> None:
         for offset, record in records:
             written = self.state.ledger.written(key, record)
             if len(written) == 1:
@@ -110,7 +109,7 @@ class ConsistentRead(BaseChecker):
                 self._check(partition, partition.newest, entry, event, event)
 
     @handles()
-    def _leader_start(self, event: LeaderStart) -> None:
+    def _leader_start(self, event: ev.LeaderStart) -> None:
         partition = self.state.ledger.of(event)
         acknowledged_only = self._uncommitted_reads.get(partition.name)
         newest = partition.newest
@@ -124,7 +123,7 @@ class ConsistentRead(BaseChecker):
     def _check(
         self,
         partition: PartitionLedger,
-        start: partition_ledger.LeaderStart | None,
+        start: LeaderStart | None,
         entry: LogEntry,
         read: Event,
         event: Event,

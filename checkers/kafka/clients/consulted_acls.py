@@ -16,9 +16,9 @@ from fencepost.checkers.kafka.clients.access import Checked, DenialEnforced, nee
 from fencepost.checkers.kafka.deadlines import has_known_timing
 from fencepost.checkers.state.fault_windows import FOREVER_US
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
-from fencepost.histories.vocabulary import AclChange, Authorised, CreateAcl, DeleteAcl, Injected, Poll, Produce
 
 CONSULTED = Rule("AclsConsulted", "No request succeeds without a check of its resource's ACLs.", "KIP-11")
 
@@ -58,12 +58,12 @@ class ConsultedAcls(BaseChecker):
         self._open: dict[int, Event] = {}
 
     @handles()
-    def _on_fault(self, event: Injected) -> None:
+    def _on_fault(self, event: ev.Injected) -> None:
         if event.error is None:
             self._first_fault_us = min(self._first_fault_us, event.time_us)
 
     @handles()
-    def _on_decision(self, event: Authorised) -> None:
+    def _on_decision(self, event: ev.Authorised) -> None:
         self._decided[event.principal, event.operation, event.key] = event.index
 
     @handles(INVOKE)
@@ -71,21 +71,21 @@ class ConsultedAcls(BaseChecker):
         self._open[event.process] = event
 
     @handles(INVOKE)
-    def _on_deletion(self, event: DeleteAcl) -> None:
+    def _on_deletion(self, event: ev.DeleteAcl) -> None:
         self._deleted.add((event.key, _acl(event)))
         self._acls.get(event.key, {}).pop(_acl(event), None)
 
     @handles(OK)
-    def _on_created(self, event: CreateAcl) -> None:
+    def _on_created(self, event: ev.CreateAcl) -> None:
         acl = _acl(event)
         if (event.key, acl) not in self._deleted and event.time_us + _SPREAD_US <= self._first_fault_us:
             self._acls.setdefault(event.key, {}).setdefault(acl, event)
 
     @handles(OK)
     def _check(self, event: Checked) -> None:
-        if isinstance(event, Produce) and f"topic:{event.key.rpartition('-')[0]}" not in self._acls:
+        if isinstance(event, ev.Produce) and f"topic:{event.key.rpartition('-')[0]}" not in self._acls:
             return  # The usual case.
-        if event.f in self._unchecked or (isinstance(event, Poll) and not event.records):
+        if event.f in self._unchecked or (isinstance(event, ev.Poll) and not event.records):
             return
         invocation, principal = self._open[event.process], self._principals[event.process % len(self._principals)]
         for operation, resource_type, name in needed_permissions(invocation, event):
@@ -107,5 +107,5 @@ class ConsultedAcls(BaseChecker):
                 )
 
 
-def _acl(change: AclChange) -> _Acl:
+def _acl(change: ev.AclChange) -> _Acl:
     return change.principal, change.operation, change.permission

@@ -21,29 +21,8 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
-from fencepost.histories.vocabulary import (
-    AlterConfig,
-    Authorised,
-    CommitOffsets,
-    ConsumerState,
-    CreateTopic,
-    DeleteTopic,
-    DescribeConfig,
-    DiskLost,
-    ElectLeader,
-    FetchOffsets,
-    FinalRead,
-    Heal,
-    ListOffsets,
-    LogTruncate,
-    Poll,
-    Produce,
-    Reassign,
-    Recovered,
-    ReplicaStopped,
-    Subscribe,
-)
 
 FALSE_REFUSAL = Rule(
     "NoFalseRefusal",
@@ -52,9 +31,9 @@ FALSE_REFUSAL = Rule(
     assumes=INTACT_RECORDS,
 )
 
-_OnPartition = Produce | ListOffsets | FinalRead
-_OnTopic = DescribeConfig | AlterConfig
-_OnGroup = Poll | Subscribe | CommitOffsets | FetchOffsets
+_OnPartition = ev.Produce | ev.ListOffsets | ev.FinalRead
+_OnTopic = ev.DescribeConfig | ev.AlterConfig
+_OnGroup = ev.Poll | ev.Subscribe | ev.CommitOffsets | ev.FetchOffsets
 #: No timeout is this short, so a faster response is not that of a retry.
 _QUICK_US = 100_000
 
@@ -71,10 +50,10 @@ class FalseRefusals(BaseChecker):
         super().__init__(header, state)
         #: A broker records no decision about a resource without ACLs.
         self._may_deny = (header.get("properties") or {}).get("allow.everyone.if.no.acl.found") != "true"
-        self._heal: Heal | None = None
+        self._heal: ev.Heal | None = None
         self._has_recovered = False
         #: topic -> its acknowledged creation, or None once a client has asked to delete it
-        self._created: dict[str, CreateTopic | None] = {}
+        self._created: dict[str, ev.CreateTopic | None] = {}
         #: The partitions in which a sequence may have a gap.
         self._with_gaps: set[str] = set()
         #: process -> whether its open operation began after the recovery
@@ -82,12 +61,12 @@ class FalseRefusals(BaseChecker):
         #: The topics that were created before any fault on a server.
         self._created_early: set[str | None] = set()
         #: process -> its open election or reassignment
-        self._moves: dict[int, ElectLeader | Reassign] = {}
+        self._moves: dict[int, ev.ElectLeader | ev.Reassign] = {}
         #: topic -> the request to create it; None if there were several, or if the topic existed before
         self._first_creations: dict[str | None, Event | None] = {}
 
     @handles()
-    def _on_consumer(self, event: ConsumerState) -> None:
+    def _on_consumer(self, event: ev.ConsumerState) -> None:
         if event.error == "INVALID_REQUEST" and event.state == "left":
             self.report(
                 FALSE_REFUSAL,
@@ -97,7 +76,7 @@ class FalseRefusals(BaseChecker):
             )
 
     @handles()
-    def _on_move(self, event: ElectLeader | Reassign) -> None:
+    def _on_move(self, event: ev.ElectLeader | ev.Reassign) -> None:
         if event.type == INVOKE:
             self._moves[event.process] = event
             return
@@ -111,7 +90,11 @@ class FalseRefusals(BaseChecker):
             and index.isdecimal()
             and int(index) < created.partitions
         )
-        if event.error == "NO_REASSIGNMENT_IN_PROGRESS" and isinstance(asked, Reassign) and asked.replicas is not None:
+        if (
+            event.error == "NO_REASSIGNMENT_IN_PROGRESS"
+            and isinstance(asked, ev.Reassign)
+            and asked.replicas is not None
+        ):
             why = "it did not ask to cancel one"
         elif created and (
             event.error == "INVALID_TOPIC_EXCEPTION" or (event.error == "UNKNOWN_TOPIC_OR_PARTITION" and is_known)
@@ -127,7 +110,7 @@ class FalseRefusals(BaseChecker):
         )
 
     @handles()
-    def _on_creation(self, event: CreateTopic) -> None:
+    def _on_creation(self, event: ev.CreateTopic) -> None:
         first = self._first_creations.get(event.key)
         if event.type == INVOKE:
             is_new = (
@@ -150,30 +133,30 @@ class FalseRefusals(BaseChecker):
             )
 
     @handles()
-    def _on_decision(self, event: Authorised) -> None:
+    def _on_decision(self, event: ev.Authorised) -> None:
         self._may_deny = self._may_deny or not event.allowed
 
     @handles()
-    def _on_heal(self, event: Heal) -> None:
+    def _on_heal(self, event: ev.Heal) -> None:
         self._heal = event
 
     @handles()
-    def _on_recovered(self, event: Recovered) -> None:
+    def _on_recovered(self, event: ev.Recovered) -> None:
         self._has_recovered = self._heal is not None and not self._heal.outside
 
     @handles()
-    def _on_loss(self, event: LogTruncate | DiskLost | ReplicaStopped) -> None:
+    def _on_loss(self, event: ev.LogTruncate | ev.DiskLost | ev.ReplicaStopped) -> None:
         self._with_gaps.add(event.key.partition("/")[0])
 
     @handles()
-    def _on_operation(self, event: _OnPartition | _OnTopic | _OnGroup | CreateTopic | DeleteTopic) -> None:
+    def _on_operation(self, event: _OnPartition | _OnTopic | _OnGroup | ev.CreateTopic | ev.DeleteTopic) -> None:
         process, key = event.process, event.key or ""
         if event.f == "delete-topic":
             self._created[key] = None
         elif event.type == INVOKE:
             self._is_late[process] = self._has_recovered
         elif event.type == OK:
-            if isinstance(event, CreateTopic) and self._heal is None:
+            if isinstance(event, ev.CreateTopic) and self._heal is None:
                 self._created.setdefault(key, event)
         else:
             why = self._why_false(event, key, self._is_late.get(process, False))

@@ -17,9 +17,9 @@ from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK
-from fencepost.histories.vocabulary import HighWatermark, LeaderStart, ListOffsets
 
 RULE = Rule(
     "LatestOffsetCommitted",
@@ -44,16 +44,16 @@ class LatestOffsets(BaseChecker):
         self._invoked: dict[int, int] = {}
 
     @handles()
-    def _on_high_watermark(self, event: LeaderStart | HighWatermark) -> None:
+    def _on_high_watermark(self, event: ev.LeaderStart | ev.HighWatermark) -> None:
         if event.high_watermark > self._highest.get(event.key, 0):
             self._highest[event.key] = event.high_watermark
 
     @handles(INVOKE)
-    def _on_invocation(self, event: ListOffsets) -> None:
+    def _on_invocation(self, event: ev.ListOffsets) -> None:
         self._invoked[event.process] = event.index
 
     @handles(OK)
-    def _check(self, event: ListOffsets) -> None:
+    def _check(self, event: ev.ListOffsets) -> None:
         invoked, offset, epoch = self._invoked.pop(event.process), event.offset, event.leader_epoch
         words = f"At {seconds(event.time_us)} the leader of {event.key} in epoch {epoch} listed offset {offset}"
         highest = self._highest.get(event.key, 0)

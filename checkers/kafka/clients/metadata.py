@@ -27,9 +27,9 @@ from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.models import Log, SequentialModel
 from fencepost.checkers.linearizability.operation import Inconsistent, Operation
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.plurals import count
-from fencepost.histories.vocabulary import AlterConfig, CreateTopic, DeleteTopic, MetadataApplied, TopicChange
 
 LINEARIZABLE = Rule(
     "MetadataWritesLinearizable",
@@ -58,7 +58,7 @@ class TopicName(SequentialModel):
 
 
 _NAME = TopicName()
-_Change = CreateTopic | DeleteTopic | AlterConfig
+_Change = ev.CreateTopic | ev.DeleteTopic | ev.AlterConfig
 
 
 @dataclass(slots=True)
@@ -72,7 +72,7 @@ class _Write:
     def success(self) -> _Change | None:
         """The successful completion, if it identifies the change. Real ZooKeeper-mode brokers omit the topic id."""
         done = self.completion
-        is_identified = done is not None and done.type == OK and (isinstance(done, AlterConfig) or done.topic_id)
+        is_identified = done is not None and done.type == OK and (isinstance(done, ev.AlterConfig) or done.topic_id)
         return done if is_identified else None
 
     @property
@@ -125,7 +125,7 @@ class ClientMetadata(BaseChecker):
             self._open.pop(event.process).completion = event
 
     @handles()
-    def _applied(self, event: MetadataApplied) -> None:
+    def _applied(self, event: ev.MetadataApplied) -> None:
         self._last = event
         for _, kind, fields in self.state.metadata.new_records:
             if kind == "TopicRecord":
@@ -237,9 +237,9 @@ def _may_be(write: _Write, record: _Record) -> bool:
     """Whether the record may come from that write."""
     if write.completion is not None and write.completion.type == FAIL:
         return False
-    if isinstance(write.invocation, AlterConfig):
+    if isinstance(write.invocation, ev.AlterConfig):
         return (write.invocation.name, str(write.invocation.value_)) == record.details
-    if isinstance(write.success, TopicChange):
+    if isinstance(write.success, ev.TopicChange):
         return write.success.topic_id == record.details[0]
     return write.invocation.index < record.committed.index
 
@@ -247,7 +247,7 @@ def _may_be(write: _Write, record: _Record) -> bool:
 def _may_be_late_attempt(write: _Write, record: _Record) -> bool:
     """Whether the record may come from an attempt that the client gave up, but that another broker still had."""
     success = write.success
-    return isinstance(success, AlterConfig) and success.repeated and success.index < record.committed.index
+    return isinstance(success, ev.AlterConfig) and success.repeated and success.index < record.committed.index
 
 
 def _may_be_first_copy(write: _Write, record: _Record) -> bool:

@@ -32,23 +32,10 @@ from fencepost.checkers.linearizability.check import linearizable
 from fencepost.checkers.linearizability.models import ConsumerOffset
 from fencepost.checkers.linearizability.operation import Operation
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INFO, INVOKE, OK, Event
 from fencepost.histories.plurals import count
-from fencepost.histories.vocabulary import (
-    KAFKA,
-    ZOOKEEPER,
-    CommitOffsets,
-    ConsumerGroupChanged,
-    CoordinatorEvent,
-    CoordinatorLoaded,
-    DeleteTopic,
-    GroupGeneration,
-    OffsetCommitAccepted,
-    OffsetFetch,
-    OffsetsAccepted,
-    Tombstone,
-    TxnOffsetsAccepted,
-)
+from fencepost.histories.vocabulary import KAFKA, ZOOKEEPER
 
 OFFSETS = Rule(
     "CommittedOffsetLinearizable",
@@ -97,14 +84,14 @@ class CoordinatedOffset(ConsumerOffset):
 
 _MODEL = CoordinatedOffset()
 #: An invocation and its completion.
-_Fetch = tuple[OffsetFetch, OffsetFetch]
+_Fetch = tuple[ev.OffsetFetch, ev.OffsetFetch]
 
 
 @dataclass(slots=True)
 class _Accepted:
     """A commit that a coordinator accepted. call, ret: the client's invocation and completion, if it succeeded."""
 
-    observed: OffsetCommitAccepted
+    observed: ev.OffsetCommitAccepted
     call: Event
     ret: Event | None = None
 
@@ -122,10 +109,10 @@ class ClientOffsets(BaseChecker):
         self._open: dict[int, Event] = {}
         #: (group, coordinator epoch) -> the accepted commits, by the offset of their last record
         self._accepted: dict[tuple[str, int], dict[int, _Accepted]] = {}
-        self._joins: dict[tuple[str, int], list[GroupGeneration]] = {}
+        self._joins: dict[tuple[str, int], list[ev.GroupGeneration]] = {}
         self._fetched: dict[tuple[str, int], list[_Fetch]] = {}
         self._deletions: dict[str, list[Event]] = {}
-        self._tombstones: dict[tuple[str, int], list[Tombstone]] = {}
+        self._tombstones: dict[tuple[str, int], list[ev.Tombstone]] = {}
         #: The events after which a consumer group may be a classic one, with other generations.
         self._conversions: dict[tuple[str, int], list[Event]] = {}
         self._loads: dict[tuple[str, int], int] = {}
@@ -139,26 +126,26 @@ class ClientOffsets(BaseChecker):
         self._last = event
 
     @handles()
-    def _on_loaded(self, event: CoordinatorLoaded) -> None:
+    def _on_loaded(self, event: ev.CoordinatorLoaded) -> None:
         self._loads[_where(event)] = self._loads.get(_where(event), 0) + 1
 
     @handles()
-    def _on_generation(self, event: GroupGeneration) -> None:
+    def _on_generation(self, event: ev.GroupGeneration) -> None:
         self._joins.setdefault(_where(event), []).append(event)
 
     @handles()
-    def _on_changed(self, event: ConsumerGroupChanged) -> None:
+    def _on_changed(self, event: ev.ConsumerGroupChanged) -> None:
         if event.is_dropped:
             self._conversions.setdefault(_where(event), []).append(event)
 
     @handles()
-    def _on_tombstone(self, event: Tombstone) -> None:
+    def _on_tombstone(self, event: ev.Tombstone) -> None:
         if event.error is None:
             self._tombstones.setdefault(_where(event), []).append(event)
 
     @handles()
-    def _on_accepted(self, event: OffsetCommitAccepted | TxnOffsetsAccepted) -> None:
-        if isinstance(event, TxnOffsetsAccepted):
+    def _on_accepted(self, event: ev.OffsetCommitAccepted | ev.TxnOffsetsAccepted) -> None:
+        if isinstance(event, ev.TxnOffsetsAccepted):
             self._transactional.update((event.key, partition) for partition in event.offsets)
         elif event.store != ZOOKEEPER:
             self._partition_of[event.key] = event.partition
@@ -168,23 +155,23 @@ class ClientOffsets(BaseChecker):
                 )
 
     @handles()
-    def _on_operation(self, event: CommitOffsets | OffsetFetch | DeleteTopic) -> None:
+    def _on_operation(self, event: ev.CommitOffsets | ev.OffsetFetch | ev.DeleteTopic) -> None:
         if event.type == INVOKE:
             self._open[event.process] = event
-            if isinstance(event, DeleteTopic):
+            if isinstance(event, ev.DeleteTopic):
                 self._deletions.setdefault(event.key, []).append(event)
             return
         if (invocation := self._open.pop(event.process, None)) is None:
             return
         match invocation, event:
-            case DeleteTopic(), _ if event.type == FAIL:
+            case ev.DeleteTopic(), _ if event.type == FAIL:
                 self._deletions[event.key].remove(invocation)
-            case CommitOffsets(), CommitOffsets():
+            case ev.CommitOffsets(), ev.CommitOffsets():
                 accepted = self._accepted.get(_where(event), {}).get(event.record_offset)
                 if event.type == OK and accepted is not None:
                     accepted.call, accepted.ret = invocation, event
                 self._unknown += event.type == INFO and not self._in_zookeeper
-            case OffsetFetch(), OffsetFetch() if event.type == OK and event.is_from_coordinator:
+            case ev.OffsetFetch(), ev.OffsetFetch() if event.type == OK and event.is_from_coordinator:
                 self._fetched.setdefault(_where(event), []).append((invocation, event))
 
     def finish(self) -> Result:
@@ -222,11 +209,11 @@ class ClientOffsets(BaseChecker):
             for _, counterexample in linearizable(operations, _MODEL).counterexamples:
                 self._report(OFFSETS, group, epoch, f"commits and fetches of {partition}", counterexample, end)
 
-    def _tombstones_of(self, group: str, epoch: int, partition: str | None) -> list[Tombstone]:
+    def _tombstones_of(self, group: str, epoch: int, partition: str | None) -> list[ev.Tombstone]:
         """Return the tombstones of a partition's offset; for None, those of the group."""
         return [event for event in self._tombstones.get((group, epoch), ()) if event.of == partition]
 
-    def _check_generations(self, group: str, epoch: int, joins: list[GroupGeneration], end: Event) -> None:
+    def _check_generations(self, group: str, epoch: int, joins: list[ev.GroupGeneration], end: Event) -> None:
         operations = [
             Operation(event.time_us, event.time_us, "join", None, event.generation, event.node) for event in joins
         ]
@@ -270,7 +257,7 @@ class ClientOffsets(BaseChecker):
         )
 
 
-def _where(event: CoordinatorEvent | OffsetsAccepted | CommitOffsets | OffsetFetch) -> tuple[str, int]:
+def _where(event: ev.CoordinatorEvent | ev.OffsetsAccepted | ev.CommitOffsets | ev.OffsetFetch) -> tuple[str, int]:
     return event.key, event.coordinator_epoch
 
 

@@ -13,9 +13,9 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK
-from fencepost.histories.vocabulary import AlterConfig, CreateTopic, NodeStarted, Reassign
 
 REFUSED = Rule(
     "InvalidRequestRefused",
@@ -42,14 +42,14 @@ class InvalidRequestRefused(BaseChecker):
         #: The header's brokers and all nodes that start later, because brokers may be added.
         self._brokers: set[int] = set(header.get("brokers") or ())
         #: process -> its request
-        self._open: dict[int, CreateTopic | AlterConfig | Reassign] = {}
+        self._open: dict[int, ev.CreateTopic | ev.AlterConfig | ev.Reassign] = {}
 
     @handles()
-    def _on_started(self, event: NodeStarted) -> None:
+    def _on_started(self, event: ev.NodeStarted) -> None:
         self._brokers.add(event.node)
 
     @handles()
-    def _check(self, event: CreateTopic | AlterConfig | Reassign) -> None:
+    def _check(self, event: ev.CreateTopic | ev.AlterConfig | ev.Reassign) -> None:
         if event.type == INVOKE:
             self._open[event.process] = event
             return
@@ -66,11 +66,11 @@ class InvalidRequestRefused(BaseChecker):
                 (invocation.index,),
             )
 
-    def _request_error(self, request: CreateTopic | AlterConfig | Reassign) -> str | None:
+    def _request_error(self, request: ev.CreateTopic | ev.AlterConfig | ev.Reassign) -> str | None:
         """Return why a request is invalid, or None if it is valid."""
-        if isinstance(request, Reassign):
+        if isinstance(request, ev.Reassign):
             return self._replicas_error(request.replicas)
-        if isinstance(request, AlterConfig):
+        if isinstance(request, ev.AlterConfig):
             return _setting_error(request.name, request.value_)
         if request.key in (".", "..") or re.fullmatch(r"[a-zA-Z0-9._-]{1,249}", request.key) is None:
             return "the topic name is illegal"

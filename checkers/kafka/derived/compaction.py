@@ -14,8 +14,8 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.derived.log_transactions import LogTransactions
 from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.vocabulary import LogAppend, LogCompacted
 
 COMPACTION = Rule(
     "CompactionKeepsLatest",
@@ -37,12 +37,12 @@ class Compactions(BaseChecker):
         self._transactions = LogTransactions()
 
     @handles()
-    def _on_append(self, event: LogAppend) -> None:
+    def _on_append(self, event: ev.LogAppend) -> None:
         if event.is_of_transaction:
             self._transactions.note(event, self.state.ledger.of(event).replica(event.node))
 
     @handles()
-    def _on_compacted(self, event: LogCompacted) -> None:
+    def _on_compacted(self, event: ev.LogCompacted) -> None:
         log = self.state.ledger.of(event).replica(event.node)
         if (mistake := self._first_mistake(event, log)) is not None:
             self.report(
@@ -52,7 +52,7 @@ class Compactions(BaseChecker):
                 event,
             )
 
-    def _first_mistake(self, event: LogCompacted, log: ReplicaLog) -> tuple[int, str] | None:
+    def _first_mistake(self, event: ev.LogCompacted, log: ReplicaLog) -> tuple[int, str] | None:
         """Return the first offset that must not have been removed, and why."""
         replay, high_watermark = self._transactions.of(event.key, log), log.high_watermark or 0
         stable = min([high_watermark, *(each.first_kept(log) for each in replay.unstable(high_watermark))])

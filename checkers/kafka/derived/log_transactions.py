@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
-from fencepost.histories.vocabulary import LogAppend
+from fencepost.histories import vocabulary as ev
 
 
 @dataclass(slots=True)
@@ -26,7 +26,7 @@ class ProducerBatches:
     def __init__(self) -> None:
         self._batches: dict[tuple[str | None, int, int, str], ProducerBatch] = {}
 
-    def note(self, event: LogAppend, entries: list[LogEntry]) -> None:
+    def note(self, event: ev.LogAppend, entries: list[LogEntry]) -> None:
         """Note a `log-append` that names its producer. entries: the leader's log after it."""
         first, producer = entries[event.base_offset], event.producer
         if producer is None:
@@ -80,7 +80,7 @@ class LogTransactions:
         self._batches = ProducerBatches()
         self._replays: dict[ReplicaLog, Replay] = {}
 
-    def note(self, event: LogAppend, log: ReplicaLog) -> None:
+    def note(self, event: ev.LogAppend, log: ReplicaLog) -> None:
         """Note a leader's `log-append` of a transactional batch or a marker."""
         self.keys.add(event.key)
         self._batches.note(event, log.entries)

@@ -21,14 +21,7 @@ from fencepost.checkers.kafka.groups.rules import REPLAY
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog
 from fencepost.checkers.state.shared import SharedState
-from fencepost.histories.vocabulary import (
-    DerivedState,
-    LogAppend,
-    LogOpened,
-    LogTruncate,
-    ProducersExpired,
-    ReplicaEvent,
-)
+from fencepost.histories import vocabulary as ev
 
 LOG_STATE = Rule(
     "LogStateMatchesLog",
@@ -68,27 +61,27 @@ class DerivedFromLogs(RowChecker):
         self._truncation: int | None = None
 
     @handles()
-    def _on_append(self, event: LogAppend) -> None:
+    def _on_append(self, event: ev.LogAppend) -> None:
         if event.producer is not None:
             self._batches.note(event, self._log(event).entries)
 
     @handles()
-    def _on_expired(self, event: ProducersExpired) -> None:
+    def _on_expired(self, event: ev.ProducersExpired) -> None:
         log = self._log(event)
         self._expired.setdefault(log, {}).setdefault(log.end, []).extend(event.producer_ids)
 
     @handles()
-    def _on_opened(self, event: LogOpened) -> None:
+    def _on_opened(self, event: ev.LogOpened) -> None:
         self._topic_ids[event.node, event.key] = event.topic_id
         self._expired.pop(self._log(event), None)
 
     @handles()
-    def _on_truncate(self, event: LogTruncate) -> None:
+    def _on_truncate(self, event: ev.LogTruncate) -> None:
         self._truncation = event.index
         self._expired.pop(self._log(event), None)
 
     @handles()
-    def _on_report(self, event: DerivedState) -> None:
+    def _on_report(self, event: ev.DerivedState) -> None:
         if event.what == "log":
             self._check_log(event, self._log(event))
         elif event.what in ("groups", "loaded groups", "consumer groups"):
@@ -96,10 +89,10 @@ class DerivedFromLogs(RowChecker):
         elif event.what == "transactions":
             self._check_transactions(event)
 
-    def _log(self, event: ReplicaEvent | DerivedState) -> ReplicaLog:
+    def _log(self, event: ev.ReplicaEvent | ev.DerivedState) -> ReplicaLog:
         return self.state.ledger.of(event).replicas[event.node]
 
-    def _check_log(self, event: DerivedState, log: ReplicaLog) -> None:
+    def _check_log(self, event: ev.DerivedState, log: ReplicaLog) -> None:
         rows = _epoch_rows(event.epochs_)
         if event.checkpoint is not None:
             self.compare(LOG_STATE, event, _epoch_rows(event.checkpoint), rows, "the cache that its file must hold")
@@ -112,13 +105,13 @@ class DerivedFromLogs(RowChecker):
             expected = self._replay_producers(event, log)
             self.compare(LOG_STATE, event, event.producers, expected, "a replay of its log")
 
-    def _has_resumed_epoch(self, event: DerivedState) -> bool:
+    def _has_resumed_epoch(self, event: ev.DerivedState) -> bool:
         starts = self.state.ledger.of(event).starts
         return any(
             start.missing_in_epoch or (start.entries and start.entries[-1].epoch > start.epoch) for start in starts
         )
 
-    def _replay_producers(self, event: DerivedState, log: ReplicaLog) -> Rows:
+    def _replay_producers(self, event: ev.DerivedState, log: ReplicaLog) -> Rows:
         rows: dict[int, list[Any]] = {}
         expired = self._expired.get(log)
         for entry in log.entries:
@@ -139,11 +132,11 @@ class DerivedFromLogs(RowChecker):
             for producer_id, (epoch, coordinator_epoch, batches) in rows.items()
         }
 
-    def _coordinator_log(self, event: DerivedState) -> ReplicaLog:
+    def _coordinator_log(self, event: ev.DerivedState) -> ReplicaLog:
         topic_id = self._topic_ids[event.node, event.key]
         return self.state.ledger.partitions[identity(event.key or "", topic_id)].replicas[event.node]
 
-    def _check_transactions(self, event: DerivedState) -> None:
+    def _check_transactions(self, event: ev.DerivedState) -> None:
         """An id whose last append is pending or has failed may differ, because memory changes after the commit."""
         log = self._coordinator_log(event)
         last = dict(entry.record.partition("=")[::2] for entry in log.kept_entries())
@@ -155,7 +148,7 @@ class DerivedFromLogs(RowChecker):
         if not log.deleted:
             self.compare(TRANSACTION_STATE, event, event.rows, expected, "the last records in its log")
 
-    def _replay_offsets(self, event: DerivedState, log: ReplicaLog) -> Rows:
+    def _replay_offsets(self, event: ev.DerivedState, log: ReplicaLog) -> Rows:
         """Replay the offsets. Those of a transaction count from its COMMIT marker, unless a later record has won."""
         rows: Rows = {}
         record_offsets: dict[str, int] = {}
@@ -184,7 +177,7 @@ class DerivedFromLogs(RowChecker):
         rows.update((f"pending offset/{name}/{owner}", text) for (owner, name), (_, text) in pending.items())
         return {name: text for name, text in rows.items() if text != _TOMBSTONE}
 
-    def _check_groups(self, event: DerivedState) -> None:
+    def _check_groups(self, event: ev.DerivedState) -> None:
         log = self._coordinator_log(event)
         if log.deleted:
             return  # The coordinator may not know yet that its log is gone.

@@ -22,18 +22,8 @@ from fencepost.checkers.kafka.derived.metadata_replay import MetadataReplay
 from fencepost.checkers.kafka.derived.rows import RowChecker, Rows
 from fencepost.checkers.kafka.recovery.liveness import GRACE_US
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INFO, Event
-from fencepost.histories.vocabulary import (
-    AclChange,
-    AlterConfig,
-    ControllerClaimed,
-    ControllerReady,
-    DeleteTopic,
-    DerivedState,
-    Heal,
-    MetadataApplied,
-    QuietEnd,
-)
 
 METADATA = Rule(
     "MetadataMatchesRecords",
@@ -69,14 +59,14 @@ class Images(RowChecker):
         self._applied_end = self._replayed_end = 0
 
     @handles()
-    def _on_applied(self, event: MetadataApplied) -> None:
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
         self._applied_end = max(self._applied_end, event.end_offset)
         if self.state.metadata.new_records:
             self._replayed_end = event.end_offset
             self._replay.take(event, self.state.metadata)
 
     @handles()
-    def _on_report(self, event: DerivedState) -> None:
+    def _on_report(self, event: ev.DerivedState) -> None:
         if event.what == "image" and self._can_replay(event.offset):
             source = f"a replay of the records below offset {event.offset}"
             self.compare(METADATA, event, event.rows, self._replay.at(event.offset), source)
@@ -92,7 +82,7 @@ class ZkCaches(RowChecker):
     name = "derived-caches"
     rules = (METADATA,)
     views = (View.ZOOKEEPER,)
-    consumes = frozenset({DeleteTopic.F})
+    consumes = frozenset({ev.DeleteTopic.F})
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
@@ -103,42 +93,42 @@ class ZkCaches(RowChecker):
         self._replay = MetadataReplay(on_zookeeper=True)
         self._claims: dict[int | None, Event] = {}
         #: The reports that the next `controller-ready` or `quiet-end` checks.
-        self._reports: list[DerivedState] = []
+        self._reports: list[ev.DerivedState] = []
         self._has_remaining_faults = False
         #: The topics and the `type:name` of the ACL resources that may have changed without a notification.
         self._unnotified: set[str | None] = set()
 
     @handles()
-    def _on_applied(self, event: MetadataApplied) -> None:
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
         self._replay.take(event, self.state.metadata)
 
     @handles()
-    def _on_report(self, event: DerivedState) -> None:
+    def _on_report(self, event: ev.DerivedState) -> None:
         if event.what in _MIRRORED:
             self._reports.append(event)
 
     @handles()
-    def _on_claimed(self, event: ControllerClaimed) -> None:
+    def _on_claimed(self, event: ev.ControllerClaimed) -> None:
         self._claims[event.node] = event
 
     @handles()
-    def _on_notified_change(self, event: AlterConfig | AclChange) -> None:
-        if event.type == INFO or (isinstance(event, AlterConfig) and event.repeated):
+    def _on_notified_change(self, event: ev.AlterConfig | ev.AclChange) -> None:
+        if event.type == INFO or (isinstance(event, ev.AlterConfig) and event.repeated):
             self._unnotified.add(event.key)
 
     @handles()
-    def _on_heal(self, event: Heal) -> None:
+    def _on_heal(self, event: ev.Heal) -> None:
         self._has_remaining_faults = bool(event.outside)
 
     @handles()
-    def _check_reports(self, event: ControllerReady | QuietEnd) -> None:
+    def _check_reports(self, event: ev.ControllerReady | ev.QuietEnd) -> None:
         reports, self._reports = self._reports, []
-        is_end = isinstance(event, QuietEnd)
+        is_end = isinstance(event, ev.QuietEnd)
         if self.state.metadata.contradicted is None and not (is_end and self._has_remaining_faults):
             for report in reports:
                 self._check(report, event.time_us - GRACE_US if is_end else self._claims[event.node].time_us)
 
-    def _check(self, report: DerivedState, since_us: int) -> None:
+    def _check(self, report: ev.DerivedState, since_us: int) -> None:
         """Compare the rows that have not changed since `since_us`."""
         changed = self._rows_being_deleted()
         for change in reversed(self._replay.changes):

@@ -15,8 +15,8 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.vocabulary import DerivedState, ZkSession
 
 #: `table/key` -> value
 Rows = dict[str, Any]
@@ -28,10 +28,10 @@ _NAMED_ROWS = 3
 class RowChecker(BaseChecker):
     """Reports the rows in which derived state differs from its source."""
 
-    needs = frozenset({DerivedState.F})
+    needs = frozenset({ev.DerivedState.F})
 
     def compare(
-        self, rule: Rule, event: DerivedState, rows: Mapping[str, Any], expected: Mapping[str, Any], source: str
+        self, rule: Rule, event: ev.DerivedState, rows: Mapping[str, Any], expected: Mapping[str, Any], source: str
     ) -> None:
         """Report a violation unless `rows` equals `expected`. source: where `expected` comes from, for the message."""
         if rows == expected:
@@ -72,12 +72,12 @@ class Indexes(RowChecker):
         self._closed: dict[int, int] = {}
 
     @handles()
-    def _on_session(self, event: ZkSession) -> None:
+    def _on_session(self, event: ev.ZkSession) -> None:
         if event.what == "closed":
             self._closed[event.session] = event.zxid
 
     @handles()
-    def _on_report(self, event: DerivedState) -> None:
+    def _on_report(self, event: ev.DerivedState) -> None:
         if event.source is None:
             return
         self.compare(INDEX, event, event.rows, event.source, "a scan of its source")

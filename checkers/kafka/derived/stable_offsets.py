@@ -16,9 +16,9 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.derived.log_transactions import NO_OFFSET, LogTransactions, Replay, Transaction
 from fencepost.checkers.state.replica_logs import ReplicaLog
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import DerivedState, LogAppend, ReplicaEvent, StableRead
 
 LSO = Rule(
     "LsoIsRight",
@@ -33,22 +33,22 @@ class StableOffsets(BaseChecker):
 
     name = "stable-offsets"
     rules = (LSO,)
-    needs = frozenset({DerivedState.F})
+    needs = frozenset({ev.DerivedState.F})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._transactions = LogTransactions()
 
     @handles()
-    def _on_append(self, event: LogAppend) -> None:
+    def _on_append(self, event: ev.LogAppend) -> None:
         if event.is_of_transaction:
             self._transactions.note(event, self._log(event))
 
-    def _log(self, event: ReplicaEvent | DerivedState) -> ReplicaLog:
+    def _log(self, event: ev.ReplicaEvent | ev.DerivedState) -> ReplicaLog:
         return self.state.ledger.of(event).replica(event.node)
 
     @handles()
-    def _check_report(self, event: DerivedState) -> None:
+    def _check_report(self, event: ev.DerivedState) -> None:
         if event.what != "log" or (event.key not in self._transactions.keys and event.transactions is None):
             return
         log, reported = self._log(event), event.transactions or {}
@@ -60,7 +60,7 @@ class StableOffsets(BaseChecker):
         self._check_list(event, log, "has the aborted transactions", reported.get("aborted", ()), aborted)
 
     @handles()
-    def _check_read(self, event: StableRead) -> None:
+    def _check_read(self, event: ev.StableRead) -> None:
         log, end = self._log(event), event.end_offset
         replay = self._transactions.of(event.key, log)
         self._check_stable_offset(event, log, replay, event.high_watermark, event.last_stable_offset)

@@ -4,9 +4,9 @@ from typing import Any
 
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.histories.vocabulary import ConsumerEvent, ConsumerRebalanced, ConsumerState, NodeStopped
 
 CONSUMER_STATE, REBALANCED = "consumer-state", "consumer-rebalanced"
 
@@ -20,14 +20,14 @@ class Consumer:
 
     __slots__ = ("group", "member", "name", "node", "owned", "rebalanced", "state")
 
-    def __init__(self, event: ConsumerEvent) -> None:
+    def __init__(self, event: ev.ConsumerEvent) -> None:
         self.name: str = event.consumer
         self.group = event.key
         self.node = event.node
         self.member = ""
-        self.owned: dict[str, ConsumerRebalanced] = {}
-        self.rebalanced: ConsumerRebalanced | None = None
-        self.state: ConsumerState | None = None
+        self.owned: dict[str, ev.ConsumerRebalanced] = {}
+        self.rebalanced: ev.ConsumerRebalanced | None = None
+        self.state: ev.ConsumerState | None = None
 
     @property
     def generation(self) -> int:
@@ -60,13 +60,13 @@ class ConsumerChecker(BaseChecker):
 
     def follow(self, event: Event) -> Consumer | None:
         """Update the consumers, and return the one that the event is about."""
-        if isinstance(event, NodeStopped):
+        if isinstance(event, ev.NodeStopped):
             self.consumers = {name: one for name, one in self.consumers.items() if one.node != event.node}
             return None
-        assert isinstance(event, ConsumerState | ConsumerRebalanced)
+        assert isinstance(event, ev.ConsumerState | ev.ConsumerRebalanced)
         consumer = self.consumers.setdefault(event.consumer, Consumer(event))
         consumer.member = event.member or consumer.member
-        if isinstance(event, ConsumerState):
+        if isinstance(event, ev.ConsumerState):
             consumer.state = event
             if event.state == "closed":
                 del self.consumers[consumer.name]

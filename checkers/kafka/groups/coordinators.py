@@ -27,18 +27,8 @@ from fencepost.checkers.kafka.offsets.committed_offsets import entry_at
 from fencepost.checkers.kafka.offsets.generations import IN_USE, OWNER, STALE
 from fencepost.checkers.kafka.promises.decisions import DECIDED
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.vocabulary import (
-    ConsumerGroupChanged,
-    CoordinatorLoading,
-    CoordinatorUnloaded,
-    GroupMemberRemoved,
-    MemberEpochSent,
-    MemberRefused,
-    OffsetDeleted,
-    OffsetsAccepted,
-    Tombstone,
-)
 
 _JOIN_EPOCH, _STATIC_LEAVE_EPOCH = 0, -2
 #: The reasons for a snapshot that does not follow from the one before it.
@@ -76,16 +66,16 @@ class ConsumerGroupStates(BaseChecker):
         OWNER,
         IN_USE,
     )
-    needs = frozenset({ConsumerGroupChanged.F})
+    needs = frozenset({ev.ConsumerGroupChanged.F})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: (coordinator, group) -> its last snapshot; -> partition -> its last holder
-        self._groups: dict[tuple[int | None, str | None], ConsumerGroupChanged] = {}
+        self._groups: dict[tuple[int | None, str | None], ev.ConsumerGroupChanged] = {}
         self._owners: dict[tuple[int | None, str | None], dict[str, _Owner]] = {}
 
     @handles()
-    def _on_partition(self, event: CoordinatorLoading | CoordinatorUnloaded) -> None:
+    def _on_partition(self, event: ev.CoordinatorLoading | ev.CoordinatorUnloaded) -> None:
         self._groups = {
             key: group for key, group in self._groups.items() if (key[0], group.partition) != (event.node, event.key)
         }
@@ -100,7 +90,7 @@ class ConsumerGroupStates(BaseChecker):
     # --- the state of a group -------------------------------------------------------------------------------------
 
     @handles()
-    def _on_changed(self, group: ConsumerGroupChanged) -> None:
+    def _on_changed(self, group: ev.ConsumerGroupChanged) -> None:
         key = group.node, group.key
         before = self._groups.get(key)
         if group.is_dropped:
@@ -127,7 +117,7 @@ class ConsumerGroupStates(BaseChecker):
                     group,
                 )
 
-    def _check_target(self, group: ConsumerGroupChanged) -> None:
+    def _check_target(self, group: ev.ConsumerGroupChanged) -> None:
         """A target that is out of date need not fit the subscriptions."""
         expected = _subscribers(group) if group.assignment_epoch == group.group_epoch or group.is_dropped else None
         given = _members_by_partition(group, "target")
@@ -141,7 +131,7 @@ class ConsumerGroupStates(BaseChecker):
                     group,
                 )
 
-    def _check_held(self, group: ConsumerGroupChanged) -> None:
+    def _check_held(self, group: ev.ConsumerGroupChanged) -> None:
         holders = _members_by_partition(group, "assigned", "revoking")
         for partition in sorted({*holders, *group.held}):
             if holders.get(partition) != [group.held.get(partition)]:
@@ -152,7 +142,7 @@ class ConsumerGroupStates(BaseChecker):
                     group,
                 )
 
-    def _check_epochs(self, group: ConsumerGroupChanged, before: ConsumerGroupChanged | None) -> None:
+    def _check_epochs(self, group: ev.ConsumerGroupChanged, before: ev.ConsumerGroupChanged | None) -> None:
         before = before or group
         epochs = {
             "the group epoch": (before.group_epoch, group.group_epoch, group.group_epoch),
@@ -173,7 +163,7 @@ class ConsumerGroupStates(BaseChecker):
                     (before.index,),
                 )
 
-    def _check_owners(self, group: ConsumerGroupChanged, owners: dict[str, _Owner]) -> None:
+    def _check_owners(self, group: ev.ConsumerGroupChanged, owners: dict[str, _Owner]) -> None:
         for member_id, member in group.members.items():
             name, epoch = _owner_name(group, member_id), member["epoch"]
             for partition in (*member["assigned"], *member["revoking"]):
@@ -194,7 +184,7 @@ class ConsumerGroupStates(BaseChecker):
     # --- responses ------------------------------------------------------------------------------------------------
 
     @handles()
-    def _check_committed(self, event: MemberEpochSent) -> None:
+    def _check_committed(self, event: ev.MemberEpochSent) -> None:
         log = self.state.ledger.named.get(event.partition)
         entry = entry_at(log, event.node, event.end_offset - 1)
         leader = None if log is None else log.leaders.get(event.node)
@@ -213,7 +203,7 @@ class ConsumerGroupStates(BaseChecker):
         )
 
     @handles()
-    def _check_refusal(self, event: MemberRefused) -> None:
+    def _check_refusal(self, event: ev.MemberRefused) -> None:
         if (group := self._groups.get((event.node, event.key))) is None:
             return
         name, instance, owned = event.member, event.instance, event.owned
@@ -256,7 +246,7 @@ class ConsumerGroupStates(BaseChecker):
             )
 
     @handles()
-    def _check_removal(self, event: GroupMemberRemoved) -> None:
+    def _check_removal(self, event: ev.GroupMemberRemoved) -> None:
         if (group := self._groups.get((event.node, event.key))) is None or event.why != "rebalance-timeout":
             return
         member = group.members.get(event.member)
@@ -273,7 +263,7 @@ class ConsumerGroupStates(BaseChecker):
     # --- offsets --------------------------------------------------------------------------------------------------
 
     @handles()
-    def _check_commit(self, event: OffsetsAccepted) -> None:
+    def _check_commit(self, event: ev.OffsetsAccepted) -> None:
         group, epoch = self._groups.get((event.node, event.key)), event.generation
         if group is None or not event.protocol or epoch < 0:
             return
@@ -305,12 +295,12 @@ class ConsumerGroupStates(BaseChecker):
                 )
 
     @handles()
-    def _check_unused(self, event: Tombstone) -> None:
+    def _check_unused(self, event: ev.Tombstone) -> None:
         if (group := self._groups.get((event.node, event.key))) is None:
             return
         topic = (event.of or "").rpartition("-")[0]
         users = [name for name, member in group.members.items() if not topic or topic in member["topics"]]
-        if users and event.error is None and not (isinstance(event, OffsetDeleted) and event.why == "topic"):
+        if users and event.error is None and not (isinstance(event, ev.OffsetDeleted) and event.why == "topic"):
             what = f"The offset of group {event.key} for {event.of}" if topic else f"Group {event.key}"
             self.report(
                 IN_USE,
@@ -321,16 +311,16 @@ class ConsumerGroupStates(BaseChecker):
             )
 
 
-def _subject(group: ConsumerGroupChanged) -> str:
+def _subject(group: ev.ConsumerGroupChanged) -> str:
     return f"At {seconds(group.time_us)} group {group.key} (epoch {group.group_epoch}, coordinator {group.node})"
 
 
-def _owner_name(group: ConsumerGroupChanged, member_id: str) -> str:
+def _owner_name(group: ev.ConsumerGroupChanged, member_id: str) -> str:
     """Return the instance id of a static member, because its replacement is the same owner; else the member id."""
     return group.members[member_id]["instance"] or member_id
 
 
-def _subscribers(group: ConsumerGroupChanged) -> dict[str, list[str]]:
+def _subscribers(group: ev.ConsumerGroupChanged) -> dict[str, list[str]]:
     """Return the members that subscribe to each partition that has some."""
     return {
         f"{topic_id}-{index}": members
@@ -341,7 +331,7 @@ def _subscribers(group: ConsumerGroupChanged) -> dict[str, list[str]]:
 
 
 def _members_by_partition(
-    group: ConsumerGroupChanged, *fields: Literal["target", "assigned", "revoking"]
+    group: ev.ConsumerGroupChanged, *fields: Literal["target", "assigned", "revoking"]
 ) -> dict[str, list[str]]:
     """Return the members that have each partition in one of these lists."""
     found: dict[str, list[str]] = {}

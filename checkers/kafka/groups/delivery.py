@@ -23,23 +23,10 @@ from fencepost.checkers.kafka.checker import Target
 from fencepost.checkers.kafka.groups.consumers import ConsumerChecker, topic_of
 from fencepost.checkers.kafka.groups.rules import AFTER_REVOCATION, HAND_OVER, NOT_AHEAD
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INFO, INVOKE, OK, Event
-from fencepost.histories.vocabulary import (
-    ACKS_ALL,
-    CommitOffsets,
-    ConsumerRebalanced,
-    ConsumerState,
-    DeleteGroup,
-    DeleteOffsets,
-    DeleteTopic,
-    NodeStopped,
-    OffsetExpired,
-    OffsetFetch,
-    Poll,
-    Produce,
-    Txn,
-)
+from fencepost.histories.vocabulary import ACKS_ALL
 
 
 @dataclass(slots=True)
@@ -57,8 +44,8 @@ class _Partition:
     commits: list[tuple[int, Event]] = field(default_factory=list)
     read: dict[str, dict[int, str]] = field(default_factory=dict)
     in_doubt: set[str] = field(default_factory=set)
-    handed: tuple[ConsumerRebalanced, dict[int, str]] | None = None
-    gaps: list[tuple[int, int, ConsumerRebalanced, Poll]] = field(default_factory=list)
+    handed: tuple[ev.ConsumerRebalanced, dict[int, str]] | None = None
+    gaps: list[tuple[int, int, ev.ConsumerRebalanced, ev.Poll]] = field(default_factory=list)
     is_exempt: bool = False
 
 
@@ -83,42 +70,38 @@ class Delivery(ConsumerChecker):
         self._deleted: set[str] = set()
 
     @handles()
-    def _on_consumer(self, event: ConsumerState | ConsumerRebalanced | NodeStopped) -> None:
-        self.follow(event)
-
-    @handles()
-    def _on_expired(self, event: OffsetExpired) -> None:
+    def _on_expired(self, event: ev.OffsetExpired) -> None:
         self._partitions[event.key, event.of or ""].handed = None
 
     @handles()
-    def _on_exemption(self, event: DeleteTopic | DeleteOffsets | DeleteGroup | Txn) -> None:
-        if isinstance(event, Txn):
+    def _on_exemption(self, event: ev.DeleteTopic | ev.DeleteOffsets | ev.DeleteGroup | ev.Txn) -> None:
+        if isinstance(event, ev.Txn):
             self._transactional.add(event.group or "")
         else:
-            (self._deleted if isinstance(event, DeleteTopic) else self._reset).add(event.key)
+            (self._deleted if isinstance(event, ev.DeleteTopic) else self._reset).add(event.key)
 
     @handles(OK)
-    def _on_fetch(self, event: OffsetFetch) -> None:
+    def _on_fetch(self, event: ev.OffsetFetch) -> None:
         for partition, offset in event.offsets.items():
             self._partitions[event.key, partition].commits.append((offset, event))
 
     @handles(OK)
-    def _on_produce(self, event: Produce) -> None:
+    def _on_produce(self, event: ev.Produce) -> None:
         if event.acks == ACKS_ALL:
             offsets = map(event.offset_at, range(len(event.records)))
             self._written.setdefault(event.key, {}).update((offset, event) for offset in offsets if offset is not None)
 
     @handles()
-    def _on_operation(self, event: CommitOffsets | Poll) -> None:
+    def _on_operation(self, event: ev.CommitOffsets | ev.Poll) -> None:
         if event.type == INVOKE:
             self._open[event.process] = event
             return
         invocation = self._open.pop(event.process, event)
-        if event.type == OK and isinstance(event, Poll):
+        if event.type == OK and isinstance(event, ev.Poll):
             self._on_poll(invocation, event)
 
     @handles()
-    def _on_commit(self, event: CommitOffsets) -> None:
+    def _on_commit(self, event: ev.CommitOffsets) -> None:
         member = event.member or ""
         for name, offset in (event.offsets or {}).items():
             partition = self._partitions[event.key, name]
@@ -135,23 +118,23 @@ class Delivery(ConsumerChecker):
                 partition.handed = None
 
     @handles()
-    def _on_rebalanced(self, event: ConsumerRebalanced) -> None:
+    def _on_rebalanced(self, event: ev.ConsumerRebalanced) -> None:
         group = event.key
         self._reporting.add(group)
         for name in event.partitions if event.how != "assigned" else ():
             partition = self._partitions[group, name]
             read = partition.read.pop(event.consumer, None)
             is_in_doubt = event.member in partition.in_doubt or any(
-                isinstance(one, CommitOffsets) and one.member == event.member for one in self._open.values()
+                isinstance(one, ev.CommitOffsets) and one.member == event.member for one in self._open.values()
             )
             partition.in_doubt.discard(event.member)
             if read and event.committed and not is_in_doubt:
                 partition.handed = event, read
 
-    def _on_poll(self, invocation: Event, event: Poll) -> None:
+    def _on_poll(self, invocation: Event, event: ev.Poll) -> None:
         """The threads of a real client may record a commit before the poll that it follows."""
         group, name = event.group or "", event.consumer
-        consumer = self.consumers.get(name or "")
+        consumer = self.state.timeline.consumers.now.get(name or "")
         for key, records in event.records.items():
             partition = self._partitions[group, key]
             for offset, _ in records:
@@ -173,7 +156,7 @@ class Delivery(ConsumerChecker):
             if partition.handed is not None and consumer.owned[key].index > partition.handed[0].index:
                 self._check_first_records(group, key, partition, event)
 
-    def _check_first_records(self, group: str, key: str, partition: _Partition, poll: Poll) -> None:
+    def _check_first_records(self, group: str, key: str, partition: _Partition, poll: ev.Poll) -> None:
         assert partition.handed is not None
         (revocation, read), partition.handed, records = partition.handed, None, poll.records[key]
         if group in self._reset or not self._is_checked(group, key):
@@ -237,7 +220,7 @@ class Delivery(ConsumerChecker):
                 )
 
 
-def _handed(revocation: ConsumerRebalanced, partition: str) -> str:
+def _handed(revocation: ev.ConsumerRebalanced, partition: str) -> str:
     return (
         f"Consumer {revocation.consumer} of group {revocation.key} committed its position and gave up "
         f"{partition} at {seconds(revocation.time_us)}."

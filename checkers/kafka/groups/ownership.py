@@ -13,21 +13,13 @@ member that misses a rebalance stays in the group.
 from typing import Any
 
 from fencepost.checkers.core.routing import handles
-from fencepost.checkers.kafka.groups.consumers import Consumer, ConsumerChecker, topic_of
+from fencepost.checkers.kafka.groups.consumers import ConsumerChecker, topic_of
 from fencepost.checkers.kafka.groups.rules import DOUBLE_OWNER, LEAVES, SPURIOUS
+from fencepost.checkers.state.roles import Consumer
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import (
-    ConsumerGroupChanged,
-    ConsumerRebalanced,
-    ConsumerState,
-    GroupGeneration,
-    GroupMemberRemoved,
-    MemberEpochSent,
-    NodeStopped,
-    QuietEnd,
-)
 
 #: (group, member id)
 _Member = tuple[str, str]
@@ -46,31 +38,30 @@ class Ownership(ConsumerChecker):
         self._void: dict[_Member, int] = {}
         self._void_in_group: dict[str, int] = {}
         #: member -> epoch -> the last event in which a consumer group sent it
-        self._sent: dict[_Member, dict[int, MemberEpochSent]] = {}
+        self._sent: dict[_Member, dict[int, ev.MemberEpochSent]] = {}
         #: consumer of a classic group -> the gains of its partitions by others in a later generation
-        self._overtaken: dict[str, list[tuple[str, ConsumerRebalanced]]] = {}
+        self._overtaken: dict[str, list[tuple[str, ev.ConsumerRebalanced]]] = {}
         #: member -> the event in which its consumer began to leave, until it has a response; -> its last removal
-        self._leaving: dict[_Member, ConsumerState] = {}
+        self._leaving: dict[_Member, ev.ConsumerState] = {}
         self._removed: dict[_Member, Event] = {}
 
     @handles()
-    def _on_stopped(self, event: NodeStopped) -> None:
-        self.follow(event)
+    def _on_stopped(self, event: ev.NodeStopped) -> None:
         self._leaving = {member: began for member, began in self._leaving.items() if began.node != event.node}
 
     @handles()
-    def _on_epoch_sent(self, event: MemberEpochSent) -> None:
+    def _on_epoch_sent(self, event: ev.MemberEpochSent) -> None:
         self._sent.setdefault((event.key, event.member), {})[event.member_epoch] = event
 
     @handles()
-    def _on_generation(self, event: GroupGeneration) -> None:
+    def _on_generation(self, event: ev.GroupGeneration) -> None:
         for member in event.replaced:
             self._void[event.key, member] = max(self._void.get((event.key, member), -1), event.generation)
 
     # --- owners ---------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_changed(self, event: ConsumerGroupChanged) -> None:
+    def _on_changed(self, event: ev.ConsumerGroupChanged) -> None:
         group = event.key
         if event.why == "upgrade":
             self._void_in_group[group] = max(self._void_in_group.get(group, -1), event.group_epoch - 1)
@@ -91,9 +82,8 @@ class Ownership(ConsumerChecker):
         return consumer.generation in self._sent.get((consumer.group, consumer.member), ())
 
     @handles()
-    def _on_rebalanced(self, event: ConsumerRebalanced) -> None:
-        consumer = self.follow(event)
-        assert consumer is not None
+    def _on_rebalanced(self, event: ev.ConsumerRebalanced) -> None:
+        consumer = self.state.timeline.consumers.now[event.consumer]
         if self._is_void(consumer) or event.how == "lost":
             self._overtaken.pop(consumer.name, None)
             return
@@ -105,7 +95,7 @@ class Ownership(ConsumerChecker):
                 if other is not consumer and partition in other.owned and not self._is_void(other):
                     self._check_gain(partition, event, consumer, other)
 
-    def _check_gain(self, partition: str, gain: ConsumerRebalanced, consumer: Consumer, other: Consumer) -> None:
+    def _check_gain(self, partition: str, gain: ev.ConsumerRebalanced, consumer: Consumer, other: Consumer) -> None:
         topic = topic_of(partition)
         ids = [event.topic_ids.get(topic) for event in (gain, other.owned[partition])]
         if (None in ids or ids[0] != ids[1]) and self.state.ledger.requests.deletions(topic):
@@ -117,7 +107,7 @@ class Ownership(ConsumerChecker):
             self._overtaken.setdefault(other.name, []).append((partition, gain))
 
     def _report_double(
-        self, partition: str, gain: ConsumerRebalanced, owner: Consumer, event: Event, *others: int
+        self, partition: str, gain: ev.ConsumerRebalanced, owner: Consumer, event: Event, *others: int
     ) -> None:
         if not self.has_lost_records():
             self.report(
@@ -132,7 +122,7 @@ class Ownership(ConsumerChecker):
     # --- leaving --------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_removed(self, event: GroupMemberRemoved) -> None:
+    def _on_removed(self, event: ev.GroupMemberRemoved) -> None:
         member = event.key, event.member
         self._void[member] = max(self._void.get(member, -1), event.generation)
         self._removed[member] = event
@@ -151,9 +141,9 @@ class Ownership(ConsumerChecker):
                 )
 
     @handles()
-    def _check_join(self, event: ConsumerState) -> None:
+    def _check_join(self, event: ev.ConsumerState) -> None:
         """In the consumer protocol, a join has no epoch that could be wrong, and makes the member known."""
-        consumer = self.consumers.get(event.consumer)
+        consumer = self.state.timeline.consumers.at(event.index - 1).get(event.consumer)
         if (
             event.error in _FENCED
             and event.state == "subscribed"
@@ -169,8 +159,7 @@ class Ownership(ConsumerChecker):
             )
 
     @handles()
-    def _on_state(self, event: ConsumerState) -> None:
-        self.follow(event)
+    def _on_state(self, event: ev.ConsumerState) -> None:
         member = event.key, event.member
         if event.state == "leaving":
             self._leaving[member] = event
@@ -186,7 +175,7 @@ class Ownership(ConsumerChecker):
                 )
 
     @handles()
-    def _on_end(self, end: QuietEnd) -> None:
+    def _on_end(self, end: ev.QuietEnd) -> None:
         """A leave ends with a response or an error within the timeouts of two requests."""
         due_us = end.time_us - 2 * self.header["recovery_us"]["clients"]
         for (group, member), began in self._leaving.items():

@@ -14,10 +14,11 @@ from typing import NamedTuple
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party, described, references
 from fencepost.checkers.kafka.guarantees.traffic import Log, Partition, Reader, Send
 from fencepost.checkers.policy.causes import Cause
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
-from fencepost.histories.vocabulary import ACKS_ALL, LeaderSeen, LeaderStart
+from fencepost.histories.vocabulary import ACKS_ALL
 
 #: Why records could not be checked.
 NOT_READ = "acknowledged records were not read back in the end"
@@ -155,7 +156,7 @@ def _damage(partition: Partition, lost: Sequence[Missing], cause: Cause, leader:
             "broker took the second batch for a retry of the first"
         )
         return Damage(what, blame, send.promise, (*other.events, *send.events), partition.key, records=records)
-    if isinstance(leader, LeaderStart | LeaderSeen):
+    if isinstance(leader, ev.LeaderStart | ev.LeaderSeen):
         what += f". Broker {leader.node} became the leader in epoch {leader.leader_epoch} at {seconds(leader.time_us)}"
     setting = cause.setting or (None if send.acks == ACKS_ALL else f"acks={send.acks}")
     blame = Party.CLUSTER.blamed() if setting is None else Party.SETTING.blamed(*_SETTINGS.get(setting, ()))

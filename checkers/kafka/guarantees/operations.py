@@ -12,8 +12,9 @@ from fencepost.checkers.kafka.guarantees.traffic import Batch, Log, Partition, R
 from fencepost.checkers.kafka.transactions.base import cause_for, subject_of
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import COMPLETIONS, INVOKE, OK, Event
-from fencepost.histories.vocabulary import ACKS_ALL, FinalRead, Poll, Produce, Txn
+from fencepost.histories.vocabulary import ACKS_ALL
 
 #: `acks` in the producer's configuration -> `acks` in a `produce` event
 _WEAK_ACKS = {"0": 0, "1": 1}
@@ -29,7 +30,7 @@ class OperationReader(Reader):
         super().__init__(header, state)
         self.sends: dict[str, list[Send]] = {}
         self.reads: dict[str, list[Read]] = {}
-        self.finals: list[tuple[Event, FinalRead]] = []
+        self.finals: list[tuple[Event, ev.FinalRead]] = []
         configured = (header.get("producer_properties") or {}).get("acks", "all")
         self.promised_acks = (ACKS_ALL, _WEAK_ACKS.get(configured, ACKS_ALL))
         self._open: dict[int, Event] = {}
@@ -37,7 +38,7 @@ class OperationReader(Reader):
         self._number = 0
 
     @handles(INVOKE)
-    def _on_produce(self, event: Produce) -> None:
+    def _on_produce(self, event: ev.Produce) -> None:
         # After an indeterminate produce, the client's next process is a new producer.
         self._unanswered[event.process] = sends = [
             Send(
@@ -55,23 +56,23 @@ class OperationReader(Reader):
             self._add(event.key, send)
 
     @handles(*COMPLETIONS)
-    def _on_answer(self, event: Produce) -> None:
+    def _on_answer(self, event: ev.Produce) -> None:
         for place, send in enumerate(self._unanswered.pop(event.process, ())):
             send.answer = event
             send.offset = event.offset_at(place) if event.type == OK else None
 
     @handles()
-    def _on_read(self, event: Poll | FinalRead | Txn) -> None:
+    def _on_read(self, event: ev.Poll | ev.FinalRead | ev.Txn) -> None:
         if event.type == INVOKE:
             self._open[event.process] = event
-        elif (invocation := self._open.pop(event.process, None)) and (event.type == OK or isinstance(event, Txn)):
+        elif (invocation := self._open.pop(event.process, None)) and (event.type == OK or isinstance(event, ev.Txn)):
             self._complete(invocation, event)
 
     def _add(self, key: str, send: Send) -> None:
         self._number = send.number = self._number + 1
         self.sends.setdefault(key, []).append(send)
 
-    def _add_sends(self, invocation: Event, event: Txn) -> None:
+    def _add_sends(self, invocation: Event, event: ev.Txn) -> None:
         """`TxnAtomicity` says whether the records of a transaction must be there."""
         for key, record, _ in event.sends:
             send = Send(
@@ -81,9 +82,9 @@ class OperationReader(Reader):
             self._add(key, send)
 
     def _complete(self, invocation: Event, event: Event) -> None:
-        if isinstance(event, Txn):
+        if isinstance(event, ev.Txn):
             self._add_sends(invocation, event)
-        elif isinstance(event, FinalRead):
+        elif isinstance(event, ev.FinalRead):
             self.finals.append((invocation, event))
         may_skip = (is_read_committed(invocation) or is_read_committed(event)) and has_transactions(self.header)
         for poll in polls_of(event):
@@ -107,7 +108,7 @@ def batches_of(pairs: Iterable[tuple[int, str]], sends: Mapping[str, Send], is_r
     ]
 
 
-def final_log(invocation: Event, read: FinalRead, sends: Mapping[str, Send]) -> Log:
+def final_log(invocation: Event, read: ev.FinalRead, sends: Mapping[str, Send]) -> Log:
     """Return what a final read has returned. sends: by their records."""
     is_committed = is_read_committed(invocation) or is_read_committed(read)
     pairs = sorted((offset, record) for offset, record in read.records)

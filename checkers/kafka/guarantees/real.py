@@ -15,9 +15,10 @@ from fencepost.checkers.kafka.guarantees.traffic import Partition, Send
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, Event
 from fencepost.histories.plurals import count
-from fencepost.histories.vocabulary import ACKS_ALL, DeleteTopic, ElectLeader, LeaderSeen, LeaderStart
+from fencepost.histories.vocabulary import ACKS_ALL
 
 
 class RealReader(OperationReader):
@@ -28,15 +29,15 @@ class RealReader(OperationReader):
         #: process -> its open request; the requests for deletions and unclean elections that have not failed
         self._asking: dict[int | None, Event] = {}
         self._requests: list[Event] = []
-        self._leaders: dict[str, list[LeaderStart | LeaderSeen]] = {}
+        self._leaders: dict[str, list[ev.LeaderStart | ev.LeaderSeen]] = {}
 
     @handles()
-    def _on_leader(self, event: LeaderSeen) -> None:
+    def _on_leader(self, event: ev.LeaderSeen) -> None:
         self._leaders.setdefault(event.key, []).append(event)
 
     @handles()
-    def _on_request(self, event: DeleteTopic | ElectLeader) -> None:
-        if event.type == INVOKE and (isinstance(event, DeleteTopic) or event.election_type == "unclean"):
+    def _on_request(self, event: ev.DeleteTopic | ev.ElectLeader) -> None:
+        if event.type == INVOKE and (isinstance(event, ev.DeleteTopic) or event.election_type == "unclean"):
             self._asking[event.process] = event
             self._requests.append(event)
         elif (request := self._asking.pop(event.process, None)) is not None and event.type == FAIL:

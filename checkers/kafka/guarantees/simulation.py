@@ -20,20 +20,11 @@ from fencepost.checkers.policy.causes import NO_CAUSE, WEAK_ACKS, Cause
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
-from fencepost.histories.vocabulary import (
-    ACKS_ALL,
-    FinalRead,
-    LeaderStart,
-    MetadataApplied,
-    Poll,
-    Produce,
-    ProduceAnswered,
-    QuietEnd,
-    Txn,
-)
+from fencepost.histories.vocabulary import ACKS_ALL
 
 
 class SimulationReader(OperationReader):
@@ -45,7 +36,15 @@ class SimulationReader(OperationReader):
 
     @handles()
     def _on_any(
-        self, event: Produce | Poll | FinalRead | Txn | QuietEnd | LeaderStart | ProduceAnswered | MetadataApplied
+        self,
+        event: ev.Produce
+        | ev.Poll
+        | ev.FinalRead
+        | ev.Txn
+        | ev.QuietEnd
+        | ev.LeaderStart
+        | ev.ProduceAnswered
+        | ev.MetadataApplied,
     ) -> None:
         self._last = event
 

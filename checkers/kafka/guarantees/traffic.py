@@ -15,8 +15,9 @@ from fencepost.checkers.core.observations import NEVER
 from fencepost.checkers.core.routing import Consumer
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
-from fencepost.histories.vocabulary import ACKS_ALL, LeaderSeen, LeaderStart
+from fencepost.histories.vocabulary import ACKS_ALL
 
 
 class Sequenced(NamedTuple):
@@ -172,7 +173,7 @@ class Partition:
     commits: dict[str, list[Commit]] = field(default_factory=dict)
     log: Log | None = None
     finals: list[Log] = field(default_factory=list)
-    leaders: list[LeaderStart | LeaderSeen] = field(default_factory=list)
+    leaders: list[ev.LeaderStart | ev.LeaderSeen] = field(default_factory=list)
     is_deleted: bool = False
 
     @property

@@ -17,8 +17,8 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.vocabulary import Authorised, MetadataApplied
 
 ACL_ENFORCED = Rule(
     "AclEnforced",
@@ -48,12 +48,12 @@ class AclEnforced(BaseChecker):
         #: The offset of each ACL change, and the ACLs after it, each with the index of the event that added it.
         self._offsets: list[int] = []
         self._states: list[dict[Acl, int]] = []
-        self._waiting: list[Authorised] = []
+        self._waiting: list[ev.Authorised] = []
         #: The decisions that were found correct: (number of ACL changes, resource, principal, operation, allowed).
         self._correct: set[tuple[int, str, str, str, bool]] = set()
 
     @handles()
-    def _on_decision(self, event: Authorised) -> None:
+    def _on_decision(self, event: ev.Authorised) -> None:
         if event.metadata_offset <= self._known_end:
             self._check_decision(event)
         else:
@@ -69,7 +69,7 @@ class AclEnforced(BaseChecker):
     # --- the committed ACLs -----------------------------------------------------------------------------------------
 
     @handles()
-    def _on_applied(self, event: MetadataApplied) -> None:
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
         if event.role != "controller":
             return
         for offset, kind, fields in event.records:
@@ -96,7 +96,7 @@ class AclEnforced(BaseChecker):
 
     # --- decisions --------------------------------------------------------------------------------------------------
 
-    def _check_decision(self, event: Authorised) -> None:
+    def _check_decision(self, event: ev.Authorised) -> None:
         changes = bisect_left(self._offsets, event.metadata_offset)
         if changes == 0:
             return

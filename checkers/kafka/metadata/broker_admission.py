@@ -18,8 +18,8 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.vocabulary import BrokerChanged, ControllerClaimed, MetadataWrite
 
 CAUGHT_UP = Rule(
     "BrokersCaughtUpFirst",
@@ -66,12 +66,12 @@ class BrokerAdmission(BaseChecker):
         self._shutdowns: dict[tuple[int | None, int], tuple[int, int]] = {}
 
     @handles()
-    def _on_claimed(self, event: ControllerClaimed) -> None:
+    def _on_claimed(self, event: ev.ControllerClaimed) -> None:
         """A controller forgets the shutdowns in progress when its epoch ends."""
         self._shutdowns = {key: noted for key, noted in self._shutdowns.items() if key[0] != event.node}
 
     @handles()
-    def _note_shutdown(self, event: MetadataWrite) -> None:
+    def _note_shutdown(self, event: ev.MetadataWrite) -> None:
         for kind, fields in event.records:
             if kind == "BrokerRegistrationChangeRecord" and fields["in_controlled_shutdown"]:
                 if event.end_offset - event.base_offset < self._max_batch_records:
@@ -80,7 +80,7 @@ class BrokerAdmission(BaseChecker):
                 self._shutdowns.pop((event.node, fields["broker_id"]), None)
 
     @handles()
-    def _check_caught_up(self, event: BrokerChanged) -> None:
+    def _check_caught_up(self, event: ev.BrokerChanged) -> None:
         behind = [broker for broker, offset in event.reported if offset < event.awaited_offset]
         if behind:
             action = "unfenced" if event.state == "UNFENCED" else "ended the controlled shutdown of"
@@ -93,7 +93,7 @@ class BrokerAdmission(BaseChecker):
             )
 
     @handles()
-    def _check_awaited(self, event: BrokerChanged) -> None:
+    def _check_awaited(self, event: ev.BrokerChanged) -> None:
         noted = self._shutdowns.pop((event.node, event.broker), None)
         if noted is not None and event.state != "UNFENCED" and event.awaited_offset > noted[0]:
             self.report(
@@ -115,7 +115,7 @@ class BrokerAdmission(BaseChecker):
             )
 
     @handles()
-    def _check_leads_nothing(self, event: BrokerChanged) -> None:
+    def _check_leads_nothing(self, event: ev.BrokerChanged) -> None:
         if event.leads:
             self.report(
                 LEADS_NOTHING,
@@ -127,7 +127,7 @@ class BrokerAdmission(BaseChecker):
             )
 
     @handles()
-    def _check_silence(self, event: BrokerChanged) -> None:
+    def _check_silence(self, event: ev.BrokerChanged) -> None:
         broker, silent_us = event.broker, event.silent_us
         if silent_us is not None and silent_us < self._session_us:
             self.report(

@@ -15,9 +15,9 @@ from fencepost.checkers.core.rule import KRAFT, MIGRATION, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.metadata.epoch_fencing import EPOCH_FENCING
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import BrokerState, NodeStarted, RequestAccepted
 
 CONTROLLED = Rule(
     "ShutdownIsControlled",
@@ -40,15 +40,15 @@ class BrokerProcess(BaseChecker):
         self._must_ask = str(setting).lower() == "true" and header.get("mode") != MIGRATION
         #: node -> its accepted request with the highest controller epoch; -> its last state
         self._obeyed: dict[int | None, tuple[int, Event]] = {}
-        self._states: dict[int | None, BrokerState] = {}
+        self._states: dict[int | None, ev.BrokerState] = {}
 
     @handles()
-    def _on_started(self, event: NodeStarted) -> None:
+    def _on_started(self, event: ev.NodeStarted) -> None:
         self._obeyed.pop(event.node, None)
         self._states.pop(event.node, None)
 
     @handles()
-    def _on_obeyed(self, event: RequestAccepted) -> None:
+    def _on_obeyed(self, event: ev.RequestAccepted) -> None:
         own = event.local_controller_epoch
         if own is None:
             return
@@ -66,7 +66,7 @@ class BrokerProcess(BaseChecker):
             self._obeyed[event.node] = event.controller_epoch, event
 
     @handles()
-    def _on_state(self, event: BrokerState) -> None:
+    def _on_state(self, event: ev.BrokerState) -> None:
         before = self._states.get(event.node, event)
         self._states[event.node] = event
         if self._must_ask and (before.state, event.state) == ("RUNNING", "SHUTTING_DOWN"):

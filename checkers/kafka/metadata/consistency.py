@@ -23,17 +23,9 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import (
-    AlterPartition,
-    BrokerRegistration,
-    MetadataApplied,
-    MetadataWrite,
-    NodeStarted,
-    RaftHighWatermark,
-    RecordFields,
-)
 
 DETERMINISM = Rule(
     "StateMachineDeterminism",
@@ -88,7 +80,7 @@ class MetadataConsistency(BaseChecker):
             self.notes.append(f"{EPOCH_ON_RESTART.name} was not checked, because it holds only in KRaft mode")
         self._committed_end = -1
         #: end offset -> (image digest, leader epoch, event) of the first node that applied it
-        self._images: dict[int, tuple[str, int, MetadataApplied]] = {}
+        self._images: dict[int, tuple[str, int, ev.MetadataApplied]] = {}
         #: (node, role) -> (end offset, event) in this incarnation
         self._positions: dict[tuple[int, str], tuple[int, int]] = {}
         self._has_committed_records = False
@@ -111,17 +103,17 @@ class MetadataConsistency(BaseChecker):
         }
 
     @handles()
-    def _on_high_watermark(self, event: RaftHighWatermark) -> None:
+    def _on_high_watermark(self, event: ev.RaftHighWatermark) -> None:
         if event.state == "leader":
             self._committed_end = max(self._committed_end, event.high_watermark)
 
     @handles()
-    def _on_started(self, event: NodeStarted) -> None:
+    def _on_started(self, event: ev.NodeStarted) -> None:
         for role in ("controller", "broker"):
             self._positions.pop((event.node, role), None)
 
     @handles()
-    def _on_written(self, event: MetadataWrite) -> None:
+    def _on_written(self, event: ev.MetadataWrite) -> None:
         is_first = self._bootstrap is None and not self._has_committed_records
         if is_first and any(map(_is_version, event.records)):
             self._bootstrap = event.index
@@ -129,7 +121,7 @@ class MetadataConsistency(BaseChecker):
     # --- images and order -------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_applied(self, event: MetadataApplied) -> None:
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
         end, digest, epoch = event.end_offset, event.digest, event.leader_epoch
         first_digest, first_epoch, first = self._images.setdefault(end, (digest, epoch, event))
         if first_digest != digest:
@@ -162,7 +154,7 @@ class MetadataConsistency(BaseChecker):
         if self.state.metadata.new_records:
             self._check_new_records(event)
 
-    def _check_order(self, event: MetadataApplied, role: str, end: int) -> None:
+    def _check_order(self, event: ev.MetadataApplied, role: str, end: int) -> None:
         position = (event.node, role)
         before = self._positions.get(position)
         if before is not None and end <= before[0]:
@@ -184,7 +176,7 @@ class MetadataConsistency(BaseChecker):
             if handler is not None:
                 handler(event, offset, fields)
 
-    def _check_bootstrap(self, event: Event, written: int, offset: int, record: tuple[str, RecordFields]) -> None:
+    def _check_bootstrap(self, event: Event, written: int, offset: int, record: tuple[str, ev.RecordFields]) -> None:
         if not _is_version(record):
             self.report(
                 BOOTSTRAP,
@@ -197,7 +189,7 @@ class MetadataConsistency(BaseChecker):
 
     # --- brokers ----------------------------------------------------------------------------------------------------
 
-    def _on_register_broker(self, event: Event, offset: int, fields: RecordFields) -> None:
+    def _on_register_broker(self, event: Event, offset: int, fields: ev.RecordFields) -> None:
         broker, incarnation, epoch = fields["broker_id"], fields["incarnation_id"], fields["broker_epoch"]
         before = self._brokers.get(broker)
         self._brokers[broker] = (epoch, incarnation, event.index)
@@ -226,12 +218,12 @@ class MetadataConsistency(BaseChecker):
                 node=broker,
             )
 
-    def _on_unregister_broker(self, event: Event, offset: int, fields: RecordFields) -> None:
+    def _on_unregister_broker(self, event: Event, offset: int, fields: ev.RecordFields) -> None:
         """Clear the incarnation, so that the same process may register again with a higher broker epoch."""
         self._brokers[fields["broker_id"]] = (fields["broker_epoch"], "", event.index)
 
     @handles()
-    def _on_registration(self, event: BrokerRegistration) -> None:
+    def _on_registration(self, event: ev.BrokerRegistration) -> None:
         epoch, before = event.broker_epoch, event.previous_broker_epoch
         same = event.incarnation_id == event.previous_incarnation_id
         if event.error is None and same and before >= 0 and epoch != before:
@@ -255,7 +247,7 @@ class MetadataConsistency(BaseChecker):
     # --- partitions -------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_alter_partition(self, event: AlterPartition) -> None:
+    def _on_alter_partition(self, event: ev.AlterPartition) -> None:
         sent, current = event.partition_epoch, event.current_partition_epoch
         if event.unchanged:
             return
@@ -268,7 +260,7 @@ class MetadataConsistency(BaseChecker):
                 event,
             )
 
-    def _on_partition(self, event: Event, offset: int, fields: RecordFields) -> None:
+    def _on_partition(self, event: Event, offset: int, fields: ev.RecordFields) -> None:
         key = (fields["topic_id"], fields["partition"])
         self._require_topic(event, offset, fields["topic_id"], "PartitionRecord")
         epochs = [fields["leader_epoch"], fields["partition_epoch"]]
@@ -283,7 +275,7 @@ class MetadataConsistency(BaseChecker):
             )
         self._partitions[key] = epochs
 
-    def _on_partition_change(self, event: Event, offset: int, fields: RecordFields) -> None:
+    def _on_partition_change(self, event: Event, offset: int, fields: ev.RecordFields) -> None:
         key = (fields["topic_id"], fields["partition"])
         epochs = self._partitions.get(key)
         if epochs is None:
@@ -303,7 +295,7 @@ class MetadataConsistency(BaseChecker):
 
     # --- topics -----------------------------------------------------------------------------------------------------
 
-    def _on_topic(self, event: Event, offset: int, fields: RecordFields) -> None:
+    def _on_topic(self, event: Event, offset: int, fields: ev.RecordFields) -> None:
         name, topic_id = fields["name"], fields["topic_id"]
         holder = self._topics.get(name)
         if holder is not None:
@@ -329,7 +321,7 @@ class MetadataConsistency(BaseChecker):
         self._topics[name] = topic_id
         self._topic_ids[topic_id] = (name, event.index)
 
-    def _on_remove_topic(self, event: Event, offset: int, fields: RecordFields) -> None:
+    def _on_remove_topic(self, event: Event, offset: int, fields: ev.RecordFields) -> None:
         topic_id = fields["topic_id"]
         if not self._require_topic(event, offset, topic_id, "RemoveTopicRecord"):
             return
@@ -351,9 +343,9 @@ class MetadataConsistency(BaseChecker):
         return False
 
 
-def _applier(event: MetadataApplied) -> str:
+def _applier(event: ev.MetadataApplied) -> str:
     return f"the {event.role} of node {event.node}"
 
 
-def _is_version(record: tuple[str, RecordFields]) -> bool:
+def _is_version(record: tuple[str, ev.RecordFields]) -> bool:
     return record[0] == "FeatureLevelRecord" and bool(record[1]["name"] == "metadata.version")

@@ -23,22 +23,9 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.metadata.reads import ACKNOWLEDGED, COMMITTED, differences
 from fencepost.checkers.kafka.metadata.versions import AppliedEverywhere, Versions
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
-from fencepost.histories.vocabulary import (
-    AclChange,
-    Administration,
-    ControllerClaimed,
-    CreateAcl,
-    CreateTopic,
-    DeleteTopic,
-    EntriesRead,
-    MetadataApplied,
-    NodeStarted,
-    NodeStopped,
-    SettingChange,
-    ZkApply,
-)
 
 REQUESTED = Rule(
     "DeletionRequested", "Settings, quotas, credentials, ACLs and offsets are deleted only on request.", "manual"
@@ -67,7 +54,7 @@ class _Request:
     ended: the index of the event after which it can have no more effect; None if there is none yet.
     """
 
-    invocation: Administration
+    invocation: ev.Administration
     oldest_offset: int
     ended: int | None = None
 
@@ -90,11 +77,13 @@ class MetadataEntries(BaseChecker):
         self._set_by: dict[tuple[_Resource, str], int] = {}
         self._open: dict[int, _Request] = {}
         self._writes: dict[_Resource, list[_Request]] = {}
-        self._reads: list[EntriesRead] = []
+        self._reads: list[ev.EntriesRead] = []
 
     @handles()
-    def _on_observation(self, event: MetadataApplied | ZkApply | ControllerClaimed | NodeStarted | NodeStopped) -> None:
-        if isinstance(event, MetadataApplied):
+    def _on_observation(
+        self, event: ev.MetadataApplied | ev.ZkApply | ev.ControllerClaimed | ev.NodeStarted | ev.NodeStopped
+    ) -> None:
+        if isinstance(event, ev.MetadataApplied):
             for offset, kind, fields in self.state.metadata.new_records:
                 self._apply(offset, kind, fields, event)
             self._was_migrated = self._was_migrated or self.state.metadata.is_migrated
@@ -145,8 +134,10 @@ class MetadataEntries(BaseChecker):
     # --- clients ----------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_operation(self, event: EntriesRead | SettingChange | AclChange | CreateTopic | DeleteTopic) -> None:
-        process, is_read = event.process, isinstance(event, EntriesRead)
+    def _on_operation(
+        self, event: ev.EntriesRead | ev.SettingChange | ev.AclChange | ev.CreateTopic | ev.DeleteTopic
+    ) -> None:
+        process, is_read = event.process, isinstance(event, ev.EntriesRead)
         if event.type == INVOKE:
             self._open[process] = _Request(event, self._applied.offset())
             if not is_read:
@@ -157,13 +148,13 @@ class MetadataEntries(BaseChecker):
             return
         if event.type == FAIL:
             request.ended = -1
-        elif event.type == OK and isinstance(event, EntriesRead):
+        elif event.type == OK and isinstance(event, ev.EntriesRead):
             self._check_read(request, event)
         elif event.type == OK and event.f != "delete-topic":  # on ZooKeeper its settings go after the response
-            request.ended = None if isinstance(event, SettingChange) and event.repeated else event.index
+            request.ended = None if isinstance(event, ev.SettingChange) and event.repeated else event.index
             self._check_write(request, event)
 
-    def _check_read(self, request: _Request, event: EntriesRead) -> None:
+    def _check_read(self, request: _Request, event: ev.EntriesRead) -> None:
         if event.offset >= 0:
             self._reads.append(event)
             return
@@ -174,7 +165,7 @@ class MetadataEntries(BaseChecker):
                 different = f"{name}: {shown.get(name)} instead of {table.latest.get(name)}"
                 self._report_read(event, f"on any ZooKeeper server: {different}")
 
-    def _report_read(self, event: EntriesRead, where: str) -> None:
+    def _report_read(self, event: ev.EntriesRead, where: str) -> None:
         self.report(
             COMMITTED,
             f"At {seconds(event.time_us)} broker {event.node_} answered {event.f} of {event.key} "
@@ -183,7 +174,7 @@ class MetadataEntries(BaseChecker):
             node=event.node_,
         )
 
-    def _check_write(self, request: _Request, event: Administration) -> None:
+    def _check_write(self, request: _Request, event: ev.Administration) -> None:
         table, expected = self._table(_resource(event)), _written(request.invocation)
         if event.f == "create-topic":
             expected = {**dict.fromkeys(table.latest), **expected}
@@ -201,7 +192,7 @@ class MetadataEntries(BaseChecker):
                 )
 
 
-def _resource(operation: Administration) -> _Resource:
+def _resource(operation: ev.Administration) -> _Resource:
     return _TABLES[operation.f], operation.key
 
 
@@ -212,12 +203,12 @@ def _text(value: Any) -> str | None:
 def _written(invocation: Event) -> dict[str, str | None]:
     """Return the entries that a write sets, with None for one that it removes."""
     match invocation:
-        case CreateTopic():
+        case ev.CreateTopic():
             return {name: _text(setting) for name, setting in (invocation.configs or {}).items()}
-        case AclChange():
+        case ev.AclChange():
             acl = f"{invocation.principal} {invocation.operation} {invocation.permission}"
-            return {acl: invocation.permission if isinstance(invocation, CreateAcl) else None}
-        case SettingChange():
+            return {acl: invocation.permission if isinstance(invocation, ev.CreateAcl) else None}
+        case ev.SettingChange():
             return {invocation.name: _text(invocation.value_)}
     return {}
 

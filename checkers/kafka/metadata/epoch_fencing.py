@@ -23,25 +23,8 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.vocabulary import (
-    AlterPartition,
-    BrokerHeartbeat,
-    BrokerList,
-    BrokerRegistration,
-    BrokerState,
-    CheckedRequest,
-    ControllerClaimed,
-    FollowerStart,
-    IsrChanged,
-    LeaderStart,
-    LogOpened,
-    MetadataApplied,
-    MetadataWrite,
-    NodeStarted,
-    Observation,
-    RequestAccepted,
-)
 
 EPOCH_FENCING = Rule(
     "EpochFencing",
@@ -85,7 +68,7 @@ class EpochFencing(BaseChecker):
         self._claims: dict[int | None, int] = {}
 
     @handles()
-    def _on_started(self, event: NodeStarted) -> None:
+    def _on_started(self, event: ev.NodeStarted) -> None:
         self._applied.pop(event.node, None)
         self._roles.pop(event.node, None)
         self._registered.pop(event.node, None)
@@ -93,7 +76,7 @@ class EpochFencing(BaseChecker):
     # --- accepted requests ------------------------------------------------------------------------------------------
 
     @handles()
-    def _check_instance(self, event: CheckedRequest) -> None:
+    def _check_instance(self, event: ev.CheckedRequest) -> None:
         member, holder = event.member, event.current_member_of_instance
         if holder not in (None, member):
             answer = "accepted it" if event.error is None else f"answered {event.error}"
@@ -106,7 +89,7 @@ class EpochFencing(BaseChecker):
             )
 
     @handles()
-    def _on_request_accepted(self, event: RequestAccepted) -> None:
+    def _on_request_accepted(self, event: ev.RequestAccepted) -> None:
         claim = self._claims.get(event.controller_epoch)
         others = () if claim is None else (claim,)
         for name, sent, own, must_be_equal in (
@@ -132,7 +115,7 @@ class EpochFencing(BaseChecker):
                     others,
                 )
 
-    def _check_unset(self, event: RequestAccepted, own: int, others: tuple[int, ...]) -> None:
+    def _check_unset(self, event: ev.RequestAccepted, own: int, others: tuple[int, ...]) -> None:
         """Check a request without a broker epoch against the last registration that its sender has read."""
         listed = self._broker_lists.get(event.controller_epoch, {}).get(event.node)
         if listed is not None and listed[0] < own:
@@ -147,18 +130,18 @@ class EpochFencing(BaseChecker):
             )
 
     @handles()
-    def _on_broker_list(self, event: BrokerList) -> None:
+    def _on_broker_list(self, event: ev.BrokerList) -> None:
         epoch = event.controller_epoch
         self._broker_lists[epoch] = {broker: (czxid, event.index) for broker, czxid in event.brokers}
 
     @handles()
-    def _on_claimed(self, event: ControllerClaimed) -> None:
+    def _on_claimed(self, event: ev.ControllerClaimed) -> None:
         self._claims[event.controller_epoch] = event.index
 
     # --- the controller ---------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_alter_partition(self, event: AlterPartition) -> None:
+    def _on_alter_partition(self, event: ev.AlterPartition) -> None:
         node = event.node
         if event.error not in ACCEPTED:
             sent, current = event.broker_epoch, event.current_broker_epoch
@@ -197,7 +180,7 @@ class EpochFencing(BaseChecker):
                 )
 
     @handles()
-    def _on_heartbeat(self, event: BrokerHeartbeat) -> None:
+    def _on_heartbeat(self, event: ev.BrokerHeartbeat) -> None:
         sent, current = event.broker_epoch, event.current_broker_epoch
         if event.error is None and sent != current:
             self.report(
@@ -208,7 +191,7 @@ class EpochFencing(BaseChecker):
             )
 
     @handles()
-    def _on_registration(self, event: BrokerRegistration) -> None:
+    def _on_registration(self, event: ev.BrokerRegistration) -> None:
         silent_us = event.previous_silent_us
         if event.error is None and silent_us is not None:
             self.report(
@@ -222,16 +205,16 @@ class EpochFencing(BaseChecker):
     # --- order ------------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_partition(self, event: LeaderStart | FollowerStart | IsrChanged) -> None:
+    def _on_partition(self, event: ev.LeaderStart | ev.FollowerStart | ev.IsrChanged) -> None:
         self._check_order(event, "leader epoch", event.leader_epoch, event.topic_id)
         self._check_order(event, "partition epoch", event.partition_epoch, event.topic_id)
 
     @handles()
-    def _on_opened(self, event: LogOpened) -> None:
+    def _on_opened(self, event: ev.LogOpened) -> None:
         self._roles.get(event.node, {}).pop((event.key, event.topic_id), None)
 
     @handles()
-    def _on_role(self, event: LeaderStart | FollowerStart) -> None:
+    def _on_role(self, event: ev.LeaderStart | ev.FollowerStart) -> None:
         epoch, what = event.leader_epoch, (event.key, event.topic_id)
         roles = self._roles.setdefault(event.node, {})
         known = roles.get(what)
@@ -246,14 +229,14 @@ class EpochFencing(BaseChecker):
         roles[what] = (epoch, event.index)
 
     @handles()
-    def _on_broker_state(self, event: BrokerState) -> None:
+    def _on_broker_state(self, event: ev.BrokerState) -> None:
         self._check_order(event, "broker epoch", event.broker_epoch)
 
     @handles()
-    def _on_written(self, event: MetadataWrite) -> None:
+    def _on_written(self, event: ev.MetadataWrite) -> None:
         self._check_order(event, "controller epoch", event.controller_epoch)
 
-    def _check_order(self, event: Observation, name: str, epoch: int, topic_id: str = "") -> None:
+    def _check_order(self, event: ev.Observation, name: str, epoch: int, topic_id: str = "") -> None:
         node, what = event.node, (event.key, topic_id, name)
         applied = self._applied.setdefault(node, {})
         known = applied.get(what)
@@ -269,7 +252,7 @@ class EpochFencing(BaseChecker):
         applied[what] = (epoch, event.index)
 
     @handles()
-    def _on_applied(self, event: MetadataApplied) -> None:
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
         for _, kind, fields in event.records:
             if kind == "RegisterBrokerRecord":
                 brokers = self._registered.setdefault(event.node, {})
@@ -280,7 +263,7 @@ def _a_or_an(request: str) -> str:
     return f"{'an' if request[0] in 'AEIOU' else 'a'} {request}"
 
 
-def _changes(request: RequestAccepted) -> str:
+def _changes(request: ev.RequestAccepted) -> str:
     """Describe what a wrongly accepted request changed, if the receiver reported that."""
     changes = request.changed
     if changes is None:

@@ -20,9 +20,9 @@ from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.metadata.versions import Versions
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK
-from fencepost.histories.vocabulary import CreateTopic, DeleteTopic, DescribeTopics, MetadataApplied, MetadataRead
 
 COMMITTED = Rule(
     "CommittedMetadataRead",
@@ -55,13 +55,13 @@ class MetadataReads(BaseChecker):
         self._clients = max(1, len(header.get("clients") or ()))
         self._names: dict[str, str] = {}
         self._topics = Versions()
-        self._reads: list[DescribeTopics] = []
+        self._reads: list[ev.DescribeTopics] = []
         self._reads_without_offset = 0
         #: (client, broker) -> offset and event of its last read
         self._last: dict[tuple[int, int], tuple[int, int]] = {}
 
     @handles()
-    def _on_applied(self, event: MetadataApplied) -> None:
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
         for offset, kind, fields in self.state.metadata.new_records:
             if kind == "TopicRecord":
                 self._names[fields["topic_id"]] = fields["name"]
@@ -70,12 +70,12 @@ class MetadataReads(BaseChecker):
                 self._topics.set(offset, self._names.get(fields["topic_id"], ""), None)
 
     @handles(OK)
-    def _on_read(self, event: MetadataRead) -> None:
+    def _on_read(self, event: ev.MetadataRead) -> None:
         if event.offset < 0:
             self._reads_without_offset += 1
             return
         self._check_order(event, event.process % self._clients)
-        if isinstance(event, DescribeTopics):
+        if isinstance(event, ev.DescribeTopics):
             self._reads.append(event)
 
     def finish(self) -> Result:
@@ -88,7 +88,7 @@ class MetadataReads(BaseChecker):
             )
         return super().finish()
 
-    def _check_order(self, event: MetadataRead, client: int) -> None:
+    def _check_order(self, event: ev.MetadataRead, client: int) -> None:
         broker, offset = event.node_, event.offset
         before = self._last.get((client, broker))
         self._last[(client, broker)] = (offset, event.index)
@@ -103,7 +103,7 @@ class MetadataReads(BaseChecker):
                 node=broker,
             )
 
-    def _check_topics(self, event: DescribeTopics) -> None:
+    def _check_topics(self, event: ev.DescribeTopics) -> None:
         offset = event.offset
         different = differences(event.topics, self._topics.at(offset))
         if different:
@@ -116,7 +116,7 @@ class MetadataReads(BaseChecker):
             )
 
     @handles(OK)
-    def _check_write(self, event: CreateTopic | DeleteTopic) -> None:
+    def _check_write(self, event: ev.CreateTopic | ev.DeleteTopic) -> None:
         topic_id = event.topic_id or ""
         is_done = event.f == "create-topic" or topic_id in self.state.metadata.removed
         if not is_done or self._names.get(topic_id) != event.key:

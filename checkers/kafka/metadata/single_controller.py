@@ -17,8 +17,8 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.vocabulary import ControllerClaimed, ControlRequest, MetadataWrite, NodeStarted, RaftState
 
 SINGLE_CONTROLLER = Rule(
     "SingleControllerPerEpoch",
@@ -57,16 +57,16 @@ class SingleController(BaseChecker):
         self._won: dict[int, dict[int, int]] = {}
 
     @handles()
-    def _on_started(self, event: NodeStarted) -> None:
+    def _on_started(self, event: ev.NodeStarted) -> None:
         self._won.pop(event.node, None)
 
     @handles()
-    def _on_state(self, event: RaftState) -> None:
+    def _on_state(self, event: ev.RaftState) -> None:
         if event.state == "leader":
             self._won.setdefault(event.node, {})[event.leader_epoch] = event.index
 
     @handles()
-    def _check_action(self, event: ControllerClaimed | MetadataWrite | ControlRequest) -> None:
+    def _check_action(self, event: ev.ControllerClaimed | ev.MetadataWrite | ev.ControlRequest) -> None:
         node, epoch = event.node, event.controller_epoch
         first, index = self._actors.setdefault(epoch, (node, event.index))
         if first != node:
@@ -80,7 +80,7 @@ class SingleController(BaseChecker):
             )
 
     @handles()
-    def _check_claim(self, event: ControllerClaimed) -> None:
+    def _check_claim(self, event: ev.ControllerClaimed) -> None:
         node, epoch = event.node, event.controller_epoch
         won = self._won.get(node, {})
         index = won.get(epoch, event.index)

@@ -4,7 +4,7 @@ from bisect import bisect_right
 from typing import Any
 
 from fencepost.checkers.core.routing import Consumer, handles
-from fencepost.histories.vocabulary import ControllerClaimed, MetadataApplied, NodeStarted, NodeStopped, ZkApply
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.zxids import RECORDS_PER_TRANSACTION
 
 
@@ -56,8 +56,10 @@ class AppliedEverywhere(Consumer):
         self._applied: dict[int | None, int] = dict.fromkeys(self._ensemble, -1)
 
     @handles()
-    def _take(self, event: MetadataApplied | ZkApply | ControllerClaimed | NodeStarted | NodeStopped) -> None:
-        if isinstance(event, ZkApply):
+    def _take(
+        self, event: ev.MetadataApplied | ev.ZkApply | ev.ControllerClaimed | ev.NodeStarted | ev.NodeStopped
+    ) -> None:
+        if isinstance(event, ev.ZkApply):
             self._applied[event.node] = (event.zxid + 1) * RECORDS_PER_TRANSACTION - 1
         elif event.f == "node-stopped":
             self._applied.pop(event.node, None)
@@ -66,7 +68,7 @@ class AppliedEverywhere(Consumer):
                 self._applied[event.node] = self.offset()
         elif event.f == "controller-claimed":
             self._applied.setdefault(event.node, self.offset())
-        elif isinstance(event, MetadataApplied) and event.role == "controller":
+        elif isinstance(event, ev.MetadataApplied) and event.role == "controller":
             self._applied[event.node] = event.end_offset - 1
 
     def offset(self) -> int:

@@ -21,9 +21,9 @@ from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, describe_entry, takes_over
 from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import MetadataApplied, MigrationStep, MigrationWritten
 
 BEHIND = Rule(
     "WrittenBehind",
@@ -67,7 +67,7 @@ class DualWrites(MigrationChecker):
         self._has_taken_over = False
 
     @handles()
-    def _on_applied(self, event: MetadataApplied) -> None:
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
         if event.node in self._ensemble:
             for _, kind, fields in event.records:
                 for entry in self._zookeeper.apply(kind, fields):
@@ -76,7 +76,7 @@ class DualWrites(MigrationChecker):
         elif event.role == "controller":
             self._on_quorum(event)
 
-    def _on_quorum(self, event: MetadataApplied) -> None:
+    def _on_quorum(self, event: ev.MetadataApplied) -> None:
         for offset, kind, fields in event.records:
             if offset < self._known_end:
                 continue
@@ -89,7 +89,7 @@ class DualWrites(MigrationChecker):
         self._known_end = max(self._known_end, event.end_offset)
 
     @handles()
-    def _check_rollback(self, event: MigrationStep) -> None:
+    def _check_rollback(self, event: ev.MigrationStep) -> None:
         """Compare both sides at a rollback, when ZooKeeper's metadata becomes authoritative again."""
         if event.step != "delete-znodes":
             return
@@ -134,7 +134,7 @@ class DualWrites(MigrationChecker):
         return entry[:2] != ("config", "topic") or ("topic", entry[2]) in self._quorum.entries
 
     @handles()
-    def _check_offset(self, event: MigrationWritten) -> None:
+    def _check_offset(self, event: ev.MigrationWritten) -> None:
         written = event.offset
         for entry in list(self._unwritten):
             versions, place = self._versions[entry], self._places.get(entry, -1)

@@ -18,9 +18,9 @@ from fencepost.checkers.kafka.checker import View
 from fencepost.checkers.kafka.migration.tables import Entry, MetadataTables, describe_entry, entries_of, takes_over
 from fencepost.checkers.kafka.migration.views import MigrationChecker
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, Event
-from fencepost.histories.vocabulary import DeleteTopic, MetadataApplied, MigrationClaimed
 
 WHOLE = Rule(
     "MetadataArrivesWhole",
@@ -58,17 +58,17 @@ class Handover(MigrationChecker):
         self._deletions: set[str] = set()
 
     @handles(INVOKE)
-    def _on_deletion(self, event: DeleteTopic) -> None:
+    def _on_deletion(self, event: ev.DeleteTopic) -> None:
         self._deletions.add(event.key)
 
     @handles()
-    def _on_claimed(self, event: MigrationClaimed) -> None:
+    def _on_claimed(self, event: ev.MigrationClaimed) -> None:
         entries = self._zookeeper.entries.items()
         self._claim = event
         self._claimed = {entry: value for entry, value in entries if self._offsets.get(entry, 0) < event.next_offset}
 
     @handles()
-    def _on_applied(self, event: MetadataApplied) -> None:
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
         if self._has_taken_over:
             return
         if event.node in self._ensemble:
@@ -77,7 +77,7 @@ class Handover(MigrationChecker):
         elif event.role == "controller":
             self._on_quorum(event)
 
-    def _on_quorum(self, event: MetadataApplied) -> None:
+    def _on_quorum(self, event: ev.MetadataApplied) -> None:
         records = [record for record in event.records if record[0] >= self._known_end]
         self._known_end = max(self._known_end, event.end_offset)
         taken = {entry: value for _, kind, fields in records for entry, value in entries_of(kind, fields)}

@@ -11,15 +11,15 @@ from typing import Any
 from fencepost.checkers.kafka.migration.tables import MetadataTables, entries_of, takes_over
 from fencepost.checkers.kafka.migration.views import IN_ZOOKEEPER
 from fencepost.checkers.state.metadata_view import PRE_MIGRATION
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OK, Event
-from fencepost.histories.vocabulary import MetadataApplied, MetadataRead, MigrationStep, RecordFields
 
 #: Added to the offsets of the quorum, and to those of ZooKeeper after a rollback, so that merged offsets only rise.
 QUORUM_BASE = 10**18
 ROLLBACK_BASE = 2 * QUORUM_BASE
 
 #: offset, kind, fields
-Record = tuple[int, str, RecordFields]
+Record = tuple[int, str, ev.RecordFields]
 
 
 class _Side(MetadataTables):
@@ -80,7 +80,7 @@ class MergedMetadataLog:
     def _translate(self, event: Event) -> Event | None:
         if event.f in IN_ZOOKEEPER:
             return None
-        if isinstance(event, MetadataApplied):
+        if isinstance(event, ev.MetadataApplied):
             if event.node in self._ensemble:
                 return self._on_zookeeper(event)
             return (
@@ -88,13 +88,13 @@ class MergedMetadataLog:
                 if event.role == "controller"
                 else _with(event, end_offset=QUORUM_BASE + event.end_offset)
             )
-        if event.type == OK and isinstance(event, MetadataRead) and event.offset >= 0:
+        if event.type == OK and isinstance(event, ev.MetadataRead) and event.offset >= 0:
             return _with(event, offset=QUORUM_BASE + event.offset)
-        if isinstance(event, MigrationStep) and event.step == "delete-znodes" and self._has_taken_over:
+        if isinstance(event, ev.MigrationStep) and event.step == "delete-znodes" and self._has_taken_over:
             return self._roll_back(event)
         return event
 
-    def _on_zookeeper(self, event: MetadataApplied) -> Event | None:
+    def _on_zookeeper(self, event: ev.MetadataApplied) -> Event | None:
         self._zookeeper.take(event.records)
         if not self._has_taken_over:
             return event
@@ -103,7 +103,7 @@ class MergedMetadataLog:
         records = [record for record in event.records if record[0] >= self._rollback_end]
         return _with(event, end_offset=ROLLBACK_BASE + event.end_offset, records=_shifted(ROLLBACK_BASE, records))
 
-    def _on_quorum(self, event: MetadataApplied) -> Event | None:
+    def _on_quorum(self, event: ev.MetadataApplied) -> Event | None:
         new, end_offset = self._quorum.take(event.records), QUORUM_BASE + event.end_offset
         if self._has_taken_over:
             return _with(event, end_offset=end_offset, records=_shifted(QUORUM_BASE, event.records))
@@ -125,7 +125,7 @@ class MergedMetadataLog:
     def _roll_back(self, event: Event) -> Event:
         """Return an event whose records turn the quorum's metadata back into ZooKeeper's."""
         zookeeper, quorum = self._zookeeper, self._quorum
-        changes: list[tuple[str, RecordFields]] = [("ZkMigrationStateRecord", {"zk_migration_state": PRE_MIGRATION})]
+        changes: list[tuple[str, ev.RecordFields]] = [("ZkMigrationStateRecord", {"zk_migration_state": PRE_MIGRATION})]
         changes += [("RemoveTopicRecord", {"topic_id": topic_id}) for topic_id in quorum.topics_unlike(zookeeper)]
         gone = [broker for broker in quorum.brokers if broker not in zookeeper.brokers]
         changes += [("UnregisterBrokerRecord", {"broker_id": broker}) for broker in gone]
@@ -139,7 +139,7 @@ class MergedMetadataLog:
         first = ROLLBACK_BASE + zookeeper.end - len(changes)
         records = [(first + place, *change) for place, change in enumerate(changes)]
         value = {"role": "controller", "end_offset": ROLLBACK_BASE + zookeeper.end, "digest": "", "records": records}
-        return event._replace(f=MetadataApplied.F, node=min(self._ensemble), value=value)
+        return event._replace(f=ev.MetadataApplied.F, node=min(self._ensemble), value=value)
 
 
 def _shifted(base: int, records: Sequence[Record]) -> list[Record]:

@@ -10,8 +10,8 @@ from typing import Any
 
 from fencepost.checkers.core.rule import MIGRATION
 from fencepost.checkers.kafka.checker import BaseChecker
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import OBSERVE, Event
-from fencepost.histories.vocabulary import Authorised
 
 #: Every zxid is at least this.
 _FIRST_ZXID = 2**32
@@ -42,7 +42,7 @@ def header_for_mode(header: dict[str, Any], mode: str, absent: str) -> dict[str,
     return {**header, "mode": mode, "is_migration": True, "observations": kept}
 
 
-def _is_by_zookeeper(decision: Authorised) -> bool:
+def _is_by_zookeeper(decision: ev.Authorised) -> bool:
     """Return whether a broker used ACLs from ZooKeeper. Their offset is a zxid, which has an epoch in its high bits."""
     return decision.metadata_offset >= _FIRST_ZXID
 
@@ -52,7 +52,7 @@ def quorum_view(header: dict[str, Any]) -> EventView:
     controllers, ensemble = frozenset(header["controllers"]), frozenset(header["zookeepers"])
 
     def view(event: Event) -> Event | None:
-        if isinstance(event, Authorised):
+        if isinstance(event, ev.Authorised):
             return None if _is_by_zookeeper(event) else event
         if event.type != OBSERVE or event.f not in (*_BY_CONTROLLERS, *_BY_ZOOKEEPER, "metadata-applied"):
             return event
@@ -68,7 +68,7 @@ def zookeeper_view(header: dict[str, Any]) -> EventView:
     controllers, ensemble = frozenset(header["controllers"]), frozenset(header["zookeepers"])
 
     def view(event: Event) -> Event | None:
-        if isinstance(event, Authorised):
+        if isinstance(event, ev.Authorised):
             return event if _is_by_zookeeper(event) else None
         if event.f in IN_ZOOKEEPER:
             return event._replace(f=IN_ZOOKEEPER[event.f], value={"records": (), **event.value})

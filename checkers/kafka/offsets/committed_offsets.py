@@ -34,20 +34,10 @@ from fencepost.checkers.kafka.offsets.generations import IN_USE, OWNER, STALE, G
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
-from fencepost.histories.vocabulary import (
-    KAFKA,
-    ZOOKEEPER,
-    CommitOffsets,
-    CoordinatorLoaded,
-    HighWatermark,
-    OffsetCommitAccepted,
-    OffsetDeleted,
-    OffsetFetch,
-    OffsetsAccepted,
-    Tombstone,
-)
+from fencepost.histories.vocabulary import KAFKA, ZOOKEEPER
 
 READABLE = Rule(
     "CommittedOffsetReadable",
@@ -72,7 +62,7 @@ class _Commit:
 
     position: tuple[int, int]
     offset: int
-    accepted: OffsetsAccepted | Tombstone
+    accepted: ev.OffsetsAccepted | ev.Tombstone
     log: PartitionLedger | None = None
     entry: LogEntry | None = None
     was_replicated: bool = True
@@ -102,7 +92,7 @@ class CommittedOffsets(Generations):
         self._records: dict[tuple[str, int], list[tuple[Mapping[str, int], list[_Commit]]]] = {}
         #: __consumer_offsets-k -> the commits whose records have not been below a leader's high watermark
         self._unreplicated: dict[str, list[_Commit]] = {}
-        self._invoked: dict[int, CommitOffsets | OffsetFetch] = {}
+        self._invoked: dict[int, ev.CommitOffsets | ev.OffsetFetch] = {}
         self._partition_of: dict[str, str] = {}
         #: (__consumer_offsets-k, coordinator epoch) -> the end offset of what the coordinator loaded
         self._loaded: dict[tuple[str, int], int] = {}
@@ -114,9 +104,9 @@ class CommittedOffsets(Generations):
     # --- commits --------------------------------------------------------------------------------------------------
 
     @handles()
-    def _accepted(self, event: OffsetsAccepted) -> None:
+    def _accepted(self, event: ev.OffsetsAccepted) -> None:
         group = event.key
-        if isinstance(event, OffsetCommitAccepted) and event.store == ZOOKEEPER:
+        if isinstance(event, ev.OffsetCommitAccepted) and event.store == ZOOKEEPER:
             zxid = event.zxid
             for partition, offset in event.offsets.items():
                 commit = _Commit((zxid, 0), offset, event)
@@ -138,10 +128,10 @@ class CommittedOffsets(Generations):
         self._check_membership(event)
 
     @handles()
-    def _tombstone(self, event: Tombstone) -> None:
+    def _tombstone(self, event: ev.Tombstone) -> None:
         if event.error is not None:
             return
-        if not (isinstance(event, OffsetDeleted) and event.why == "topic"):
+        if not (isinstance(event, ev.OffsetDeleted) and event.why == "topic"):
             self._check_unused(event)
         if event.of is None:
             return
@@ -150,19 +140,19 @@ class CommittedOffsets(Generations):
         insort(commits, _Commit(position, NONE_COMMITTED, event), key=_position)
 
     @handles()
-    def _operation(self, event: CommitOffsets | OffsetFetch) -> None:
+    def _operation(self, event: ev.CommitOffsets | ev.OffsetFetch) -> None:
         if event.type == INVOKE:
             self._invoked[event.process] = event
             return
         invocation = self._invoked.pop(event.process, None)
         if invocation is None or event.type != OK:
             return
-        if isinstance(invocation, CommitOffsets) and isinstance(event, CommitOffsets):
+        if isinstance(invocation, ev.CommitOffsets) and isinstance(event, ev.CommitOffsets):
             self._committed(invocation, event)
-        elif isinstance(invocation, OffsetFetch) and isinstance(event, OffsetFetch):
+        elif isinstance(invocation, ev.OffsetFetch) and isinstance(event, ev.OffsetFetch):
             self._fetched(invocation, event)
 
-    def _committed(self, invocation: CommitOffsets, event: CommitOffsets) -> None:
+    def _committed(self, invocation: ev.CommitOffsets, event: ev.CommitOffsets) -> None:
         """Match an acknowledgement with the last accepted commit that has the same offsets and record offset."""
         group = event.key
         for partition, zxid in (event.zxids or {}).items():
@@ -191,7 +181,7 @@ class CommittedOffsets(Generations):
 
     # --- fetches --------------------------------------------------------------------------------------------------
 
-    def _fetched(self, invocation: OffsetFetch, event: OffsetFetch) -> None:
+    def _fetched(self, invocation: ev.OffsetFetch, event: ev.OffsetFetch) -> None:
         group = event.key
         zxids = event.zxids
         if zxids is not None:
@@ -298,7 +288,7 @@ class CommittedOffsets(Generations):
     # --- coordinators ---------------------------------------------------------------------------------------------
 
     @handles()
-    def _coordinator_loaded(self, event: CoordinatorLoaded) -> None:
+    def _coordinator_loaded(self, event: ev.CoordinatorLoaded) -> None:
         epoch, loaded_to = event.coordinator_epoch, event.loaded_to
         self._loaded[(event.key, epoch)] = loaded_to
         log = self.state.ledger.named.get(event.key)
@@ -313,7 +303,7 @@ class CommittedOffsets(Generations):
             self._stable[(event.key, epoch)] = event.index
 
     @handles()
-    def _high_watermark(self, event: HighWatermark) -> None:
+    def _high_watermark(self, event: ev.HighWatermark) -> None:
         if event.role != "leader":
             return
         key = (event.key, event.leader_epoch)

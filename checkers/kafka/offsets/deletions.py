@@ -25,18 +25,10 @@ from fencepost.checkers.kafka.offsets.committed_offsets import entry_at
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
-from fencepost.histories.vocabulary import (
-    KAFKA,
-    CoordinatorLoaded,
-    DeleteGroup,
-    DeleteOffsets,
-    OffsetFetch,
-    OffsetsAccepted,
-    ReplicaStopped,
-    Tombstone,
-)
+from fencepost.histories.vocabulary import KAFKA
 
 STAYS_DELETED = Rule(
     "DeletedOffsetStaysDeleted",
@@ -47,7 +39,7 @@ STAYS_DELETED = Rule(
 
 #: (group, partition)
 _Place = tuple[str, str]
-OffsetOperation = OffsetFetch | DeleteOffsets | DeleteGroup
+OffsetOperation = ev.OffsetFetch | ev.DeleteOffsets | ev.DeleteGroup
 
 
 @dataclass(slots=True)
@@ -88,7 +80,7 @@ class OffsetDeletions(BaseChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._commits: dict[_Place, list[OffsetsAccepted]] = {}
+        self._commits: dict[_Place, list[ev.OffsetsAccepted]] = {}
         #: group -> partition -> its deletions
         self._deletions: dict[str, dict[str, list[_Deletion]]] = {}
         #: group -> the invocations of its deletions that have not completed as ok or fail
@@ -100,12 +92,12 @@ class OffsetDeletions(BaseChecker):
         self._open: dict[int, _Open] = {}
 
     @handles()
-    def _on_accepted(self, event: OffsetsAccepted) -> None:
+    def _on_accepted(self, event: ev.OffsetsAccepted) -> None:
         for partition in event.record_offsets or ():
             self._commits.setdefault((event.key, partition), []).append(event)
 
     @handles()
-    def _on_loaded(self, event: CoordinatorLoaded) -> None:
+    def _on_loaded(self, event: ev.CoordinatorLoaded) -> None:
         self._loads[event.key, event.coordinator_epoch] = event.index
 
     # --- deletions ------------------------------------------------------------------------------------------------
@@ -114,7 +106,7 @@ class OffsetDeletions(BaseChecker):
         self._deletions.setdefault(place[0], {}).setdefault(place[1], []).append(deletion)
 
     @handles()
-    def _on_tombstone(self, event: Tombstone) -> None:
+    def _on_tombstone(self, event: ev.Tombstone) -> None:
         group, partition = event.key, event.of
         if event.error is not None:
             self._refusals[group, partition or ""] = event.index
@@ -139,7 +131,7 @@ class OffsetDeletions(BaseChecker):
         return any(_deletes(invocation, partition) for invocation in self._requests.get(group, ()))
 
     @handles()
-    def _on_replica_stopped(self, event: ReplicaStopped) -> None:
+    def _on_replica_stopped(self, event: ev.ReplicaStopped) -> None:
         topic, topic_id = _topic(event.key), event.topic_id
         created = self.state.metadata.created.get(topic_id, event.index)
         requests = self.state.ledger.requests.deletions(topic)
@@ -155,7 +147,7 @@ class OffsetDeletions(BaseChecker):
 
     @handles()
     def _on_operation(self, event: OffsetOperation) -> None:
-        group, process, is_deletion = event.key, event.process, not isinstance(event, OffsetFetch)
+        group, process, is_deletion = event.key, event.process, not isinstance(event, ev.OffsetFetch)
         if event.type == INVOKE:
             deletions = self._deletions.get(group, {}).values()
             self._open[process] = _Open(event, [one for some in deletions for one in some if one.is_committed])
@@ -172,7 +164,7 @@ class OffsetDeletions(BaseChecker):
                 if place[0] == group and _deletes(begun.invocation, place[1]):
                     self._add(place, _Deletion(begun.invocation.index, event, event.coordinator_epoch))
         elif (
-            isinstance(event, OffsetFetch)
+            isinstance(event, ev.OffsetFetch)
             and event.type == OK
             and group in self._deletions
             and event.coordinator_epoch >= 0
@@ -180,7 +172,7 @@ class OffsetDeletions(BaseChecker):
             for partition, offset in event.offsets_in(KAFKA).items():
                 self._check_fetch((group, partition), offset, begun, event)
 
-    def _check_fetch(self, place: _Place, offset: int, begun: _Open, event: OffsetFetch) -> None:
+    def _check_fetch(self, place: _Place, offset: int, begun: _Open, event: ev.OffsetFetch) -> None:
         commits = [
             commit
             for commit in self._commits.get(place, ())
@@ -201,7 +193,7 @@ class OffsetDeletions(BaseChecker):
                 )
                 return
 
-    def _is_visible(self, deletion: _Deletion, place: _Place, home: str, begun: _Open, fetch: OffsetFetch) -> bool:
+    def _is_visible(self, deletion: _Deletion, place: _Place, home: str, begun: _Open, fetch: ev.OffsetFetch) -> bool:
         """Return whether the fetch must reflect the deletion. home: the group's partition of __consumer_offsets."""
         if deletion.event.index > begun.invocation.index or fetch.coordinator_epoch < deletion.epoch:
             return False
@@ -213,7 +205,7 @@ class OffsetDeletions(BaseChecker):
                 or (self._refusals.get(place, -1) >= deletion.since)
             ):
                 return False
-        is_stable = isinstance(begun.invocation, OffsetFetch) and begun.invocation.require_stable
+        is_stable = isinstance(begun.invocation, ev.OffsetFetch) and begun.invocation.require_stable
         is_committed = deletion in begun.committed and deletion.is_committed
         if fetch.coordinator_epoch > deletion.epoch:
             return is_stable and is_committed
@@ -223,7 +215,7 @@ class OffsetDeletions(BaseChecker):
 
 def _deletes(invocation: OffsetOperation, partition: str | None) -> bool:
     """Return whether a request deletes the offset of the partition; for None, the group itself."""
-    return isinstance(invocation, DeleteGroup) or partition in invocation.partitions
+    return isinstance(invocation, ev.DeleteGroup) or partition in invocation.partitions
 
 
 def _topic(partition: str) -> str:

@@ -19,18 +19,9 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_RECORDS, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import (
-    ConsumerGroupChanged,
-    GroupAssignment,
-    GroupEvent,
-    GroupGeneration,
-    GroupMemberRemoved,
-    NodeStarted,
-    OffsetsAccepted,
-    Tombstone,
-)
 
 STALE = Rule(
     "CommittedOffsetNeverOverwrittenByStaleGeneration",
@@ -70,12 +61,12 @@ class Generations(BaseChecker):
         super().__init__(header, state)
         self._groups: dict[tuple[str, int | None, int], _GroupState] = defaultdict(_GroupState)
 
-    def _group(self, event: GroupEvent | OffsetsAccepted) -> _GroupState:
+    def _group(self, event: ev.GroupEvent | ev.OffsetsAccepted) -> _GroupState:
         """Return the group as this coordinator knows it. A new coordinator knows only what was persisted."""
         return self._groups[event.key, event.node, event.coordinator_epoch]
 
     @handles()
-    def _started(self, event: NodeStarted) -> None:
+    def _started(self, event: ev.NodeStarted) -> None:
         """Forget the groups of a restarted broker.
 
         In ZooKeeper mode it may coordinate in its old epoch again, if no controller noticed the restart.
@@ -84,12 +75,12 @@ class Generations(BaseChecker):
             del self._groups[key]
 
     @handles()
-    def _converted(self, event: ConsumerGroupChanged) -> None:
+    def _converted(self, event: ev.ConsumerGroupChanged) -> None:
         """Forget a group that is, or has just been, a consumer group. `groups.coordinators` checks those."""
         self._groups.pop((event.key, event.node, event.coordinator_epoch), None)
 
     @handles()
-    def _generation(self, event: GroupGeneration) -> None:
+    def _generation(self, event: ev.GroupGeneration) -> None:
         group, members = self._group(event), dict(event.members)
         for member in [*group.members, *event.replaced]:
             if member not in members:
@@ -100,7 +91,7 @@ class Generations(BaseChecker):
         group.assigned = {}
 
     @handles()
-    def _member_removed(self, event: GroupMemberRemoved) -> None:
+    def _member_removed(self, event: ev.GroupMemberRemoved) -> None:
         group, member = self._group(event), event.member
         group.removed.setdefault(member, event)
         group.members.pop(member, None)
@@ -109,7 +100,7 @@ class Generations(BaseChecker):
             group.assigned = {key: owner for key, owner in group.assigned.items() if owner[0] != member}
 
     @handles()
-    def _assignment(self, event: GroupAssignment) -> None:
+    def _assignment(self, event: ev.GroupAssignment) -> None:
         group, generation = self._group(event), event.generation
         owners: dict[str, str] = {}
         for member, partitions in sorted(event.assignment.items()):
@@ -124,7 +115,7 @@ class Generations(BaseChecker):
                     )
         group.assigned = {partition: (member, generation) for partition, member in owners.items()}
 
-    def _check_membership(self, event: OffsetsAccepted) -> None:
+    def _check_membership(self, event: ev.OffsetsAccepted) -> None:
         group, member = self._group(event), event.member
         generation, current = event.generation, event.current_generation
         if generation < 0 or event.protocol is not None:
@@ -155,7 +146,7 @@ class Generations(BaseChecker):
                     event,
                 )
 
-    def _check_unused(self, event: Tombstone) -> None:
+    def _check_unused(self, event: ev.Tombstone) -> None:
         group, partition = self._group(event), event.of
         owner = group.assigned.get(partition or "")
         ended = f"{'expired' if event.f == 'offset-expired' else 'was deleted'} at {seconds(event.time_us)}"

@@ -23,16 +23,10 @@ from fencepost.checkers.core.rule import INTACT_RECORDS, ZK, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.offsets.generations import STALE
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK
-from fencepost.histories.vocabulary import (
-    KAFKA,
-    ZOOKEEPER,
-    CommitOffsets,
-    OffsetCommitAccepted,
-    OffsetFetch,
-    PartitionOwned,
-)
+from fencepost.histories.vocabulary import KAFKA, ZOOKEEPER
 
 MONOTONE = Rule(
     "CommittedOffsetMonotonePerOwner",
@@ -54,8 +48,8 @@ AGREE = Rule(
 class _PartitionOffset:
     """One group's offset of one partition in ZooKeeper. owner: the event of the claim. committed: the last commit."""
 
-    owner: PartitionOwned | None = None
-    committed: OffsetCommitAccepted | None = None
+    owner: ev.PartitionOwned | None = None
+    committed: ev.OffsetCommitAccepted | None = None
 
 
 class OffsetOwners(BaseChecker):
@@ -72,16 +66,16 @@ class OffsetOwners(BaseChecker):
         self._setting = "dual.commit.enabled=true" if dual else "offsets.storage=zookeeper"
         self._places: dict[tuple[str, str], _PartitionOffset] = {}
         #: process -> its open commit or read
-        self._open: dict[int, CommitOffsets | OffsetFetch] = {}
+        self._open: dict[int, ev.CommitOffsets | ev.OffsetFetch] = {}
         #: the processes whose open fetch overlaps with a commit of the same group
         self._overlapping: set[int] = set()
 
     @handles()
-    def _on_owned(self, event: PartitionOwned) -> None:
+    def _on_owned(self, event: ev.PartitionOwned) -> None:
         self._place(event.key, event.partition).owner = None if event.owner is None else event
 
     @handles()
-    def _on_accepted(self, event: OffsetCommitAccepted) -> None:
+    def _on_accepted(self, event: ev.OffsetCommitAccepted) -> None:
         if event.store == ZOOKEEPER:
             for partition, offset in event.offsets.items():
                 self._committed(self._place(event.key, partition), partition, offset, event)
@@ -91,7 +85,7 @@ class OffsetOwners(BaseChecker):
 
     # --- owners -------------------------------------------------------------------------------------------------------
 
-    def _committed(self, place: _PartitionOffset, partition: str, offset: int, event: OffsetCommitAccepted) -> None:
+    def _committed(self, place: _PartitionOffset, partition: str, offset: int, event: ev.OffsetCommitAccepted) -> None:
         before, place.committed = place.committed, event
         owner = place.owner
         if owner is None or owner.session == event.session:
@@ -120,16 +114,16 @@ class OffsetOwners(BaseChecker):
                 partition,
             )
 
-    def _author(self, group: str | None, partition: str, offset: int) -> CommitOffsets | None:
+    def _author(self, group: str | None, partition: str, offset: int) -> ev.CommitOffsets | None:
         """Return the open commit that matches a write in ZooKeeper, or None unless exactly one matches."""
-        commits = [one for one in self._open.values() if isinstance(one, CommitOffsets) and one.key == group]
+        commits = [one for one in self._open.values() if isinstance(one, ev.CommitOffsets) and one.key == group]
         found = [one for one in commits if (one.offsets or {}).get(partition) == offset]
         return found[0] if len(found) == 1 else None
 
     # --- operations ---------------------------------------------------------------------------------------------------
 
     @handles()
-    def _operation(self, event: CommitOffsets | OffsetFetch) -> None:
+    def _operation(self, event: ev.CommitOffsets | ev.OffsetFetch) -> None:
         if event.type == INVOKE:
             self._open[event.process] = event
             self._note_overlaps(event)
@@ -137,11 +131,11 @@ class OffsetOwners(BaseChecker):
         invocation = self._open.pop(event.process, None)
         overlaps = event.process in self._overlapping
         self._overlapping.discard(event.process)
-        is_stable = isinstance(invocation, OffsetFetch) and invocation.require_stable
-        if isinstance(event, OffsetFetch) and event.stores and event.type == OK and is_stable and not overlaps:
+        is_stable = isinstance(invocation, ev.OffsetFetch) and invocation.require_stable
+        if isinstance(event, ev.OffsetFetch) and event.stores and event.type == OK and is_stable and not overlaps:
             self._compare(event.stores, event)
 
-    def _note_overlaps(self, event: CommitOffsets | OffsetFetch) -> None:
+    def _note_overlaps(self, event: ev.CommitOffsets | ev.OffsetFetch) -> None:
         """Mark the fetches that overlap with a commit of their group. They prove nothing."""
         commits = event.f == "commit-offsets"
         beside = [
@@ -152,7 +146,7 @@ class OffsetOwners(BaseChecker):
         reads = beside if commits else [event] if beside else []
         self._overlapping.update(read.process for read in reads)
 
-    def _compare(self, stores: Mapping[str, Mapping[str, int]], event: OffsetFetch) -> None:
+    def _compare(self, stores: Mapping[str, Mapping[str, int]], event: ev.OffsetFetch) -> None:
         zxids = event.zxids or {}
         for partition, offset in stores[KAFKA].items():
             last = self._place(event.key, partition).committed

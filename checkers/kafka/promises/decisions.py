@@ -16,21 +16,9 @@ from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.metadata_view import identity
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import (
-    FollowerStart,
-    IsrChanged,
-    LeaderStart,
-    MetadataApplied,
-    Promise,
-    RaftState,
-    RaftVoteGranted,
-    ReplicaEvent,
-    ZkAppend,
-    ZkApply,
-    ZkState,
-)
 
 DECIDED = Rule(
     "DecidedBeforeUsed",
@@ -44,12 +32,12 @@ class Decisions(BaseChecker):
 
     name = "decisions"
     rules = (DECIDED,)
-    needs = frozenset({Promise.F})
+    needs = frozenset({ev.Promise.F})
 
     @classmethod
     def is_wanted(cls, header: dict[str, Any]) -> bool:
         """Older histories have no promises of ZooKeeper servers, whose majorities would seem to be missing."""
-        return Promise.F in (header.get("observations") or (Promise.F,))
+        return ev.Promise.F in (header.get("observations") or (ev.Promise.F,))
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -62,44 +50,44 @@ class Decisions(BaseChecker):
         self._next_producer_id = 0
 
     @handles()
-    def _on_append(self, event: ZkAppend) -> None:
+    def _on_append(self, event: ev.ZkAppend) -> None:
         for entry in event.entries:
             if entry[0] > self._applied_zxid:
                 self._logged[entry[0]].add(event.node)
 
     @handles()
-    def _on_metadata(self, event: MetadataApplied) -> None:
+    def _on_metadata(self, event: ev.MetadataApplied) -> None:
         for _, kind, fields in self.state.metadata.new_records:
             if kind == "ProducerIdsRecord":
                 self._next_producer_id = max(self._next_producer_id, fields["next_producer_id"])
 
     @handles()
-    def _on_vote(self, event: RaftVoteGranted) -> None:
+    def _on_vote(self, event: ev.RaftVoteGranted) -> None:
         self._votes.setdefault((event.leader_epoch, event.candidate), set()).add(event.node)
 
     @handles()
-    def _on_isr(self, event: IsrChanged) -> None:
+    def _on_isr(self, event: ev.IsrChanged) -> None:
         if event.why == "answer":
             self._check_committed(event, "partition_epoch", event.partition_epoch)
 
     @handles()
-    def _on_role(self, event: LeaderStart | FollowerStart) -> None:
+    def _on_role(self, event: ev.LeaderStart | ev.FollowerStart) -> None:
         if self._servers and not self.state.metadata.is_migrated:
             self._check_committed(event, "leader_epoch", event.leader_epoch)
 
     @handles()
-    def _on_state(self, event: RaftState | ZkState) -> None:
-        if isinstance(event, RaftState) and event.state == "leader":
+    def _on_state(self, event: ev.RaftState | ev.ZkState) -> None:
+        if isinstance(event, ev.RaftState) and event.state == "leader":
             epoch, voters = event.leader_epoch, self.state.voters.of(event.node)
             # A candidate that restarts during its election has voted for itself, but may not have recorded that.
             agreed = {event.node, *self._votes.get((epoch, event.node), ())}.intersection(voters)
             self._check_majority(event, f"became the leader of epoch {epoch}", agreed, len(voters))
-        elif isinstance(event, ZkState) and event.state == "leading":
+        elif isinstance(event, ev.ZkState) and event.state == "leading":
             epoch = event.current_epoch
             self._check_majority(event, f"began to lead epoch {epoch}", self._epochs.get(epoch, set()), self._servers)
 
     @handles()
-    def _on_apply(self, event: ZkApply) -> None:
+    def _on_apply(self, event: ev.ZkApply) -> None:
         """The transactions of earlier epochs are committed with the new leader, possibly in a snapshot."""
         zxid = event.zxid
         if zxid <= self._applied_zxid:
@@ -111,7 +99,7 @@ class Decisions(BaseChecker):
                 self._check_majority(event, f"applied zxid {zxid:#x}", set(agreed), self._servers)
 
     @handles()
-    def _on_promise(self, event: Promise) -> None:
+    def _on_promise(self, event: ev.Promise) -> None:
         what, promised = event.what, event.promised
         if what == "current epoch":
             self._epochs.setdefault(promised, set()).add(event.node)
@@ -122,7 +110,7 @@ class Decisions(BaseChecker):
                 "allocated in the committed metadata",
             )
 
-    def _check_committed(self, event: ReplicaEvent, field: str, epoch: int) -> None:
+    def _check_committed(self, event: ev.ReplicaEvent, field: str, epoch: int) -> None:
         state = self.state.metadata.partitions.get(identity(event.key, event.topic_id))
         if state is not None and epoch > getattr(state, field) and self.state.metadata.contradicted is None:
             self._report(

@@ -15,9 +15,9 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import DiskLost, NodeStarted, Promise, RaftAppend, RaftState, RaftTruncate, ZkState
 
 DURABLE = Rule(
     "DurableBeforePromised",
@@ -40,37 +40,37 @@ class Promises(BaseChecker):
     name = "promises"
     rules = (DURABLE, KEPT)
     views = (View.WHOLE,)
-    needs = frozenset({Promise.F})
+    needs = frozenset({ev.Promise.F})
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: voter -> the epoch and the candidate of its last vote, and the event
         self._votes: dict[int | None, tuple[int, int, int]] = {}
         #: voter -> the last append of its current process; ZooKeeper server -> its last promise of an accepted epoch
-        self._appends: dict[int | None, RaftAppend] = {}
-        self._accepted: dict[int | None, Promise] = {}
-        self._producer_ids: dict[str, list[Promise]] = {what: [] for what in _PRODUCER_IDS}
+        self._appends: dict[int | None, ev.RaftAppend] = {}
+        self._accepted: dict[int | None, ev.Promise] = {}
+        self._producer_ids: dict[str, list[ev.Promise]] = {what: [] for what in _PRODUCER_IDS}
 
     @handles()
-    def _on_append(self, event: RaftAppend) -> None:
+    def _on_append(self, event: ev.RaftAppend) -> None:
         self._appends[event.node] = event
 
     @handles()
-    def _on_started(self, event: NodeStarted) -> None:
+    def _on_started(self, event: ev.NodeStarted) -> None:
         self._appends.pop(event.node, None)
 
     @handles()
-    def _on_zookeeper_state(self, event: ZkState) -> None:
+    def _on_zookeeper_state(self, event: ev.ZkState) -> None:
         self._check_accepted(event, event.accepted_epoch, "has accepted only epoch")
 
     @handles()
-    def _on_disk_lost(self, event: DiskLost) -> None:
+    def _on_disk_lost(self, event: ev.DiskLost) -> None:
         if event.wiped and event.key in ("quorum-state", "zookeeper-accepted-epoch"):
             self._votes.pop(event.node, None)
             self._accepted.pop(event.node, None)
 
     @handles()
-    def _on_promise(self, event: Promise) -> None:
+    def _on_promise(self, event: ev.Promise) -> None:
         what, promised = event.what, event.promised
         if what in _PRODUCER_IDS:
             self._on_producer_ids(event, what, *promised)
@@ -85,7 +85,7 @@ class Promises(BaseChecker):
             self._accepted[event.node] = event
 
     @handles()
-    def _on_raft_state(self, event: RaftState) -> None:
+    def _on_raft_state(self, event: ev.RaftState) -> None:
         if event.durable is None:
             return
         state, epoch, (durable_epoch, durable_vote) = event.state, event.leader_epoch, event.durable
@@ -105,7 +105,7 @@ class Promises(BaseChecker):
             self._votes[event.node] = (epoch, vote, event.index)
 
     @handles()
-    def _on_truncation(self, event: RaftTruncate) -> None:
+    def _on_truncation(self, event: ev.RaftTruncate) -> None:
         append, end_offset = self._appends.pop(event.node, None), event.end_offset
         if append is not None and append.leader_epoch == event.leader_epoch and end_offset < append.end_offset:
             self._report_withdrawn(
@@ -122,7 +122,7 @@ class Promises(BaseChecker):
                 event, f"{did} {epoch}, although it had accepted epoch {promise.promised}", promise.index
             )
 
-    def _on_producer_ids(self, event: Promise, what: str, first: int, end: int) -> None:
+    def _on_producer_ids(self, event: ev.Promise, what: str, first: int, end: int) -> None:
         for other in self._producer_ids[what]:
             if first < other.promised[1] and other.promised[0] < end:
                 self._report_withdrawn(

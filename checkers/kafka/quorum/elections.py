@@ -22,9 +22,9 @@ from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, majority_can_forget
 from fencepost.checkers.state.quorum_log import QUORUM_STATE
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import DiskLost, RaftState, RaftVoteGranted
 
 ELECTION_SAFETY = Rule(
     "ElectionSafety", "At most one voter becomes the leader of an epoch.", "Raft", modes=WITH_QUORUM, assumes=()
@@ -78,7 +78,7 @@ class RaftElections(BaseChecker):
     # --- epochs and leaders -----------------------------------------------------------------------------------------
 
     @handles()
-    def _on_state(self, event: RaftState) -> None:
+    def _on_state(self, event: ev.RaftState) -> None:
         node, epoch = event.node, event.leader_epoch
         known = self._epochs.get(node)
         if known is not None and epoch < known[0]:
@@ -133,7 +133,7 @@ class RaftElections(BaseChecker):
     # --- votes ------------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_vote(self, event: RaftVoteGranted) -> None:
+    def _on_vote(self, event: ev.RaftVoteGranted) -> None:
         node, epoch, candidate = event.node, event.leader_epoch, event.candidate
         self._votes.setdefault((node, epoch), (candidate, event.index))
         last = self._last_votes.setdefault((node, epoch), (candidate, event.index))
@@ -158,7 +158,7 @@ class RaftElections(BaseChecker):
         return epoch <= highest and wiped > vote
 
     @handles()
-    def _on_disk_lost(self, event: DiskLost) -> None:
+    def _on_disk_lost(self, event: ev.DiskLost) -> None:
         if event.key == QUORUM_STATE and event.wiped:
             epoch, _ = self._epochs.pop(event.node, (-1, 0))
             self._wiped[event.node] = (max(epoch, self._wiped.get(event.node, (-1, 0))[0]), event.index)

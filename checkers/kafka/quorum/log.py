@@ -30,21 +30,9 @@ from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause
 from fencepost.checkers.state.quorum_log import Batch, Commit, QuorumLedger
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import (
-    ControllerFatal,
-    DiskLost,
-    NodeStarted,
-    Observation,
-    RaftAppend,
-    RaftFatal,
-    RaftHighWatermark,
-    RaftLogStart,
-    RaftSnapshotCreated,
-    RaftState,
-    RaftTruncate,
-)
 
 LOG_MATCHING = Rule(
     "LogMatching",
@@ -125,11 +113,11 @@ class RaftLogRules(BaseChecker):
         self._newest_elected = -1
 
     @handles()
-    def _on_started(self, event: NodeStarted) -> None:
+    def _on_started(self, event: ev.NodeStarted) -> None:
         self._high_watermarks.pop(event.node, None)
 
     @handles()
-    def _on_fatal(self, event: RaftFatal | ControllerFatal) -> None:
+    def _on_fatal(self, event: ev.RaftFatal | ev.ControllerFatal) -> None:
         message = (
             f"At {seconds(event.time_us)} the {_COMPONENTS[event.f]} of node {event.node} stopped its process: "
             f"{event.reason}. This must never happen in a correct quorum."
@@ -143,7 +131,7 @@ class RaftLogRules(BaseChecker):
     # --- writing ----------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_append(self, event: RaftAppend) -> None:
+    def _on_append(self, event: ev.RaftAppend) -> None:
         log = self._ledger.log(event.node)
         for base, epoch, digest, records in event.entries:
             batch = Batch(base, base + records, epoch, digest, event.index)
@@ -194,13 +182,13 @@ class RaftLogRules(BaseChecker):
 
     # --- truncation and lost disks ----------------------------------------------------------------------------------
 
-    def _truncate(self, event: Observation, end: int) -> None:
+    def _truncate(self, event: ev.Observation, end: int) -> None:
         log = self._ledger.log(event.node)
         dropped = log.truncate(end)
         self._compared[event.node] = min(self._compared.get(event.node, 0), log.end)
         self._note_loss(event, dropped, wiped=False)
 
-    def _note_loss(self, event: Observation, dropped: list[Batch], wiped: bool) -> bool:
+    def _note_loss(self, event: ev.Observation, dropped: list[Batch], wiped: bool) -> bool:
         """Record the committed batches that a voter has dropped. Return whether there are any."""
         lost = [batch for batch in dropped if self._is_committed(batch)]
         if lost:
@@ -212,7 +200,7 @@ class RaftLogRules(BaseChecker):
         return known is not None and (known[0].epoch, known[0].digest) == (batch.epoch, batch.digest)
 
     @handles()
-    def _on_truncate(self, event: RaftTruncate) -> None:
+    def _on_truncate(self, event: ev.RaftTruncate) -> None:
         end, high_watermark = event.end_offset, event.high_watermark
         if high_watermark is not None and end < high_watermark:
             previous = self._high_watermarks.get(event.node)
@@ -227,18 +215,18 @@ class RaftLogRules(BaseChecker):
         self._truncate(event, end)
 
     @handles()
-    def _on_log_start(self, event: RaftLogStart) -> None:
+    def _on_log_start(self, event: ev.RaftLogStart) -> None:
         self._ledger.log(event.node).delete_before(event.log_start_offset)
 
     @handles()
-    def _on_snapshot(self, event: RaftSnapshotCreated) -> None:
+    def _on_snapshot(self, event: ev.RaftSnapshotCreated) -> None:
         """Record a snapshot. It is synced before it is used, so it replaces batches that the log loses."""
         if event.node in self._ledger.logs:
             log = self._ledger.log(event.node)
             log.snapshot_end = max(log.snapshot_end, event.end_offset)
 
     @handles()
-    def _on_disk_lost(self, event: DiskLost) -> None:
+    def _on_disk_lost(self, event: ev.DiskLost) -> None:
         if event.key != METADATA_LOG or event.node not in self._ledger.logs:
             return
         log = self._ledger.log(event.node)
@@ -272,7 +260,7 @@ class RaftLogRules(BaseChecker):
     # --- high watermarks --------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_high_watermark(self, event: RaftHighWatermark) -> None:
+    def _on_high_watermark(self, event: ev.RaftHighWatermark) -> None:
         node, end = event.node, event.high_watermark
         previous = self._high_watermarks.get(node)
         if previous is not None and end < previous[0]:
@@ -288,7 +276,7 @@ class RaftLogRules(BaseChecker):
             self._on_leader_high_watermark(event, node, end)
         self._compare_committed(event, node, end)
 
-    def _on_leader_high_watermark(self, event: RaftHighWatermark, node: int, end: int) -> None:
+    def _on_leader_high_watermark(self, event: ev.RaftHighWatermark, node: int, end: int) -> None:
         epoch = event.leader_epoch
         log = self._ledger.log(node)
         last = log.ending_at_or_after(end)
@@ -328,7 +316,7 @@ class RaftLogRules(BaseChecker):
                 (earlier.event, later.event),
             )
 
-    def _check_majority(self, event: RaftHighWatermark, commit: Commit, last: Batch) -> None:
+    def _check_majority(self, event: ev.RaftHighWatermark, commit: Commit, last: Batch) -> None:
         holders = self._ledger.holders(last, commit.voters)
         synced = event.synced_end_offset
         unsynced = synced is not None and synced < commit.end and commit.node in holders
@@ -388,7 +376,7 @@ class RaftLogRules(BaseChecker):
     # --- new leaders ------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_state(self, event: RaftState) -> None:
+    def _on_state(self, event: ev.RaftState) -> None:
         if event.state != "leader":
             return
         epoch, log = event.leader_epoch, self._ledger.log(event.node)

@@ -20,9 +20,9 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import NodeStarted, RaftAppend, RaftHighWatermark, RaftState
 
 LEADER_STABILITY = Rule(
     "LeaderStability",
@@ -51,18 +51,18 @@ class LeaderStability(BaseChecker):
         self._loyal: dict[int, Event] = {}
 
     @handles()
-    def _on_event(self, event: RaftState | NodeStarted | RaftAppend | RaftHighWatermark) -> None:
+    def _on_event(self, event: ev.RaftState | ev.NodeStarted | ev.RaftAppend | ev.RaftHighWatermark) -> None:
         node = event.node
         if node not in self.state.voters.known:
             return
-        if isinstance(event, RaftState):
+        if isinstance(event, ev.RaftState):
             self._on_state(event, node)
         elif event.f == "node-started":
             self._loyal.pop(node, None)
         elif node not in self._loyal and self._states.get(node, ("", 0))[0] == "follower":
             self._loyal[node] = event
 
-    def _on_state(self, event: RaftState, node: int) -> None:
+    def _on_state(self, event: ev.RaftState, node: int) -> None:
         state, epoch = event.state, event.leader_epoch
         before = self._states.get(node)
         self._states[node] = (state, epoch, event)

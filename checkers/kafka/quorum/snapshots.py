@@ -27,24 +27,9 @@ from fencepost.checkers.core.rule import WITH_QUORUM, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.quorum_log import Batch, VoterLog
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import (
-    BrokerState,
-    ControllerClaimed,
-    ControllerRenounced,
-    DiskLost,
-    MetadataApplied,
-    MetadataWrite,
-    NodeStarted,
-    NodeStopped,
-    RaftAppend,
-    RaftHighWatermark,
-    RaftLogStart,
-    RaftSnapshotCreated,
-    RaftSnapshotLoaded,
-    RaftTruncate,
-)
 
 AT_LOG_START = Rule(
     "SnapshotAtLogStart",
@@ -110,17 +95,17 @@ class RaftSnapshots(BaseChecker):
     # --- logs and active controllers --------------------------------------------------------------------------------
 
     @handles()
-    def _on_append(self, event: RaftAppend) -> None:
+    def _on_append(self, event: ev.RaftAppend) -> None:
         log = self._logs[event.node]
         for base, epoch, digest, records in event.entries:
             log.append(Batch(base, base + records, epoch, digest, event.index))
 
     @handles()
-    def _on_truncate(self, event: RaftTruncate) -> None:
+    def _on_truncate(self, event: ev.RaftTruncate) -> None:
         self._logs[event.node].truncate(event.end_offset)
 
     @handles()
-    def _on_disk_lost(self, event: DiskLost) -> None:
+    def _on_disk_lost(self, event: ev.DiskLost) -> None:
         if event.key == METADATA_LOG:
             self._logs[event.node].truncate(event.from_offset)
         elif event.key.endswith(SUFFIX) and not event.wiped:
@@ -132,24 +117,24 @@ class RaftSnapshots(BaseChecker):
             )
 
     @handles()
-    def _on_high_watermark(self, event: RaftHighWatermark) -> None:
+    def _on_high_watermark(self, event: ev.RaftHighWatermark) -> None:
         self._high_watermarks[event.node] = event.high_watermark
 
     @handles()
-    def _on_claimed(self, event: ControllerClaimed) -> None:
+    def _on_claimed(self, event: ev.ControllerClaimed) -> None:
         self._active[event.node] = event.index
 
     @handles()
-    def _on_renounced(self, event: ControllerRenounced) -> None:
+    def _on_renounced(self, event: ev.ControllerRenounced) -> None:
         self._active.pop(event.node, None)
 
     @handles()
-    def _on_process(self, event: NodeStarted | NodeStopped) -> None:
+    def _on_process(self, event: ev.NodeStarted | ev.NodeStopped) -> None:
         for by_node in (self._active, self._high_watermarks, self._loaded, self._starting):
             by_node.pop(event.node, None)
 
     @handles()
-    def _on_broker_state(self, event: BrokerState) -> None:
+    def _on_broker_state(self, event: ev.BrokerState) -> None:
         node = event.node
         if event.state == "STARTING" and node not in self._controllers:
             self._starting.setdefault(node, event.index)
@@ -159,7 +144,7 @@ class RaftSnapshots(BaseChecker):
     # --- SnapshotAtLogStart -----------------------------------------------------------------------------------------
 
     @handles()
-    def _on_log_start(self, event: RaftLogStart) -> None:
+    def _on_log_start(self, event: ev.RaftLogStart) -> None:
         node = event.node
         start, earliest = event.log_start_offset, event.earliest_snapshot_end_offset
         self._logs[node].delete_before(start)
@@ -173,7 +158,7 @@ class RaftSnapshots(BaseChecker):
             )
 
     @handles()
-    def _on_created(self, event: RaftSnapshotCreated) -> None:
+    def _on_created(self, event: ev.RaftSnapshotCreated) -> None:
         node, end, epoch = event.node, event.end_offset, event.epoch
         if node in self._voters:
             self._check_name(event, node, end, epoch)
@@ -209,7 +194,7 @@ class RaftSnapshots(BaseChecker):
     # --- LeaderNeverLoadSnapshot ------------------------------------------------------------------------------------
 
     @handles()
-    def _on_loaded(self, event: RaftSnapshotLoaded) -> None:
+    def _on_loaded(self, event: ev.RaftSnapshotLoaded) -> None:
         node, end = event.node, event.end_offset
         claim = self._active.get(node)
         before = self._loaded.setdefault(node, {})
@@ -229,7 +214,7 @@ class RaftSnapshots(BaseChecker):
     # --- SnapshotEquivalence ----------------------------------------------------------------------------------------
 
     @handles()
-    def _note_snapshot(self, event: RaftSnapshotCreated | RaftSnapshotLoaded) -> None:
+    def _note_snapshot(self, event: ev.RaftSnapshotCreated | ev.RaftSnapshotLoaded) -> None:
         end, digest = event.end_offset, event.digest
         first = self._snapshots.setdefault(end, (digest, event))
         if first[0] != digest:
@@ -243,11 +228,11 @@ class RaftSnapshots(BaseChecker):
             )
 
     @handles()
-    def _on_applied(self, event: MetadataApplied) -> None:
+    def _on_applied(self, event: ev.MetadataApplied) -> None:
         self._images.setdefault(event.end_offset, (event.digest, event.index))
 
     @handles()
-    def _on_written(self, event: MetadataWrite) -> None:
+    def _on_written(self, event: ev.MetadataWrite) -> None:
         self._written.append(event.end_offset)
 
     def _compare_with_images(self) -> None:

@@ -22,24 +22,10 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK
-from fencepost.histories.vocabulary import (
-    ACKS_ALL,
-    KAFKA,
-    FinalRead,
-    HighWatermark,
-    LeaderStart,
-    LogAppend,
-    LogOpened,
-    LogTruncate,
-    OffsetFetch,
-    OffsetsAccepted,
-    OffsetWrite,
-    Poll,
-    ProduceAnswered,
-    Txn,
-)
+from fencepost.histories.vocabulary import ACKS_ALL, KAFKA
 
 ANSWERED = Rule(
     "AnsweredOnceCommitted",
@@ -77,14 +63,14 @@ class Commitment(BaseChecker):
         self._commits: dict[tuple[str, str, int], tuple[int, str, int]] = {}
 
     @handles()
-    def _appended(self, event: LogAppend) -> None:
+    def _appended(self, event: ev.LogAppend) -> None:
         self._ends[event.node, event.key, event.topic_id] = event.base_offset + len(event.records)
 
     @handles()
-    def _position_changed(self, event: LogOpened | LogTruncate | LeaderStart | HighWatermark) -> None:
+    def _position_changed(self, event: ev.LogOpened | ev.LogTruncate | ev.LeaderStart | ev.HighWatermark) -> None:
         key = event.key
         replica = (event.node, key, event.topic_id)
-        if not isinstance(event, HighWatermark):
+        if not isinstance(event, ev.HighWatermark):
             self._ends[replica] = event.end_offset
         if event.f == "log-truncate":
             return
@@ -101,7 +87,7 @@ class Commitment(BaseChecker):
             )
 
     @handles()
-    def _check_acknowledgement(self, event: ProduceAnswered) -> None:
+    def _check_acknowledgement(self, event: ev.ProduceAnswered) -> None:
         high_watermark = self._high_watermarks.get((event.node, event.key, event.topic_id))
         if event.error is not None or event.acks != ACKS_ALL or high_watermark is None:
             return
@@ -114,7 +100,7 @@ class Commitment(BaseChecker):
             )
 
     @handles(OK)
-    def _check_offset_commit(self, event: OffsetWrite) -> None:
+    def _check_offset_commit(self, event: ev.OffsetWrite) -> None:
         key = event.partition
         if key is not None and event.record_offset >= self._highest.get(key, 0):
             what = "An offset commit" if event.f == "commit-offsets" else f"A {event.f}"
@@ -127,7 +113,7 @@ class Commitment(BaseChecker):
             )
 
     @handles(OK)
-    def _check_read(self, event: Poll | FinalRead | Txn) -> None:
+    def _check_read(self, event: ev.Poll | ev.FinalRead | ev.Txn) -> None:
         for key, records in (each for poll in polls_of(event) for each in poll.items()):
             last = records[-1][0] if records else -1
             if last >= self._highest.get(key, 0):
@@ -140,14 +126,14 @@ class Commitment(BaseChecker):
                 )
 
     @handles()
-    def _commit_accepted(self, event: OffsetsAccepted) -> None:
+    def _commit_accepted(self, event: ev.OffsetsAccepted) -> None:
         for partition, record_offset in (event.record_offsets or {}).items():
             committed = event.key, partition, event.offsets[partition]
             record = record_offset, event.partition, event.index
             self._commits[committed] = min(self._commits.get(committed, record), record)
 
     @handles(OK)
-    def _check_offset_fetch(self, event: OffsetFetch) -> None:
+    def _check_offset_fetch(self, event: ev.OffsetFetch) -> None:
         for partition, offset in event.offsets_in(KAFKA).items():
             record_offset, key, accepted = self._commits.get((event.key, partition, offset), (-1, "", 0))
             if record_offset >= self._highest.get(key, 0):

@@ -31,9 +31,9 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.metadata_view import PartitionChange
 from fencepost.checkers.state.partition_ledger import PartitionLedger
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import IsrEvent, IsrProposed, LeaderStart, MetadataApplied
 
 ONE_LEADER = Rule(
     "AtMostOneLeaderPerLeaderEpoch",
@@ -99,9 +99,9 @@ class IsrMembership(BaseChecker):
         super().__init__(header, state)
         if header.get("mode") == ZK:
             self.notes.append(f"{FENCED.name} and {UNCLEAN.name} were not checked: they apply only to KRaft mode")
-        self._leaders: dict[tuple[str, int], LeaderStart] = {}
+        self._leaders: dict[tuple[str, int], ev.LeaderStart] = {}
         #: (partition, leader epoch, partition epoch before the change) -> the proposals
-        self._proposals: dict[tuple[str, int, int], list[IsrProposed]] = {}
+        self._proposals: dict[tuple[str, int, int], list[ev.IsrProposed]] = {}
 
     @property
     def _with_zookeeper(self) -> bool:
@@ -109,11 +109,11 @@ class IsrMembership(BaseChecker):
         return self.state.ledger.bounced_brokers is not None
 
     @handles()
-    def _on_isr(self, event: LeaderStart | IsrEvent) -> None:
+    def _on_isr(self, event: ev.LeaderStart | ev.IsrEvent) -> None:
         partition = self.state.ledger.of(event)
-        if isinstance(event, LeaderStart):
+        if isinstance(event, ev.LeaderStart):
             self._one_leader(partition, event)
-        elif isinstance(event, IsrProposed):
+        elif isinstance(event, ev.IsrProposed):
             key = (partition.name, event.leader_epoch, event.partition_epoch)
             self._proposals.setdefault(key, []).append(event)
             self._in_sync(partition, event)
@@ -121,7 +121,7 @@ class IsrMembership(BaseChecker):
 
     # --- leaders --------------------------------------------------------------------------------------------------
 
-    def _one_leader(self, partition: PartitionLedger, event: LeaderStart) -> None:
+    def _one_leader(self, partition: PartitionLedger, event: ev.LeaderStart) -> None:
         epoch = event.leader_epoch
         first = self._leaders.setdefault((partition.name, epoch), event)
         if first.node != event.node:
@@ -157,7 +157,7 @@ class IsrMembership(BaseChecker):
                     partition.key,
                 )
 
-    def _in_sync(self, partition: PartitionLedger, event: IsrProposed) -> None:
+    def _in_sync(self, partition: PartitionLedger, event: ev.IsrProposed) -> None:
         """Check that the replicas that a leader proposes have caught up.
 
         The leader cannot know what they have lost in a disk fault, or truncated for a newer leader, since their fetch.
@@ -197,7 +197,7 @@ class IsrMembership(BaseChecker):
     # --- the controller's committed ISR ---------------------------------------------------------------------------
 
     @handles()
-    def _metadata(self, event: MetadataApplied) -> None:
+    def _metadata(self, event: ev.MetadataApplied) -> None:
         changes = self.state.metadata.changes
         if changes is None:
             return
@@ -346,6 +346,6 @@ class IsrMembership(BaseChecker):
                 )
 
 
-def _proposed_epoch(proposal: IsrProposed, node: int) -> int | None:
+def _proposed_epoch(proposal: ev.IsrProposed, node: int) -> int | None:
     """Return the node's broker epoch in a proposal."""
     return dict(zip(proposal.isr, proposal.broker_epochs or (), strict=False)).get(node)

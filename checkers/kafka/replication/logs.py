@@ -34,20 +34,9 @@ from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.partition_ledger import LeaderView, PartitionLedger
 from fencepost.checkers.state.replica_logs import LogEntry, ReplicaLog, first_difference
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import (
-    DiskLost,
-    FollowerStart,
-    HighWatermark,
-    IsrChanged,
-    LeaderStart,
-    LogAppend,
-    LogOpened,
-    LogTruncate,
-    MetadataApplied,
-    ReplicaStopped,
-)
 
 WEAK = Rule(
     "WeakIsr",
@@ -110,7 +99,7 @@ class Replication(BaseChecker):
     # --- events ---------------------------------------------------------------------------------------------------
 
     @handles()
-    def _high_watermark(self, event: HighWatermark) -> None:
+    def _high_watermark(self, event: ev.HighWatermark) -> None:
         partition, node = self.state.ledger.of(event), event.node
         leads = event.role == "leader"
         self._monotonic(partition, event, node, leads)
@@ -123,7 +112,7 @@ class Replication(BaseChecker):
             self._check_candidates(partition, event)
 
     @handles()
-    def _leader_start(self, event: LeaderStart) -> None:
+    def _leader_start(self, event: ev.LeaderStart) -> None:
         partition = self.state.ledger.of(event)
         leader = partition.leaders[event.node]
         if partition.starts[-1].resumed:
@@ -137,7 +126,7 @@ class Replication(BaseChecker):
         self._check_candidates(partition, event)
 
     @handles()
-    def _isr_changed(self, event: IsrChanged) -> None:
+    def _isr_changed(self, event: ev.IsrChanged) -> None:
         partition = self.state.ledger.of(event)
         leader = partition.leaders.get(event.node)
         if leader is not None:
@@ -145,13 +134,13 @@ class Replication(BaseChecker):
             self._check_candidates(partition, event)
 
     @handles()
-    def _log_append(self, event: LogAppend) -> None:
+    def _log_append(self, event: ev.LogAppend) -> None:
         last = self._high_watermarks.get((self.state.ledger.of(event).name, event.node))
         if last is not None and last.phase == _STARTED:
             last.phase = _APPENDED
 
     @handles()
-    def _shrunk(self, event: LogTruncate | LogOpened) -> None:
+    def _shrunk(self, event: ev.LogTruncate | ev.LogOpened) -> None:
         partition = self.state.ledger.of(event)
         self._high_watermarks.pop((partition.name, event.node), None)
         for leader in partition.leaders.values():
@@ -161,15 +150,15 @@ class Replication(BaseChecker):
         self._check_candidates(partition, event)
 
     @handles()
-    def _disk_lost(self, event: DiskLost) -> None:
+    def _disk_lost(self, event: ev.DiskLost) -> None:
         self._high_watermarks.pop((event.key, event.node), None)
 
     @handles()
-    def _forget(self, event: FollowerStart | ReplicaStopped) -> None:
+    def _forget(self, event: ev.FollowerStart | ev.ReplicaStopped) -> None:
         self._high_watermarks.pop((self.state.ledger.of(event).name, event.node), None)
 
     @handles()
-    def _metadata_applied(self, event: MetadataApplied) -> None:
+    def _metadata_applied(self, event: ev.MetadataApplied) -> None:
         changes = self.state.metadata.changes
         if changes is None:
             return
@@ -182,7 +171,7 @@ class Replication(BaseChecker):
 
     # --- high watermarks ------------------------------------------------------------------------------------------
 
-    def _monotonic(self, partition: PartitionLedger, event: HighWatermark, node: int, leads: bool) -> None:
+    def _monotonic(self, partition: PartitionLedger, event: ev.HighWatermark, node: int, leads: bool) -> None:
         value, epoch = event.high_watermark, event.leader_epoch
         key = (partition.name, node)
         last = self._high_watermarks.get(key)

@@ -16,18 +16,11 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE
 from fencepost.histories.group_partitions import OFFSETS_TOPIC
-from fencepost.histories.vocabulary import (
-    ACKS_ALL,
-    HighWatermark,
-    LogAppend,
-    Produce,
-    ProduceAnswered,
-    RecordsEvent,
-    ReplicaEvent,
-)
+from fencepost.histories.vocabulary import ACKS_ALL
 
 ACKS = Rule(
     "AcksAllNeedsMinIsr",
@@ -60,28 +53,28 @@ class MinIsr(BaseChecker):
         self._sent: set[str] = set()
 
     @handles(INVOKE)
-    def _on_produce(self, event: Produce) -> None:
+    def _on_produce(self, event: ev.Produce) -> None:
         if event.acks == ACKS_ALL:
             self._sent.update(event.records)
 
     @handles()
-    def _on_append(self, event: LogAppend) -> None:
+    def _on_append(self, event: ev.LogAppend) -> None:
         if event.role == "leader":
             first = event.records[0]
             if (first in self._sent or event.key.startswith(_OFFSETS_PREFIX)) and self._is_too_small(event):
                 self._report(ACKS, f"appended the acks=all write {first}", event)
 
     @handles()
-    def _on_answered(self, event: ProduceAnswered) -> None:
+    def _on_answered(self, event: ev.ProduceAnswered) -> None:
         if event.error is None and event.acks == ACKS_ALL and event.records and self._is_too_small(event):
             self._report(ACKS, f"acknowledged {event.records[0]} at offset {event.base_offset}", event)
 
     @handles()
-    def _on_high_watermark(self, event: HighWatermark) -> None:
+    def _on_high_watermark(self, event: ev.HighWatermark) -> None:
         if event.role == "leader" and self._is_too_small(event):
             self._report(HIGH_WATERMARK, f"moved the high watermark to {event.high_watermark}", event)
 
-    def _is_too_small(self, event: RecordsEvent | HighWatermark) -> bool:
+    def _is_too_small(self, event: ev.RecordsEvent | ev.HighWatermark) -> bool:
         """Whether the node leads in the event's epoch, with fewer members in its ISR than it needs."""
         partition = self.state.ledger.of(event)
         leader = partition.leaders.get(event.node)
@@ -91,7 +84,7 @@ class MinIsr(BaseChecker):
             and len(leader.isr) < self.state.ledger.required_isr_size(partition, leader)
         )
 
-    def _report(self, rule: Rule, action: str, event: ReplicaEvent) -> None:
+    def _report(self, rule: Rule, action: str, event: ev.ReplicaEvent) -> None:
         partition = self.state.ledger.of(event)
         leader = partition.leaders[event.node]
         required = self.state.ledger.required_isr_size(partition, leader)

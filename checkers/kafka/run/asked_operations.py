@@ -10,9 +10,9 @@ In the header, `asked_operations` says what the user's operations are meant to d
 from collections import Counter
 from typing import Any
 
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, INVOKE, OK, Event
 from fencepost.histories.plurals import count
-from fencepost.histories.vocabulary import Poll, Produce, Txn
 from fencepost.histories.vocabulary.operations import COMMIT, PIPELINE, POLL, PRODUCE, PURPOSES, SEND
 
 #: Every gap of this module ends with these words.
@@ -47,12 +47,12 @@ class AskedOperations:
         """Count an invocation or a completion."""
         if event.type == INVOKE:
             (self._early.discard if self.is_healed else self._early.add)(event.process)
-        elif isinstance(event, Produce):
+        elif isinstance(event, ev.Produce):
             self._count(PRODUCE, event, event.type == OK)
             self._written[event.key] = self._written.get(event.key, False) or event.type != FAIL
-        elif isinstance(event, Poll):
+        elif isinstance(event, ev.Poll):
             self._count(POLL, event, event.type == OK and any(event.records.values()))
-        elif isinstance(event, Txn):
+        elif isinstance(event, ev.Txn):
             self._count(COMMIT, event, event.type == OK)
             if event.transform:
                 self._count(PIPELINE, event, event.type != FAIL and bool(event.inputs))

@@ -14,10 +14,10 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.core.gaps import GapKind
 from fencepost.checkers.kafka.checker import BaseChecker, Target, View
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.fault_traits import TRAITS, Trait, has_trait
-from fencepost.histories.vocabulary import EndedEarly, Injected
 
 #: Such a fault does nothing unless it lasts for some time.
 _NEEDS_TIME = (
@@ -68,17 +68,17 @@ class RequestedFaults(BaseChecker):
             self._skipped += [f"fault {index}, which was never triggered" for index in self._waiting]
             self._skipped += [f"{fault}, when all faults end" for fault in self._lasting.get(event.time_us, ())]
             self._waiting.clear()
-        elif isinstance(event, EndedEarly):
+        elif isinstance(event, ev.EndedEarly):
             self._not_reached.pop(event.ended, None)
             began_us, description = self._began.pop(event.ended, (None, ""))
             if began_us == event.time_us:
                 self._skipped.append(f"{description}, whose until was reached at once")
-        elif isinstance(event, Injected):
+        elif isinstance(event, ev.Injected):
             self._waiting.pop(event.fault, None)
             if event.fault not in self._refused:
                 self._on_fault(event, event.fault)
 
-    def _on_fault(self, event: Injected, index: int | None) -> None:
+    def _on_fault(self, event: ev.Injected, index: int | None) -> None:
         description = f"fault {index}, {event.f} at {seconds(event.time_us)}"
         if event.error is None and index in self._until:
             self._not_reached[index] = (

@@ -13,26 +13,21 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.kafka.deadlines import has_known_timing
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
-from fencepost.histories.vocabulary import (
-    AlterClient,
-    CreatePartitions,
-    DeleteAcl,
-    DeleteGroup,
-    DeleteOffsets,
-    ElectLeader,
-    Heal,
-    Injected,
-    MetadataRead,
-    Reassign,
-    Recovered,
-)
 
 #: The errors that say nothing about a server or a connection.
 _SILENT = (None, "TIMED_OUT", "NEVER_SENT")
 _Counted = (
-    MetadataRead | DeleteOffsets | DeleteGroup | AlterClient | CreatePartitions | DeleteAcl | ElectLeader | Reassign
+    ev.MetadataRead
+    | ev.DeleteOffsets
+    | ev.DeleteGroup
+    | ev.AlterClient
+    | ev.CreatePartitions
+    | ev.DeleteAcl
+    | ev.ElectLeader
+    | ev.Reassign
 )
 
 
@@ -69,10 +64,10 @@ class UnansweredOperations(BaseChecker):
             self._unanswered.setdefault(event.f, invocation)
 
     @handles()
-    def _on_fault(self, event: Injected | Heal | Recovered) -> None:
-        if isinstance(event, Heal):
+    def _on_fault(self, event: ev.Injected | ev.Heal | ev.Recovered) -> None:
+        if isinstance(event, ev.Heal):
             self._has_lost_nodes = bool(event.outside)
-        elif isinstance(event, Recovered):
+        elif isinstance(event, ev.Recovered):
             self._is_healthy = not self._has_lost_nodes
         elif event.error is None:
             self._is_healthy = False

@@ -18,9 +18,9 @@ from fencepost.checkers.kafka.transactions.base import TransactionChecker
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import Cause
 from fencepost.checkers.state.transactions import Call, FinalReadCommitted, Read, Transaction
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import FAIL, Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, group_partition
-from fencepost.histories.vocabulary import FinalOffsets, Poll, Txn
 
 EXACTLY_ONCE = Rule(
     "ExactlyOnceTransform",
@@ -104,7 +104,7 @@ class ExactlyOnce(TransactionChecker):
         home = f"{OFFSETS_TOPIC}-{group_partition(group, count)}" if count else OFFSETS_TOPIC
         return self.cause_of(*writers, shared=(partition, home), shown_by=shown_by)
 
-    def _is_settled(self, group: str, transactions: list[Transaction], offsets: Call[FinalOffsets]) -> bool:
+    def _is_settled(self, group: str, transactions: list[Transaction], offsets: Call[ev.FinalOffsets]) -> bool:
         """Whether the final reads show all outputs of the group, and began after its last transaction."""
         history = self.state.transactions
         finals = [history.final_reads.get(partition) for each in transactions for partition in each.partitions]
@@ -112,7 +112,7 @@ class ExactlyOnce(TransactionChecker):
         return (
             all(final is not None and final.start == 0 and final.stable >= final.end for final in finals)
             and all(each.completion.index < began or not each.completion.sends for each in transactions)
-            and not any(isinstance(one, Txn | Poll) and one.group == group for one in history.open)
+            and not any(isinstance(one, ev.Txn | ev.Poll) and one.group == group for one in history.open)
         )
 
     def _check_partition(
@@ -122,7 +122,7 @@ class ExactlyOnce(TransactionChecker):
         committed: int,
         transactions: list[Transaction],
         outputs: dict[tuple[str, int], list[_Output]],
-        final: Call[FinalOffsets],
+        final: Call[ev.FinalOffsets],
     ) -> None:
         ahead = [
             (offset, found[0]) for (key, offset), found in outputs.items() if key == partition and offset >= committed

@@ -8,9 +8,9 @@ from fencepost.checkers.core.findings import Result
 from fencepost.checkers.kafka.checker import Target
 from fencepost.checkers.kafka.transactions.base import FENCING, TransactionChecker
 from fencepost.checkers.state.transactions import Call, Transaction
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK
-from fencepost.histories.vocabulary import InitTransactions
 
 
 class ReplacedProducers(TransactionChecker):
@@ -38,10 +38,10 @@ class ReplacedProducers(TransactionChecker):
                 self._report(transaction, successor)
         return super().finish() if replaced else self.not_applicable()
 
-    def _successors(self) -> dict[tuple[str, str], Call[InitTransactions]]:
+    def _successors(self) -> dict[tuple[str, str], Call[ev.InitTransactions]]:
         """Return, for each (id, producer), the first initialisation of that id that began after its own had ended."""
         calls = self.state.transactions.initialised
-        found: dict[tuple[str, str], Call[InitTransactions]] = {}
+        found: dict[tuple[str, str], Call[ev.InitTransactions]] = {}
         for place, own in enumerate(calls):
             for other in calls[place + 1 :]:
                 if other.completion.key == own.completion.key and other.invocation.index > own.completion.index:
@@ -49,7 +49,7 @@ class ReplacedProducers(TransactionChecker):
                     break
         return found
 
-    def _report(self, transaction: Transaction, successor: Call[InitTransactions]) -> None:
+    def _report(self, transaction: Transaction, successor: Call[ev.InitTransactions]) -> None:
         self.report(
             FENCING,
             f"Producer {successor.completion.producer} had initialised {transaction.id} by "

@@ -33,7 +33,7 @@ from fencepost.checkers.state.transaction_logs import (
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import COMPLETIONS, FAIL, OK
-from fencepost.histories.vocabulary import LogAppend, Poll, Txn, TxnOffsetsAccepted, TxnStateWritten
+from fencepost.histories import vocabulary as ev
 
 DECISION = Rule(
     "DecisionIsFinal",
@@ -66,7 +66,7 @@ class Markers(TransactionChecker):
     # --- appends --------------------------------------------------------------------------------------------------
 
     @handles()
-    def _check_append(self, event: LogAppend) -> None:
+    def _check_append(self, event: ev.LogAppend) -> None:
         if not event.is_of_transaction:
             return
         new = self.state.transaction_logs.of(event)[0]
@@ -155,7 +155,7 @@ class Markers(TransactionChecker):
         )
 
     @handles()
-    def _check_state(self, event: TxnStateWritten) -> None:
+    def _check_state(self, event: ev.TxnStateWritten) -> None:
         state = self.state.transaction_logs.states[event.key][-1]
         decision, key = state.previous, event.key
         if state.name not in COMPLETED or decision is None or decision.name == state.name:
@@ -191,7 +191,7 @@ class Markers(TransactionChecker):
                 )
 
     @handles()
-    def _note_offsets(self, event: TxnOffsetsAccepted) -> None:
+    def _note_offsets(self, event: ev.TxnOffsetsAccepted) -> None:
         logs = self.state.transaction_logs
         entries = self.state.ledger.named[event.partition].replica(event.node).entries
         record = logs.appended[entries[max((event.record_offsets or {}).values())]]
@@ -201,7 +201,7 @@ class Markers(TransactionChecker):
     # --- reads ----------------------------------------------------------------------------------------------------
 
     @handles(*COMPLETIONS)
-    def _check_reads(self, event: Txn | Poll) -> None:
+    def _check_reads(self, event: ev.Txn | ev.Poll) -> None:
         appended = self.state.transaction_logs.appended
         if not is_read_committed(event):
             return

@@ -18,17 +18,9 @@ from fencepost.checkers.kafka.offsets.generations import IN_USE
 from fencepost.checkers.kafka.transactions.base import TransactionChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transaction_logs import COMMIT, Appended
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import INVOKE, OK, Event
-from fencepost.histories.vocabulary import (
-    HighWatermark,
-    LeaderStart,
-    OffsetExpired,
-    OffsetFetch,
-    OffsetsAccepted,
-    Tombstone,
-    TxnOffsetsAccepted,
-)
 
 STABLE = Rule(
     "StableOffsetFetch",
@@ -62,10 +54,10 @@ class TransactionalOffsets(TransactionChecker):
         super().__init__(header, state)
         #: (group, partition) -> its commits
         self._commits: dict[tuple[str | None, str], list[_Commit]] = {}
-        self._invoked: dict[int | None, OffsetFetch] = {}
+        self._invoked: dict[int | None, ev.OffsetFetch] = {}
 
     @handles(INVOKE, OK)
-    def _on_fetch(self, event: OffsetFetch) -> None:
+    def _on_fetch(self, event: ev.OffsetFetch) -> None:
         if event.type == INVOKE:
             self._invoked[event.process] = event
         elif event.zxids is None:
@@ -73,25 +65,25 @@ class TransactionalOffsets(TransactionChecker):
                 self._check(partition, offset, self._invoked[event.process], event)
 
     @handles()
-    def _on_accepted(self, event: OffsetsAccepted) -> None:
+    def _on_accepted(self, event: ev.OffsetsAccepted) -> None:
         for partition, record_offset in (event.record_offsets or {}).items():
             record = None
-            if isinstance(event, TxnOffsetsAccepted):
+            if isinstance(event, ev.TxnOffsetsAccepted):
                 log = self.state.ledger.named[event.partition].replica(event.node)
                 record = self.state.transaction_logs.appended[log.entries[record_offset]]
             commit = _Commit((event.coordinator_epoch, record_offset), event.offsets[partition], event, record)
             self._commits.setdefault((event.key, partition), []).append(commit)
 
     @handles()
-    def _on_tombstone(self, event: Tombstone) -> None:
+    def _on_tombstone(self, event: ev.Tombstone) -> None:
         if event.error is not None:
             return
-        if isinstance(event, OffsetExpired):
+        if isinstance(event, ev.OffsetExpired):
             self._check_expiry(event)
         commit = _Commit((event.coordinator_epoch, event.record_offset), NONE_COMMITTED, event)
         self._commits.setdefault((event.key, event.of or ""), []).append(commit)
 
-    def _check_expiry(self, event: Tombstone) -> None:
+    def _check_expiry(self, event: ev.Tombstone) -> None:
         log = self.state.ledger.named[event.partition].replica(event.node)
         for (group, partition), commits in self._commits.items():
             for commit in reversed(commits) if group == event.key and event.of in (None, partition) else ():
@@ -108,7 +100,7 @@ class TransactionalOffsets(TransactionChecker):
                     )
                     return
 
-    def _check(self, partition: str, offset: int, invocation: OffsetFetch, event: OffsetFetch) -> None:
+    def _check(self, partition: str, offset: int, invocation: ev.OffsetFetch, event: ev.OffsetFetch) -> None:
         epoch = event.coordinator_epoch
         commits = [each for each in self._commits.get((event.key, partition), ()) if each.position[0] <= epoch]
         got = "no offset" if offset == NONE_COMMITTED else f"offset {offset}"
@@ -158,7 +150,7 @@ def _was_replicated(record: Appended, invocation: Event, epoch: int) -> bool:
     """Whether the coordinator of `epoch`, or an earlier one, had replicated the record before the fetch began."""
     shown = record.replicated
     return (
-        isinstance(shown, HighWatermark | LeaderStart)
+        isinstance(shown, ev.HighWatermark | ev.LeaderStart)
         and shown.index < invocation.index
         and shown.leader_epoch <= epoch
     )

@@ -23,10 +23,10 @@ from fencepost.checkers.kafka.checker import Target
 from fencepost.checkers.kafka.transactions.base import ATOMICITY, PRECOMMITTED, TransactionChecker
 from fencepost.checkers.state.shared import SharedState
 from fencepost.checkers.state.transactions import FinalReadCommitted, Read, Transaction
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, OK
 from fencepost.histories.plurals import count
-from fencepost.histories.vocabulary import FinalRead, Heal
 
 ABORTED = Rule(
     "NoAbortedRead",
@@ -55,11 +55,11 @@ class TransactionReads(TransactionChecker):
         self._unchecked: list[str] = []
 
     @handles()
-    def _on_heal(self, event: Heal) -> None:
+    def _on_heal(self, event: ev.Heal) -> None:
         self._has_permanent_faults = bool(event.outside)
 
     @handles()
-    def _on_final_read(self, event: FinalRead) -> None:
+    def _on_final_read(self, event: ev.FinalRead) -> None:
         self._has_tried_final_reads |= is_read_committed(event)
 
     def finish(self) -> Result:

@@ -18,9 +18,9 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, OK, Event
-from fencepost.histories.vocabulary import LockAcquire, LockOwner, LockRelease, LockRenew, SessionClose, ZnodeOperation
 
 EXCLUSION = Rule(
     "LockExclusion", "Two sessions never hold the same ephemeral znode at once.", "guide", modes=(ENSEMBLE,)
@@ -39,8 +39,8 @@ ENDS = Rule(
 class _Hold(NamedTuple):
     """One period in which a lock was held: from its creation to the holder's last successful update."""
 
-    taken: ZnodeOperation
-    renewed: ZnodeOperation
+    taken: ev.ZnodeOperation
+    renewed: ev.ZnodeOperation
 
 
 class ClientLocks(BaseChecker):
@@ -56,24 +56,24 @@ class ClientLocks(BaseChecker):
         self._open: dict[tuple[int | None, str], _Hold] = {}
         #: session -> the event that reported its end; znode -> the last read of its owner
         self._expired: dict[int, Event] = {}
-        self._owned: dict[str, ZnodeOperation] = {}
+        self._owned: dict[str, ev.ZnodeOperation] = {}
 
     @handles(OK)
-    def _on_close(self, event: SessionClose) -> None:
+    def _on_close(self, event: ev.SessionClose) -> None:
         if event.session is None:
             raise ValueError("the event has no session")
         self._expired[event.session] = event
 
     @handles(OK)
-    def _on_owner(self, event: LockOwner) -> None:
+    def _on_owner(self, event: ev.LockOwner) -> None:
         self._owned[event.key] = event
 
     @handles()
-    def _on_release(self, event: LockRelease) -> None:
+    def _on_release(self, event: ev.LockRelease) -> None:
         self._open.pop((event.process, event.key), None)
 
     @handles()
-    def _on_lock_operation(self, event: LockAcquire | LockRenew) -> None:
+    def _on_lock_operation(self, event: ev.LockAcquire | ev.LockRenew) -> None:
         key = event.key
         hold = self._open.get((event.process, key))
         if event.f == "acquire" and event.type == OK:

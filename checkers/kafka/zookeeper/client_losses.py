@@ -14,9 +14,9 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK
-from fencepost.histories.vocabulary import Heal, ZnodeCas, ZnodeOperation, ZnodeRead, ZnodeWrite
 
 LOST = Rule(
     "NoAckedUpdateLost",
@@ -36,23 +36,23 @@ class ClientLosses(BaseChecker):
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         self._is_healed = False
-        self._acknowledged: dict[str, ZnodeOperation] = {}
-        self._found: dict[str, ZnodeOperation] = {}
+        self._acknowledged: dict[str, ev.ZnodeOperation] = {}
+        self._found: dict[str, ev.ZnodeOperation] = {}
         #: Sessions that have written since the heal.
         self._fresh: set[int] = set()
 
     @handles()
-    def _on_heal(self, event: Heal) -> None:
+    def _on_heal(self, event: ev.Heal) -> None:
         self._is_healed = True
 
     @handles(OK)
-    def _on_update(self, event: ZnodeWrite | ZnodeCas) -> None:
+    def _on_update(self, event: ev.ZnodeWrite | ev.ZnodeCas) -> None:
         _keep_newest(self._acknowledged, event)
         if self._is_healed and event.session is not None:
             self._fresh.add(event.session)
 
     @handles(OK)
-    def _on_read(self, event: ZnodeRead) -> None:
+    def _on_read(self, event: ev.ZnodeRead) -> None:
         if event.session in self._fresh:
             _keep_newest(self._found, event)
 
@@ -77,7 +77,7 @@ class ClientLosses(BaseChecker):
         return super().finish()
 
 
-def _keep_newest(events: dict[str, ZnodeOperation], event: ZnodeOperation) -> None:
+def _keep_newest(events: dict[str, ev.ZnodeOperation], event: ev.ZnodeOperation) -> None:
     before = events.get(event.key)
     if before is None or before.version < event.version:
         events[event.key] = event

@@ -16,9 +16,9 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import ENSEMBLE, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, INVOKE, OK
-from fencepost.histories.vocabulary import ZnodeCas, ZnodeOperation, ZnodeRead, ZnodeSyncRead, ZnodeWrite
 
 SESSION_ORDER = Rule(
     "SessionOrder", "After a session has seen a zxid, it reads no older state of any znode.", "guide", modes=(ENSEMBLE,)
@@ -43,15 +43,15 @@ class ClientReads(BaseChecker):
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
-        self._responses: list[ZnodeOperation] = []
+        self._responses: list[ev.ZnodeOperation] = []
         #: znode -> version -> the first response that showed it
-        self._versions: dict[str, dict[int, ZnodeOperation]] = {}
+        self._versions: dict[str, dict[int, ev.ZnodeOperation]] = {}
         #: (znode, value) -> the number of updates that may have written it; process -> its open update
         self._updates: dict[tuple[str | None, Any], int] = {}
         self._open: dict[int | None, tuple[str | None, Any]] = {}
 
     @handles()
-    def _on_operation(self, event: ZnodeRead | ZnodeSyncRead | ZnodeWrite | ZnodeCas) -> None:
+    def _on_operation(self, event: ev.ZnodeRead | ev.ZnodeSyncRead | ev.ZnodeWrite | ev.ZnodeCas) -> None:
         if event.f in ("write", "cas") and event.type == INVOKE:
             update = self._open[event.process] = event.key, event.value
             self._updates[update] = self._updates.get(update, 0) + 1
@@ -74,7 +74,7 @@ class ClientReads(BaseChecker):
     def finish(self) -> Result:
         """Check each session's responses in order. This needs all versions, so it happens at the end."""
         known = {key: sorted(versions) for key, versions in self._versions.items()}
-        highest: dict[int, ZnodeOperation] = {}
+        highest: dict[int, ev.ZnodeOperation] = {}
         for event in self._responses:
             session = event.session
             if session is None:
@@ -90,7 +90,7 @@ class ClientReads(BaseChecker):
                     self._claim_update(self._versions[key][version], version)
         return super().finish()
 
-    def _claim_update(self, event: ZnodeOperation, version: int) -> None:
+    def _claim_update(self, event: ev.ZnodeOperation, version: int) -> None:
         """Match a version with an update that wrote its value. Each update can explain only one version."""
         update = event.key, event.value
         if self._updates.get(update):
@@ -105,7 +105,7 @@ class ClientReads(BaseChecker):
             event,
         )
 
-    def _check_session_order(self, event: ZnodeOperation, seen: ZnodeOperation, versions: list[int]) -> None:
+    def _check_session_order(self, event: ev.ZnodeOperation, seen: ev.ZnodeOperation, versions: list[int]) -> None:
         """Report a response if a newer version already existed at the highest zxid that the session had seen."""
         version = event.version
         place = bisect_right(versions, version)

@@ -10,9 +10,9 @@ from fencepost.checkers.core.rule import ENSEMBLE, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.kafka.run.gaps import is_recovery_checked
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import OK, Event
-from fencepost.histories.vocabulary import Heal, NodeStarted, NodeStopped, QuietEnd, ZnodeWrite
 
 SERVES = Rule(
     "ServesAfterHeal", "After the faults, ZooKeeper acknowledges an update of every client.", "guide", modes=(ENSEMBLE,)
@@ -35,23 +35,23 @@ class ClientService(BaseChecker):
         self._down_us: dict[int, int] = {}
 
     @handles()
-    def _on_heal(self, event: Heal) -> None:
+    def _on_heal(self, event: ev.Heal) -> None:
         self._heal = event
 
     @handles()
-    def _on_process(self, event: NodeStarted | NodeStopped) -> None:
-        if isinstance(event, NodeStarted):
+    def _on_process(self, event: ev.NodeStarted | ev.NodeStopped) -> None:
+        if isinstance(event, ev.NodeStarted):
             self._down_us.pop(event.node, None)
         elif self._heal is not None:
             self._down_us[event.node] = event.time_us
 
     @handles(OK)
-    def _on_write(self, event: ZnodeWrite) -> None:
+    def _on_write(self, event: ev.ZnodeWrite) -> None:
         if self._heal is not None:
             self._served.add(event.process % self._clients)
 
     @handles()
-    def _on_end(self, event: QuietEnd) -> None:
+    def _on_end(self, event: ev.QuietEnd) -> None:
         if self._heal is None or not is_recovery_checked(self.header):
             return
         down = "".join(

@@ -19,10 +19,10 @@ from fencepost.checkers.kafka.checker import BaseChecker, Target
 from fencepost.checkers.linearizability import WorkBudget, linearizable
 from fencepost.checkers.linearizability.models import MODELS, make_model
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.event import INVOKE, OK, Event
 from fencepost.histories.foreign.operations import HistoryOp
 from fencepost.histories.pairing import pair
-from fencepost.histories.vocabulary import LockAcquire, LockRenew, ZnodeCas, ZnodeOperation, ZnodeWrite
 
 LINEARIZABLE = Rule(
     "LinearizableWrites",
@@ -50,12 +50,12 @@ class ClientWrites(BaseChecker):
         super().__init__(header, state)
         self._events: list[Event] = []
         #: The highest zxid acknowledged so far, and its value when each process invoked its open operation.
-        self._highest: tuple[int, ZnodeOperation | None] = (0, None)
-        self._before: dict[int | None, tuple[int, ZnodeOperation | None]] = {}
+        self._highest: tuple[int, ev.ZnodeOperation | None] = (0, None)
+        self._before: dict[int | None, tuple[int, ev.ZnodeOperation | None]] = {}
 
     @handles()
-    def _on_update(self, event: ZnodeWrite | ZnodeCas | LockAcquire | LockRenew) -> None:
-        if isinstance(event, ZnodeWrite | ZnodeCas):
+    def _on_update(self, event: ev.ZnodeWrite | ev.ZnodeCas | ev.LockAcquire | ev.LockRenew) -> None:
+        if isinstance(event, ev.ZnodeWrite | ev.ZnodeCas):
             self._events.append(event)
         if event.type == INVOKE:
             self._before[event.process] = self._highest

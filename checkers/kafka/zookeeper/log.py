@@ -22,18 +22,9 @@ from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.policy import causes
 from fencepost.checkers.policy.causes import NO_CAUSE, Cause, majority_can_forget
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import (
-    DiskLost,
-    NodeStarted,
-    ZkAppend,
-    ZkApply,
-    ZkFatal,
-    ZkSnapshot,
-    ZkState,
-    ZkTruncate,
-)
 
 ONE_LEADER = Rule(
     "ZkOneLeaderPerEpoch", "At most one ZooKeeper server leads an epoch.", "Zab", modes=WITH_ZOOKEEPER, assumes=()
@@ -129,11 +120,11 @@ class ZooKeeperLog(BaseChecker):
         return bool(self.header.get("zookeepers")) and super().is_applicable
 
     @handles()
-    def _on_started(self, event: NodeStarted) -> None:
+    def _on_started(self, event: ev.NodeStarted) -> None:
         self._last_applied.pop(event.node, None)
 
     @handles()
-    def _on_fatal(self, event: ZkFatal) -> None:
+    def _on_fatal(self, event: ev.ZkFatal) -> None:
         self.report(NO_ILLEGAL_STATE, f"At {seconds(event.time_us)} server {event.node} exited: {event.reason}.", event)
 
     def _log(self, node: int) -> _Log:
@@ -142,7 +133,7 @@ class ZooKeeperLog(BaseChecker):
     # --- epochs -------------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_state(self, event: ZkState) -> None:
+    def _on_state(self, event: ev.ZkState) -> None:
         node = event.node
         now = (event.current_epoch, event.accepted_epoch)
         before = self._epochs.get(node)
@@ -160,7 +151,7 @@ class ZooKeeperLog(BaseChecker):
             self._established[node] = (now[0], event.index)
             self._on_established(event, event.leader or 0, now[0])
 
-    def _on_established(self, event: ZkState, leader: int, epoch: int) -> None:
+    def _on_established(self, event: ev.ZkState, leader: int, epoch: int) -> None:
         first = self._leaders.setdefault(epoch, (leader, event.index))
         if first[0] != leader:
             message = (
@@ -174,7 +165,7 @@ class ZooKeeperLog(BaseChecker):
     # --- the log ------------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_append(self, event: ZkAppend) -> None:
+    def _on_append(self, event: ev.ZkAppend) -> None:
         log, base = self._logs.get(event.node) or self._log(event.node), event.base_offset
         entries = log.entries
         if base != log.start + len(entries):
@@ -189,7 +180,7 @@ class ZooKeeperLog(BaseChecker):
             entries.append((zxid, digest))
 
     @handles()
-    def _on_truncate(self, event: ZkTruncate) -> None:
+    def _on_truncate(self, event: ev.ZkTruncate) -> None:
         self._log(event.node).truncate(event.end_offset)
 
     def _match(self, event: Event, node: int, zxid: int, digest: str, kind: str, before: int | None) -> None:
@@ -210,14 +201,14 @@ class ZooKeeperLog(BaseChecker):
             self._logged[zxid] = (digest, before, event.index)
 
     @handles()
-    def _on_snapshot(self, event: ZkSnapshot) -> None:
+    def _on_snapshot(self, event: ev.ZkSnapshot) -> None:
         log = self._log(event.node)
         if event.source != "taken":
             log.entries.clear()
         log.delete_before(event.log_start_offset, event.base_zxid)
 
     @handles()
-    def _on_disk_lost(self, event: DiskLost) -> None:
+    def _on_disk_lost(self, event: ev.DiskLost) -> None:
         node = event.node
         if event.key == LOG_FILE:
             if event.wiped:
@@ -264,7 +255,7 @@ class ZooKeeperLog(BaseChecker):
     # --- applying -----------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_apply(self, event: ZkApply) -> None:
+    def _on_apply(self, event: ev.ZkApply) -> None:
         node = event.node
         zxid, digest = event.zxid, event.digest
         last = self._last_applied.get(node)

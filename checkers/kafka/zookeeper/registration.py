@@ -15,9 +15,9 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import INTACT_CLOCKS, WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import AlterPartition, BrokerList, BrokerRegistered, ControlledShutdown, ZkSession
 
 OWNED_BY_SESSION = Rule(
     "RegisteredImpliesOwnedByLiveSession",
@@ -42,12 +42,12 @@ class ZkRegistration(BaseChecker):
         self._closed: dict[int, int] = {}
 
     @handles()
-    def _on_session(self, event: ZkSession) -> None:
+    def _on_session(self, event: ev.ZkSession) -> None:
         if event.what == "closed":
             self._closed.setdefault(event.session, event.index)
 
     @handles()
-    def _on_registered(self, event: BrokerRegistered) -> None:
+    def _on_registered(self, event: ev.BrokerRegistered) -> None:
         broker, own, owner = event.node, event.session, event.owner
         if owner != own:
             ended = self._closed.get(owner)
@@ -90,17 +90,17 @@ class EligibleMembers(BaseChecker):
         self._epochs: dict[int, int] = {}
 
     @handles()
-    def _on_list(self, event: BrokerList) -> None:
+    def _on_list(self, event: ev.BrokerList) -> None:
         epoch = self._epochs[event.node] = event.controller_epoch
         self._registered[event.node, epoch] = dict(event.brokers)
 
     @handles()
-    def _on_shutdown(self, event: ControlledShutdown) -> None:
+    def _on_shutdown(self, event: ev.ControlledShutdown) -> None:
         epoch = self._epochs[event.node] = event.controller_epoch
         self._stopping.setdefault((event.node, epoch, event.broker, event.broker_epoch), event)
 
     @handles()
-    def _on_alter_partition(self, event: AlterPartition) -> None:
+    def _on_alter_partition(self, event: ev.AlterPartition) -> None:
         node, isr, epoch = event.node, event.isr, self._epochs.get(event.node)
         if event.error is not None or event.unchanged or epoch is None:
             return

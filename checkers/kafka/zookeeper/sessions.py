@@ -18,8 +18,8 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.vocabulary import ZkAnswered, ZkAppend, ZkSession, ZkSessionAttached, ZkSessionExpired, ZkWatch
 
 SINGLE_IMAGE = Rule(
     "ZkSingleSystemImage",
@@ -95,7 +95,7 @@ class ZooKeeperSessions(BaseChecker):
     # --- sessions -----------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_attached(self, event: ZkSessionAttached) -> None:
+    def _on_attached(self, event: ev.ZkSessionAttached) -> None:
         seen, has = event.last_zxid_seen, event.zxid
         if seen > has:
             self.report(
@@ -106,7 +106,7 @@ class ZooKeeperSessions(BaseChecker):
             )
 
     @handles()
-    def _on_session(self, event: ZkSession) -> None:
+    def _on_session(self, event: ev.ZkSession) -> None:
         if event.what != "closed":
             return
         self._closed.setdefault(event.session, (event.zxid, event.index))
@@ -119,7 +119,7 @@ class ZooKeeperSessions(BaseChecker):
             )
 
     @handles()
-    def _on_expired(self, event: ZkSessionExpired) -> None:
+    def _on_expired(self, event: ev.ZkSessionExpired) -> None:
         silent_us, timeout_us = event.silent_us, event.timeout_us
         if silent_us < timeout_us:
             self.report(
@@ -130,7 +130,7 @@ class ZooKeeperSessions(BaseChecker):
             )
 
     @handles()
-    def _on_append(self, event: ZkAppend) -> None:
+    def _on_append(self, event: ev.ZkAppend) -> None:
         for zxid, _, kind, session, request in event.entries:
             if not request or kind == "Error":
                 continue
@@ -150,7 +150,7 @@ class ZooKeeperSessions(BaseChecker):
     # --- responses ----------------------------------------------------------------------------------------------------
 
     @handles()
-    def _on_answered(self, event: ZkAnswered) -> None:
+    def _on_answered(self, event: ev.ZkAnswered) -> None:
         session_id, xid, zxid, path = event.session, event.xid, event.zxid, event.path
         session = self._sessions[session_id]
         if xid <= session.xid:
@@ -177,7 +177,7 @@ class ZooKeeperSessions(BaseChecker):
         if event.watch:
             self._set_watch(event, session)
 
-    def _check_closed_sessions(self, event: ZkAnswered) -> None:
+    def _check_closed_sessions(self, event: ev.ZkAnswered) -> None:
         closed = self._closed.get(event.owner)
         if closed is not None and event.zxid >= closed[0]:
             self.report(
@@ -199,7 +199,7 @@ class ZooKeeperSessions(BaseChecker):
 
     # --- watches ------------------------------------------------------------------------------------------------------
 
-    def _set_watch(self, event: ZkAnswered, session: _Session) -> None:
+    def _set_watch(self, event: ev.ZkAnswered, session: _Session) -> None:
         if event.error is None:
             is_of_children = event.operation == "GetChildren"
             zxid = event.pzxid if is_of_children else event.mzxid
@@ -210,14 +210,14 @@ class ZooKeeperSessions(BaseChecker):
             session.data[event.path] = (None, event.index)
 
     @handles()
-    def _on_watch(self, event: ZkWatch) -> None:
+    def _on_watch(self, event: ev.ZkWatch) -> None:
         session = self._sessions[event.session]
         if event.type_ != "child":
             session.data.pop(event.path, None)
         if event.type_ in ("child", "deleted"):
             session.child.pop(event.path, None)
 
-    def _check_watches(self, event: ZkAnswered, session: _Session) -> None:
+    def _check_watches(self, event: ev.ZkAnswered, session: _Session) -> None:
         watched = session.data.get(event.path)
         if watched is not None and _shows_change(event, watched[0], event.mzxid):
             self._report_missed_watch(event, watched[1], "data")
@@ -227,7 +227,7 @@ class ZooKeeperSessions(BaseChecker):
             self._report_missed_watch(event, watched_list[1], "list of children")
             del session.child[event.path]
 
-    def _report_missed_watch(self, event: ZkAnswered, watch_index: int, what: str) -> None:
+    def _report_missed_watch(self, event: ev.ZkAnswered, watch_index: int, what: str) -> None:
         self.report(
             WATCH_BEFORE_DATA,
             f"At {seconds(event.time_us)} session {event.session} got a response to {event.operation} that shows a "
@@ -238,7 +238,7 @@ class ZooKeeperSessions(BaseChecker):
         )
 
 
-def _shows_change(event: ZkAnswered, watched_zxid: int | None, zxid: int | None) -> bool:
+def _shows_change(event: ev.ZkAnswered, watched_zxid: int | None, zxid: int | None) -> bool:
     """Return whether a response shows that a znode has changed since the watch was set.
 
     watched_zxid: None if the znode did not exist then. zxid: of its last change; None if the response has none.

@@ -11,8 +11,8 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
-from fencepost.histories.vocabulary import ZkAnswered, ZkSession
 
 CURRENT = Rule(
     "ZkStatCurrent",
@@ -39,12 +39,12 @@ class ZooKeeperStats(BaseChecker):
         self._children: dict[str, tuple[int, int]] = {}
 
     @handles()
-    def _on_session(self, event: ZkSession) -> None:
+    def _on_session(self, event: ev.ZkSession) -> None:
         for path in event.removed:
             _note(self._children, _parent(path), event)
 
     @handles()
-    def _on_answered(self, event: ZkAnswered) -> None:
+    def _on_answered(self, event: ev.ZkAnswered) -> None:
         path = event.path
         if path is None:
             return
@@ -59,7 +59,7 @@ class ZooKeeperStats(BaseChecker):
         if path in self._data:
             self._check(event, "mzxid", event.mzxid, "data", self._data[path])
 
-    def _check(self, event: ZkAnswered, name: str, shown: int | None, what: str, known: tuple[int, int]) -> None:
+    def _check(self, event: ev.ZkAnswered, name: str, shown: int | None, what: str, known: tuple[int, int]) -> None:
         if shown is not None and shown < known[0] <= event.zxid:
             self.report(
                 CURRENT,
@@ -70,7 +70,7 @@ class ZooKeeperStats(BaseChecker):
             )
 
 
-def _note(changes: dict[str, tuple[int, int]], path: str, event: ZkSession | ZkAnswered) -> None:
+def _note(changes: dict[str, tuple[int, int]], path: str, event: ev.ZkSession | ev.ZkAnswered) -> None:
     zxid = event.zxid
     if path not in changes or changes[path][0] < zxid:
         changes[path] = zxid, event.index

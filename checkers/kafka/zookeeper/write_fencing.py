@@ -16,9 +16,9 @@ from fencepost.checkers.core.routing import handles
 from fencepost.checkers.core.rule import WITH_ZOOKEEPER, Rule
 from fencepost.checkers.kafka.checker import BaseChecker, View
 from fencepost.checkers.state.shared import SharedState
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
-from fencepost.histories.vocabulary import ControllerClaimed, MetadataWrite
 
 WRITE_FENCING = Rule(
     "ZkWriteFencing",
@@ -44,7 +44,7 @@ class ZkWriteFencing(BaseChecker):
         self._last_writes: dict[int, tuple[int, Event]] = {}
 
     @handles()
-    def _on_claimed(self, event: ControllerClaimed) -> None:
+    def _on_claimed(self, event: ev.ControllerClaimed) -> None:
         epoch, offset = event.controller_epoch, event.epoch_start_offset
         self._elections[epoch] = (offset, event)
         for earlier in sorted(self._last_writes):
@@ -53,7 +53,7 @@ class ZkWriteFencing(BaseChecker):
                 self._report(earlier, epoch, write, event)
 
     @handles()
-    def _on_written(self, event: MetadataWrite) -> None:
+    def _on_written(self, event: ev.MetadataWrite) -> None:
         epoch, written = event.controller_epoch, event.base_offset
         if written > self._last_writes.get(epoch, (-1, event))[0]:
             self._last_writes[epoch] = (written, event)

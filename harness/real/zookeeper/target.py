@@ -16,6 +16,7 @@ from fencepost.harness.real.zookeeper.staleness import staleness
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import Event
 from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import ZkState
 from fencepost.model.configuration.shape import Shape
 from fencepost.nemesis.core.fault_timing import FaultTiming
 from fencepost.nemesis.core.faults import Fault
@@ -76,7 +77,7 @@ class ZooKeeperTarget:
         return {"release": f"ZooKeeper {cluster.version}"}
 
     def figures(self, header: dict[str, Any], events: Sequence[Event]) -> dict[str, list[str]]:
-        leaders = [event for event in events if event.f == "zk-state" and event.value["state"] == "leading"]
+        leaders = [event for event in events if isinstance(event, ZkState) and event.state == "leading"]
         return {
             "release": [header["release"]],
             "leaders": [", ".join(f"{event.node} from {seconds(event.time_us)}" for event in leaders)],

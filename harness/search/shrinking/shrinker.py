@@ -14,7 +14,7 @@ from fencepost.harness.runs.run import RunResult, run_until_broken
 from fencepost.harness.runtime.workers import Workers
 from fencepost.harness.simulation.spec import RunSpec, check_spec
 from fencepost.histories.errors import FencepostError, InputError
-from fencepost.histories.event import FAULT
+from fencepost.histories.vocabulary import Injected
 from fencepost.nemesis.core.fields import FaultError
 from fencepost.nemesis.schedule.reading import fault_from_data, without_dangling
 
@@ -57,9 +57,9 @@ def attempt(candidate: Candidate) -> Failure | None:
 
 def _failure(result: RunResult) -> Failure:
     injected = {
-        event.value["fault"]: (event.time_us, event.node)
+        event.fault: (event.time_us, event.node)
         for event in result.events
-        if event.type == FAULT and event.error is None and isinstance(event.value, dict) and "fault" in event.value
+        if isinstance(event, Injected) and event.error is None and event.fault is not None
     }
     return Failure(result.spec, result.end_us, result.stopped_at is not None, injected)
 

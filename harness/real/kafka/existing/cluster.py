@@ -35,6 +35,7 @@ from fencepost.harness.simulation.workload import PARTITIONS, TOPICS
 from fencepost.histories.errors import InputError
 from fencepost.histories.event import OK, Event
 from fencepost.histories.plurals import count
+from fencepost.histories.vocabulary import DescribeConfig
 from fencepost.model.configuration.effective import AS_CONFIGURED
 from fencepost.model.configuration.known import client_fields
 from fencepost.model.configuration.shape import Shape
@@ -291,9 +292,9 @@ class ExistingTarget:
     def header(self, cluster: ExistingCluster) -> dict[str, Any]:
         acks = {"producer_properties": {"acks": self._config.producer.acks}} if self._producer else {}
         described = (
-            event.value["entries"]
+            event.entries
             for event in reversed(cluster.recorder.events)
-            if event.f == "describe-config" and event.type == OK and event.key == self._prefix + TOPICS[0]
+            if isinstance(event, DescribeConfig) and event.type == OK and event.key == self._prefix + TOPICS[0]
         )
         settings = next(described, self._found.settings)
         return {
