@@ -2,6 +2,7 @@
 
 import inspect
 from collections.abc import Callable
+from functools import cache, partial
 from typing import Any, ClassVar, TypeVar, get_args
 
 from fencepost.histories.event import CLASSES, FAULT_CLASSES, Event
@@ -59,16 +60,25 @@ class Consumer:
         The suite asks once for each kind of event, so the answer may depend only on the header, on `f` and `type`, and
         on whether the event has a `process` and a `node`.
         """
-        handlers: list[Handler] = [
-            getattr(self, name)
-            for name, (classes, types) in self._handled.items()
-            if isinstance(event, classes) and (not types or event.type in types)
-        ]
+        classes: tuple[type, type] = type(self), type(event)
+        handlers: list[Handler] = [getattr(self, name) for name in _methods(*classes, event.type)]
         if handlers and event.node is None and isinstance(event, Observation):
             raise ValueError("the observation has no node")
         if len(handlers) > 1:
-            return lambda each: [handler(each) for handler in handlers]
+            return partial(_call_all, handlers)
         return handlers[0] if handlers else None
+
+
+@cache
+def _methods(consumer: Any, kind: Any, type_: str) -> tuple[str, ...]:
+    """Return the names of the methods of a consumer's class for a class and a type of events."""
+    marked = consumer._handled.items()
+    return tuple(name for name, (kinds, types) in marked if issubclass(kind, kinds) and (not types or type_ in types))
+
+
+def _call_all(handlers: list[Handler], event: Event) -> None:
+    for handler in handlers:
+        handler(event)
 
 
 class NodeEvent(Event):

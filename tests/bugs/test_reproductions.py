@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 from command_line import Command, in_process
+from declared_fields import differences
 from locations import ROOT
 
 from fencepost.harness.runs.run import RunResult, run
@@ -34,7 +35,9 @@ def test_every_bug_has_a_reproduction() -> None:
 def test_the_rule_breaks_with_the_bug_and_nothing_without(bug_id: str) -> None:
     reproduction = bug_reproduction(bug_id)
     assert all((reproduction.trigger, reproduction.versions, reproduction.fix))
-    assert broken(run(reproduction.run)) & set(all_bugs()[bug_id].rules)
+    with_bug = run(reproduction.run)
+    assert broken(with_bug) & set(all_bugs()[bug_id].rules)
+    assert differences(with_bug.events) == []
     without_bug = run(reproduction.run_without_bug)
     assert broken(without_bug) == set()
     if bug_id == "DUAL-COMMIT":

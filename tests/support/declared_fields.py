@@ -1,5 +1,6 @@
 """Compares recorded events with their declarations in `histories.vocabulary`."""
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from types import UnionType
 from typing import Annotated, Any, Literal, Union, get_args, get_origin, is_typeddict
@@ -9,10 +10,22 @@ from fencepost.histories.vocabulary import Injected, ZnodeOperation
 from fencepost.histories.vocabulary.declaration import Declared, KeyedObservation, Observation
 from fencepost.nemesis.core.fields import FIELDS
 
+_DIGIT = re.compile(r"\d")
+
 
 def differences(events: Iterable[Event]) -> list[str]:
     """Return each way in which the events differ from their declarations, once."""
-    return sorted({f"{event.f}: {difference}" for event in events for difference in _differences(event)})
+    examples = {_shape(event): event for event in events}.values()
+    return sorted({f"{event.f}: {difference}" for event in examples for difference in _differences(event)})
+
+
+def _shape(event: Event) -> tuple[object, ...]:
+    """One event of each shape is compared, to save time. Words count, because a field may allow only some."""
+    fields = event.value.items() if isinstance(event.value, dict) else ()
+    shapes = [
+        (name, one if type(one) is str and not _DIGIT.search(one) else (type(one), bool(one))) for name, one in fields
+    ]
+    return event.f, event.type, event.node is None, event.key is None, *shapes, *(event.epochs or ())
 
 
 def _differences(event: Event) -> Iterable[str]:

@@ -77,7 +77,8 @@ class DenialEnforced(BaseChecker):
                 if denial not in self._in_doubt and denial not in self._deleting.values():
                     self._denials[denial] = (offset, event.index)
         if event.role == "controller":
-            self._known_end = max(self._known_end, event.end_offset)
+            if event.end_offset > self._known_end:
+                self._known_end = event.end_offset
         elif event.node in self._applied and event.end_offset > self._applied[event.node]:
             self._applied[event.node] = event.end_offset
         if len(self._in_force) == len(self._denials):

@@ -60,7 +60,8 @@ class Images(RowChecker):
 
     @handles()
     def _on_applied(self, event: ev.MetadataApplied) -> None:
-        self._applied_end = max(self._applied_end, event.end_offset)
+        if event.end_offset > self._applied_end:
+            self._applied_end = event.end_offset
         if self.state.metadata.new_records:
             self._replayed_end = event.end_offset
             self._replay.take(event, self.state.metadata)

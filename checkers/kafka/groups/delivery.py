@@ -55,6 +55,7 @@ class Delivery(ConsumerChecker):
     name = "delivery"
     rules = (AFTER_REVOCATION, NOT_AHEAD, HAND_OVER)
     targets = (Target.SIMULATION, Target.REAL_KAFKA)
+    consumes = frozenset({ev.ConsumerState.F, ev.NodeStopped.F})  # through the timeline
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)

@@ -88,7 +88,7 @@ class MetadataEntries(BaseChecker):
                 self._apply(offset, kind, fields, event)
             self._was_migrated = self._was_migrated or self.state.metadata.is_migrated
         if not self._was_migrated:
-            self._applied.feed(event)
+            self._applied.take(event)
 
     def finish(self) -> Result:
         for event in self._reads:

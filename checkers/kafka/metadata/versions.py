@@ -3,7 +3,6 @@
 from bisect import bisect_right
 from typing import Any
 
-from fencepost.checkers.core.routing import Consumer, handles
 from fencepost.histories import vocabulary as ev
 from fencepost.histories.zxids import RECORDS_PER_TRANSACTION
 
@@ -42,7 +41,7 @@ class Versions:
         return [table.get(key) for table in self._tables[bisect_right(self._offsets, offset) :]]
 
 
-class AppliedEverywhere(Consumer):
+class AppliedEverywhere:
     """Tracks the last offset that every running controller or ZooKeeper server has applied.
 
     A deposed controller or an isolated server answers from an old state, but from none before this offset. One that
@@ -55,8 +54,7 @@ class AppliedEverywhere(Consumer):
         self._ensemble = tuple(header.get("zookeepers") or ())
         self._applied: dict[int | None, int] = dict.fromkeys(self._ensemble, -1)
 
-    @handles()
-    def _take(
+    def take(
         self, event: ev.MetadataApplied | ev.ZkApply | ev.ControllerClaimed | ev.NodeStarted | ev.NodeStopped
     ) -> None:
         if isinstance(event, ev.ZkApply):
