@@ -79,15 +79,3 @@ def _methods(consumer: Any, kind: Any, type_: str) -> tuple[str, ...]:
 def _call_all(handlers: list[Handler], event: Event) -> None:
     for handler in handlers:
         handler(event)
-
-
-class NodeEvent(Event):
-    """The parameter type of a handler that is chosen only for events with a node."""
-
-    node: int
-
-
-class ClientEvent(Event):
-    """The parameter type of a handler that is chosen only for events with a process."""
-
-    process: int

@@ -145,13 +145,10 @@ class Convergence(ConsumerChecker):
         """
         if now_us - invocation.time_us < _SLOW_US or (isinstance(invocation, ev.CommitOffsets) and invocation.auto):
             return False
-        consumers = [one for one in self._consumers_of(group) if one.node == self._node_of(invocation)]
+        consumers = [one for one in self.consumers_of(group) if one.node == self._node_of(invocation)]
         if _polled_group(invocation) == group:
             return sum(one.status in ("joining", "joined") for one in consumers) > 1
         return bool(consumers)
-
-    def _consumers_of(self, group: str) -> list[Consumer]:
-        return [consumer for consumer in self.state.timeline.consumers.now.values() if consumer.group == group]
 
     def _node_of(self, operation: ev.Operation) -> int:
         return self._clients[operation.process % len(self._clients)]
@@ -187,7 +184,7 @@ class Convergence(ConsumerChecker):
 
     def _problem(self, name: str, group: _Group, now_us: int) -> str | None:
         """Return a clause that says how the group differs from a converged one, or None."""
-        consumers = [one for one in self._consumers_of(name) if self._is_present(one, now_us)]
+        consumers = [one for one in self.consumers_of(name) if self._is_present(one, now_us)]
         for consumer in consumers:
             if consumer.status != "joined":
                 return f"{consumer} has not joined"
@@ -238,7 +235,7 @@ class Convergence(ConsumerChecker):
             f"Group {name} has not converged at {seconds(event.time_us)}: {problem}. All faults had ended at "
             f"{seconds(heal.time_us)}. {quiet if is_quiet else 'The group has kept changing since then'}"
         )
-        last = [one.index for each in self._consumers_of(name) for one in (each.state, each.rebalanced) if one]
+        last = [one.index for each in self.consumers_of(name) for one in (each.state, each.rebalanced) if one]
         self.report(CONVERGES, message, event, (group.changed.index, *last), key=name)
 
 

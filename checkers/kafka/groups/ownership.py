@@ -73,9 +73,6 @@ class Ownership(ConsumerChecker):
             member = group, event.member or ""
             self._void[member], self._removed[member] = event.group_epoch, event
 
-    def _consumers_of(self, group: str) -> list[Consumer]:
-        return [one for one in self.state.timeline.consumers.now.values() if one.group == group]
-
     def _is_void(self, consumer: Consumer) -> bool:
         return consumer.generation <= max(
             self._void.get((consumer.group, consumer.member), -1), self._void_in_group.get(consumer.group, -1)
@@ -94,7 +91,7 @@ class Ownership(ConsumerChecker):
             if gain.generation == consumer.generation:
                 self._report_double(partition, gain, consumer, event)
         for partition in event.partitions if event.how == "assigned" else ():
-            for other in self._consumers_of(consumer.group):
+            for other in self.consumers_of(consumer.group):
                 if other is not consumer and partition in other.owned and not self._is_void(other):
                     self._check_gain(partition, event, consumer, other)
 
@@ -132,7 +129,7 @@ class Ownership(ConsumerChecker):
         sent = max(self._sent.get(member, {}).values(), key=lambda one: one.index, default=None)
         if event.why != "left" or sent is None or (sent.coordinator_epoch != event.coordinator_epoch):
             return
-        for consumer in self._consumers_of(member[0]):
+        for consumer in self.consumers_of(member[0]):
             if consumer.member == member[1] and consumer.state is not None and consumer.status == "joined":
                 self.report(
                     SPURIOUS,

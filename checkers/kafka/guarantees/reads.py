@@ -16,7 +16,6 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from fencepost.checkers.anomalies.logs import analyse
-from fencepost.checkers.core.observations import ACKS_ALL
 from fencepost.checkers.core.rule import Rule
 from fencepost.checkers.kafka.guarantees.damage import Damage, Party
 from fencepost.checkers.kafka.guarantees.traffic import Partition, Read, Reader, Send
@@ -24,6 +23,7 @@ from fencepost.checkers.kafka.record_rules import POLL_ORDER, POLL_SKIP
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import FAIL, OK, Event
 from fencepost.histories.pairing import Call
+from fencepost.histories.vocabulary import ACKS_ALL
 
 _ANOMALIES = {rule.name: rule for rule in (POLL_SKIP, POLL_ORDER)}
 

@@ -38,14 +38,12 @@ class BrokerProcess(BaseChecker):
         super().__init__(header, state)
         setting = (header.get("properties") or {}).get("controlled.shutdown.enable")
         self._must_ask = str(setting).lower() == "true" and header.get("mode") != MIGRATION
-        #: node -> its accepted request with the highest controller epoch; -> its last state
+        #: node -> its accepted request with the highest controller epoch
         self._obeyed: dict[int | None, tuple[int, Event]] = {}
-        self._states: dict[int | None, ev.BrokerState] = {}
 
     @handles()
     def _on_started(self, event: ev.NodeStarted) -> None:
         self._obeyed.pop(event.node, None)
-        self._states.pop(event.node, None)
 
     @handles()
     def _on_obeyed(self, event: ev.RequestAccepted) -> None:
@@ -67,8 +65,7 @@ class BrokerProcess(BaseChecker):
 
     @handles()
     def _on_state(self, event: ev.BrokerState) -> None:
-        before = self._states.get(event.node, event)
-        self._states[event.node] = event
+        before = self.state.timeline.last_of_process(event.index, ev.BrokerState, node=event.node) or event
         if self._must_ask and (before.state, event.state) == ("RUNNING", "SHUTTING_DOWN"):
             self.report(
                 CONTROLLED,

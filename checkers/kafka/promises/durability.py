@@ -41,23 +41,15 @@ class Promises(BaseChecker):
     rules = (DURABLE, KEPT)
     views = (View.WHOLE,)
     needs = frozenset({ev.Promise.F})
+    consumes = frozenset({"raft-append", "node-started"})  # through the timeline
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
         #: voter -> the epoch and the candidate of its last vote, and the event
         self._votes: dict[int | None, tuple[int, int, int]] = {}
-        #: voter -> the last append of its current process; ZooKeeper server -> its last promise of an accepted epoch
-        self._appends: dict[int | None, ev.RaftAppend] = {}
+        #: ZooKeeper server -> its last promise of an accepted epoch
         self._accepted: dict[int | None, ev.Promise] = {}
         self._producer_ids: dict[str, list[ev.Promise]] = {what: [] for what in _PRODUCER_IDS}
-
-    @handles()
-    def _on_append(self, event: ev.RaftAppend) -> None:
-        self._appends[event.node] = event
-
-    @handles()
-    def _on_started(self, event: ev.NodeStarted) -> None:
-        self._appends.pop(event.node, None)
 
     @handles()
     def _on_zookeeper_state(self, event: ev.ZkState) -> None:
@@ -106,8 +98,13 @@ class Promises(BaseChecker):
 
     @handles()
     def _on_truncation(self, event: ev.RaftTruncate) -> None:
-        append, end_offset = self._appends.pop(event.node, None), event.end_offset
-        if append is not None and append.leader_epoch == event.leader_epoch and end_offset < append.end_offset:
+        append = self.state.timeline.last_of_process(event.index, ev.RaftAppend, ev.RaftTruncate, node=event.node)
+        end_offset = event.end_offset
+        if (
+            isinstance(append, ev.RaftAppend)
+            and append.leader_epoch == event.leader_epoch
+            and end_offset < append.end_offset
+        ):
             self._report_withdrawn(
                 event,
                 f"truncated its metadata log to offset {end_offset}, although it had acknowledged offset "

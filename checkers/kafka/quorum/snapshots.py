@@ -69,6 +69,7 @@ class RaftSnapshots(BaseChecker):
     rules = (AT_LOG_START, DURABLE, NEVER_LOAD, EQUIVALENCE, NOT_STARTING)
     views = (View.QUORUM,)
     needs = frozenset({"raft-snapshot-created"})
+    consumes = frozenset({"raft-high-watermark", "controller-claimed", "controller-renounced"})  # through the timeline
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
         super().__init__(header, state)
@@ -77,9 +78,6 @@ class RaftSnapshots(BaseChecker):
         #: broker -> index of its start event, until it has caught up with its own registration
         self._starting: dict[int, int] = {}
         self._logs: dict[int, VoterLog] = defaultdict(VoterLog)
-        self._high_watermarks: dict[int, int] = {}
-        #: node -> index of the claim of its active controller
-        self._active: dict[int, int] = {}
         #: node -> the end offsets of the snapshots that this process loaded while it was not the active controller
         self._loaded: dict[int, dict[int, bool]] = {}
         #: end offset -> (digest, event), for the images that nodes applied and for those in snapshots
@@ -92,7 +90,7 @@ class RaftSnapshots(BaseChecker):
         self._compare_with_images()
         return super().finish()
 
-    # --- logs and active controllers --------------------------------------------------------------------------------
+    # --- logs and processes -----------------------------------------------------------------------------------------
 
     @handles()
     def _on_append(self, event: ev.RaftAppend) -> None:
@@ -117,21 +115,9 @@ class RaftSnapshots(BaseChecker):
             )
 
     @handles()
-    def _on_high_watermark(self, event: ev.RaftHighWatermark) -> None:
-        self._high_watermarks[event.node] = event.high_watermark
-
-    @handles()
-    def _on_claimed(self, event: ev.ControllerClaimed) -> None:
-        self._active[event.node] = event.index
-
-    @handles()
-    def _on_renounced(self, event: ev.ControllerRenounced) -> None:
-        self._active.pop(event.node, None)
-
-    @handles()
     def _on_process(self, event: ev.NodeStarted | ev.NodeStopped) -> None:
-        for by_node in (self._active, self._high_watermarks, self._loaded, self._starting):
-            by_node.pop(event.node, None)
+        self._loaded.pop(event.node, None)
+        self._starting.pop(event.node, None)
 
     @handles()
     def _on_broker_state(self, event: ev.BrokerState) -> None:
@@ -172,9 +158,9 @@ class RaftSnapshots(BaseChecker):
             )
 
     def _check_name(self, event: Event, node: int, end: int, epoch: int) -> None:
-        high_watermark = self._high_watermarks.get(node)
-        if high_watermark is None or end > high_watermark:
-            known = "unknown" if high_watermark is None else str(high_watermark)
+        moved = self.state.timeline.last_of_process(event.index, ev.RaftHighWatermark, node=node)
+        if moved is None or end > moved.high_watermark:
+            known = "unknown" if moved is None else str(moved.high_watermark)
             self.report(
                 AT_LOG_START,
                 f"At {seconds(event.time_us)} node {node} wrote a snapshot that ends at offset {end}, while its high "
@@ -196,7 +182,7 @@ class RaftSnapshots(BaseChecker):
     @handles()
     def _on_loaded(self, event: ev.RaftSnapshotLoaded) -> None:
         node, end = event.node, event.end_offset
-        claim = self._active.get(node)
+        claim = self.state.timeline.node(node).now.claim
         before = self._loaded.setdefault(node, {})
         if claim is None:
             before[end] = True
@@ -205,10 +191,10 @@ class RaftSnapshots(BaseChecker):
             self.report(
                 NEVER_LOAD,
                 f"At {seconds(event.time_us)} node {node} loaded the snapshot that ends at offset {end} while its "
-                f"controller was active (claimed at event {claim}) and its replica led the quorum. The active "
+                f"controller was active (claimed at event {claim.index}) and its replica led the quorum. The active "
                 "controller already has all committed records.",
                 event,
-                (claim,),
+                (claim.index,),
             )
 
     # --- SnapshotEquivalence ----------------------------------------------------------------------------------------

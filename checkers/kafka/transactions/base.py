@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterable
 from typing import Any
 
-from fencepost.checkers.core.observations import ACKS_ALL, NEVER, has_transactions, setting_that_permits_loss
+from fencepost.checkers.core.observations import NEVER, has_transactions, setting_that_permits_loss
 from fencepost.checkers.core.rule import INTACT_CLOCKS, INTACT_RECORDS, Assumption, Rule
 from fencepost.checkers.kafka.checker import BaseChecker
 from fencepost.checkers.kafka.transactions.version_1 import known_flaw
@@ -14,6 +14,7 @@ from fencepost.checkers.state.transaction_losses import Subject, loss_behind, ov
 from fencepost.checkers.state.transactions import Transaction
 from fencepost.histories.event import Event
 from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from fencepost.histories.vocabulary import ACKS_ALL
 
 #: What the rules with a deadline rest on.
 INTACT_RECORDS_AND_CLOCKS = (*INTACT_CLOCKS, Assumption.RECORDS)

@@ -31,9 +31,9 @@ from fencepost.checkers.state.transaction_logs import (
     State,
 )
 from fencepost.checkers.state.transactions import Transaction
+from fencepost.histories import vocabulary as ev
 from fencepost.histories.durations import seconds
 from fencepost.histories.event import COMPLETIONS, FAIL, OK
-from fencepost.histories import vocabulary as ev
 
 DECISION = Rule(
     "DecisionIsFinal",

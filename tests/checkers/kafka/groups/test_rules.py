@@ -14,6 +14,7 @@ from fencepost.checkers.kafka.groups.delivery import Delivery
 from fencepost.checkers.kafka.groups.ownership import Ownership
 from fencepost.harness.simulation.execution import Execution
 from fencepost.histories.event import Event
+from fencepost.histories.vocabulary import ConsumerEvent
 
 CHECKERS = (ConsumerGroupStates, Ownership, Delivery, Convergence, DerivedFromLogs)
 CHANGED, REBALANCED = "consumer-group-changed", "consumer-rebalanced"
@@ -148,9 +149,7 @@ def test_convergence_waits_while_a_second_consumer_keeps_the_first_from_rejoinin
     assert broken_rules(run.header, events, Convergence) == []
     # In an application of its own, consumer 0.1 would have no reason to wait.
     apart = [
-        one._replace(node=run.header["clients"][2])
-        if one.f in Convergence.CONSUMES and one.value.get("consumer") == "0.1"
-        else one
+        one._replace(node=run.header["clients"][2]) if isinstance(one, ConsumerEvent) and one.consumer == "0.1" else one
         for one in events
     ]
     assert broken_rules(run.header, apart, Convergence) == ["GroupEventuallyConverges"]
