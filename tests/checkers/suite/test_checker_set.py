@@ -140,7 +140,8 @@ def test_a_handler_is_chosen_once_for_each_kind_of_event():
             asked.append(event.index)
             return None if event.node is None else lambda each: taken.append(each.index)
 
-    others = [Event(2, 0, OBSERVE, "seen"), Event(3, 0, FAULT, "seen", node=1), Event(4, 0, OBSERVE, "seen", 7, 1)]
+    fault = Event(3, 0, FAULT, "seen", node=1, value={"nodes": [1]})
+    others = [Event(2, 0, OBSERVE, "seen"), fault, Event(4, 0, OBSERVE, "seen", 7, 1)]
     (result,) = run_checkers({}, [*seen(0, 1), *others, *seen(5)], [Routes])
     assert (asked, taken, result.events_checked) == ([0, 2, 3, 4], [0, 1, 3, 4, 5], 6)
 

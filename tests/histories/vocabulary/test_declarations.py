@@ -7,6 +7,7 @@ from declared_fields import differences
 from locations import FORMAT_1
 
 from fencepost import RunSpec, read_history, run
+from fencepost.checkers.suite.checker_set import run_checkers
 from fencepost.histories.event import FAULT, OBSERVE, Event
 from fencepost.histories.vocabulary import DiskLost, Heal, Injected, LogAppend, NodePaused, RaftFetch, RequestFenced
 
@@ -67,3 +68,16 @@ def test_the_class_follows_the_name_however_the_event_is_made():
     assert type(event._replace(f="node-paused")) is NodePaused
     assert type(event._replace(f="unknown")) is Event
     assert [type(Event(0, 0, FAULT, f)) for f in ("heal", "kill", "reassign")] == [Heal, Injected, Injected]
+
+
+@pytest.mark.parametrize(("f", "field"), [("log-append", "base_offset"), ("raft-state", "state"), ("produce", "acks")])
+def test_a_history_that_lacks_a_field_is_not_checked_completely(f, field):
+    history = read_history(FORMAT_1 / "kraft-1" / "history.jsonl")
+    damaged = [
+        event._replace(value={name: one for name, one in event.value.items() if name != field})
+        if event.f == f
+        else event
+        for event in history.events
+    ]
+    assert not any(result.crashed for result in run_checkers(history.header, history.events))
+    assert any(field in gap for result in run_checkers(history.header, damaged) for gap in result.gaps)
