@@ -87,8 +87,8 @@ class EventIndex:
         return self._by_kind[type(event)].append
 
     def select(self, kinds: Sequence[type[E]], accepts: Callable[[E], bool] | None = None) -> Selection:
-        """Return a new selection from the events of these kinds."""
-        return Selection([self._by_kind[kind] for kind in kinds], accepts)
+        """Return a new selection from the events of these kinds. A base class stands for all its subclasses."""
+        return Selection([self._by_kind[kind] for kind in _declared(kinds)], accepts)
 
     def all(self, *kinds: type[E], node: int | None = None, key: str | None = None) -> Sequence[E]:
         """Return the events of these kinds, in order; if given, only those of one node or key."""
@@ -118,3 +118,8 @@ class EventIndex:
     def following(self, event: Event, *kinds: type[E], key: str | None = None) -> E | None:
         """Return the next such event of the same node."""
         return next(self.later(event.index, *kinds, node=event.node, key=key), None)
+
+
+def _declared(kinds: Sequence[type[Event]]) -> dict[type[Event], None]:
+    """Return the classes and all their subclasses, each once."""
+    return {one: None for kind in kinds for one in (kind, *_declared(kind.__subclasses__()))}

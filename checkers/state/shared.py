@@ -44,9 +44,12 @@ class SharedState:
 
     def updates(self, event: Event) -> list[tuple[str, Handler]]:
         """The parts that learn from events of this kind, in order, each with the method to call."""
-        calls = [("timeline", self.timeline.handler_for(event))]
+        calls, is_fault = [("timeline", self.timeline.handler_for(event))], event.type == FAULT
         for name in _PARTS:
-            if name not in self._failures and (handler := _handler(getattr(self, name), event)) is not None:
+            part: Consumer = getattr(self, name)
+            if name in self._failures or not (event.f in (part.consumes or ()) or (is_fault and part.consumes_faults)):
+                continue
+            if (handler := part.handler_for(event)) is not None:
                 calls.append((name, handler))
         return calls
 
@@ -54,13 +57,6 @@ class SharedState:
         """Remove a part that has failed, and the parts that are built on it."""
         for each in (part, *_BUILT_ON.get(part, ())):
             setattr(self, each, _Removed(f"the shared state ({each}) {self._failures.setdefault(each, failure)}"))
-
-
-def _handler(part: Any, event: Event) -> Handler | None:
-    if isinstance(part, Consumer):
-        is_wanted = part.consumes_faults if event.type == FAULT else False
-        return part.handler_for(event) if is_wanted or event.f in (part.consumes or ()) else None
-    return part.take if event.f in part.CONSUMES else None
 
 
 class _Removed:

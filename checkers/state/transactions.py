@@ -27,7 +27,7 @@ class Call(NamedTuple, Generic[_E]):
 class Transaction:
     """A completed `txn`. id: the transactional id. version: of the transaction protocol, or 0 if it is not known."""
 
-    __slots__ = ("completion", "did", "id", "invocation", "version")
+    __slots__ = ("completion", "id", "invocation", "version")
 
     def __init__(self, invocation: Event, completion: ev.Txn) -> None:
         self.invocation = invocation

@@ -10,19 +10,17 @@ Otherwise the voters are those in the history's header.
 
 from typing import Any
 
+from fencepost.checkers.core.routing import Consumer, handles
 from fencepost.histories import vocabulary as ev
-from fencepost.histories.event import Event
 
 VOTERS = "raft-voters"
 
 
-class VoterSets:
+class VoterSets(Consumer):
     """known: every node that has ever been a voter.
 
     can_change: the voter set is stored in the log, and voters are identified by their directories.
     """
-
-    CONSUMES = frozenset({VOTERS, "raft-state"})
 
     def __init__(self, header: dict[str, Any]) -> None:
         self.can_change = VOTERS in (header.get("observations") or ())
@@ -58,16 +56,17 @@ class VoterSets:
         """
         return tuple(dict.fromkeys((self.in_force, *map(self.of, self.in_force))))
 
-    def take(self, event: Event) -> None:
+    @handles()
+    def take(self, event: ev.RaftVoters | ev.RaftState) -> None:
         node = event.node
-        if not self.can_change or node is None:
+        if not self.can_change:
             return
         before = self.counted, self.lost
         if isinstance(event, ev.RaftVoters):
             self._by_node[node] = {voter: named for voter, *named in event.voters}
             self._own[node] = list(event.own[1:])
             self.known = tuple(dict.fromkeys((*self.known, *self._by_node[node])))
-        elif isinstance(event, ev.RaftState) and event.state == "leader" and event.leader_epoch > self._leader[0]:
+        elif event.state == "leader" and event.leader_epoch > self._leader[0]:
             self._leader = (event.leader_epoch, node)
         if node == self._leader[1]:
             self._in_force = self._by_node.get(node, self._in_force)

@@ -87,7 +87,7 @@ class Probe(Node):
 
 
 class Benchmark:
-    """One cluster with a given mode and number of partitions. `watch` observes it, and `probe` sends it requests.
+    """One cluster with a given mode and number of partitions. `recorder` observes it, and `probe` sends it requests.
 
     reload_us: the time that the first controller needed from its election until it was ready; 0 with KRaft.
     """
@@ -97,9 +97,9 @@ class Benchmark:
         self.partitions = partitions
         self.reload_us = 0
         self._claimed_us = 0
-        self.watch = ListeningRecorder()
-        self.watch.listeners = {ev.ControllerClaimed: self._on_claimed, ev.ControllerReady: self._on_ready}
-        self.cluster = _make_cluster(mode, partitions, seed, self.watch)
+        self.recorder = ListeningRecorder()
+        self.recorder.listeners = {ev.ControllerClaimed: self._on_claimed, ev.ControllerReady: self._on_ready}
+        self.cluster = _make_cluster(mode, partitions, seed, self.recorder)
         self.probe = Probe(PROBE_ID, "probe", self.cluster.simulation, self.cluster.network)
 
     def start_and_settle(self) -> None:
@@ -157,14 +157,14 @@ class Benchmark:
         return next(broker_id for broker_id in reversed(self.cluster.brokers) if broker_id not in taken)
 
 
-def _make_cluster(mode: str, partitions: int, seed: int, watch: ListeningRecorder) -> SimulatedCluster:
+def _make_cluster(mode: str, partitions: int, seed: int, recorder: ListeningRecorder) -> SimulatedCluster:
     kafka, client, world = assumptions.kafka_config(), ClientConfig(), assumptions.world()
     brokers = tuple(range(1, 1 + assumptions.BROKERS))
     topics = striped_topics(partitions, assumptions.PARTITIONS_PER_TOPIC, brokers, assumptions.REPLICATION_FACTOR)
     if mode == "zk":
         shape = Shape(brokers=assumptions.BROKERS, clients=0, zookeepers=assumptions.VOTERS)
         on_zookeeper = ZkCluster(
-            ClusterSetup(seed, shape, kafka, client, world, Composer(), watch),
+            ClusterSetup(seed, shape, kafka, client, world, Composer(), recorder),
             assumptions.zookeeper_config(),
             OldConsumerConfig(),
         )
@@ -173,6 +173,6 @@ def _make_cluster(mode: str, partitions: int, seed: int, watch: ListeningRecorde
         write_zookeeper_topics(on_zookeeper, topics)
         return on_zookeeper
     shape = Shape(controllers=assumptions.VOTERS, brokers=assumptions.BROKERS, clients=0, combined=True)
-    on_quorum = KRaftCluster(ClusterSetup(seed, shape, kafka, client, world, Composer(), watch))
+    on_quorum = KRaftCluster(ClusterSetup(seed, shape, kafka, client, world, Composer(), recorder))
     write_kraft_topics(on_quorum, topics)
     return on_quorum

@@ -23,7 +23,7 @@ class _NewLeaders:
         self._orphans = dict.fromkeys(benchmark.led_by(broker_id))
         self._broker_id = broker_id
         self.last_us: int | None = None
-        benchmark.watch.listeners[ev.LeaderStart] = self._on_leader
+        benchmark.recorder.listeners[ev.LeaderStart] = self._on_leader
 
     def _on_leader(self, event: ev.LeaderStart) -> None:
         if event.node != self._broker_id and event.key in self._orphans:
@@ -42,7 +42,7 @@ class _First:
     def __init__(self, benchmark: Benchmark, kind: type[E], matches: Callable[[E], bool]) -> None:
         self._matches = matches
         self.at_us: int | None = None
-        benchmark.watch.listeners[kind] = self._on_observation
+        benchmark.recorder.listeners[kind] = self._on_observation
 
     def _on_observation(self, event: Any) -> None:
         if self.at_us is None and self._matches(event):

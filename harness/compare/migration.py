@@ -67,8 +67,8 @@ class Migration:
         self._claimed_us: int | None = None
         self._leaders: dict[str, int | None] = {}
         self._leaderless_since_us: dict[str, int] = {}
-        watch = ListeningRecorder()
-        watch.listeners = {
+        recorder = ListeningRecorder()
+        recorder.listeners = {
             ev.MigrationStep: self._on_step,
             ev.MigrationState: self._on_state,
             ev.MigrationClaimed: self._on_claimed,
@@ -80,7 +80,9 @@ class Migration:
             ev.NodeStopped: self._on_stopped,
         }
         self.cluster = MigrationCluster(
-            ClusterSetup(setup.seed, setup.shape, setup.kafka, ClientConfig(), assumptions.world(), Composer(), watch),
+            ClusterSetup(
+                setup.seed, setup.shape, setup.kafka, ClientConfig(), assumptions.world(), Composer(), recorder
+            ),
             setup.zookeeper,
             OldConsumerConfig(),
             0,

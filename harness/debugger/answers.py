@@ -31,9 +31,9 @@ _LEFT_OUT = ("maximal_isr", "topic_id", "cache")
 class Answers:
     """Prints the answers to queries about one run."""
 
-    def __init__(self, run: StoredRun, page: Printer, positions: Positions) -> None:
+    def __init__(self, run: StoredRun, printer: Printer, positions: Positions) -> None:
         self._run = run
-        self._page = page
+        self._printer = printer
         self._positions = positions
         self._past = positions.past
 
@@ -43,21 +43,21 @@ class Answers:
         violation: the violation that the event shows, if any; it is printed first. limit: the number of causes.
         """
         if violation is not None:
-            self._page.line((f"  {violation['rule']}  ", "bold red"), violation["message"], hang=4)
-            print_explanation(self._page, violation)
+            self._printer.line((f"  {violation['rule']}  ", "bold red"), violation["message"], hang=4)
+            print_explanation(self._printer, violation)
             if isinstance(at, Event) and at.type == FAULT:
                 return  # the end of the run only marks the deadline
-            self._page.line(("  step by step, latest first", "bold"))
+            self._printer.line(("  step by step, latest first", "bold"))
         causes = self._positions.causes.chain(at)
         first = next(causes, None)
         if first is None:
-            self._page.line("  no cause in the cluster: faults and operations are scheduled before the run", hang=2)
+            self._printer.line("  no cause in the cluster: faults and operations are scheduled before the run", hang=2)
             return
         causes = itertools.chain([first], causes)
         for cause in itertools.islice(causes, limit):
-            self._page.line(f"  {seconds(cause.time_us):>9}  {cause.words}", (cause.gap, "dim"), hang=13)
+            self._printer.line(f"  {seconds(cause.time_us):>9}  {cause.words}", (cause.gap, "dim"), hang=13)
         if next(causes, None) is not None:
-            self._page.line((f"  `why {3 * limit}` shows more steps", "dim"))
+            self._printer.line((f"  `why {3 * limit}` shows more steps", "dim"))
 
     def messages(self, position: Position, words: Sequence[str]) -> None:
         """Print the last messages that arrived before a position, and those in flight."""
@@ -66,8 +66,8 @@ class Answers:
         arrived = [one for one in positions.arrivals[: position.arrivals] if self._message_matches(one, words)]
         if not arrived and not in_flight:
             raise InputError("no matching message was sent up to this point")
-        print_messages(self._page, self._positions, arrived[-_MESSAGES:], "arrived")
-        print_messages(self._page, self._positions, in_flight[-_MESSAGES:], "in flight")
+        print_messages(self._printer, self._positions, arrived[-_MESSAGES:], "arrived")
+        print_messages(self._printer, self._positions, in_flight[-_MESSAGES:], "in flight")
 
     def _message_matches(self, message: Message, words: Sequence[str]) -> bool:
         return not words or has_words(self._positions.message_words(message), words)
@@ -76,11 +76,11 @@ class Answers:
         """Print the differences between two states that match all the words."""
         found = [one for one in _differences(before, after, self._past.names) if has_words(" ".join(one), words)]
         span = f"{seconds(before.time_us)} -> {seconds(after.time_us)}"
-        self._page.line((span, "bold"), "" if found else "  no difference")
+        self._printer.line((span, "bold"), "" if found else "  no difference")
         for subject, change in found[:_DIFFERENCES]:
-            self._page.line((f"  {subject}  ", "bold"), change, hang=6)
+            self._printer.line((f"  {subject}  ", "bold"), change, hang=6)
         if len(found) > _DIFFERENCES:
-            self._page.line(
+            self._printer.line(
                 (f"  and {len(found) - _DIFFERENCES} more; add a node or a partition to filter them", "dim")
             )
 
@@ -90,26 +90,28 @@ class Answers:
         for event in self._past.all(ev.Injected):
             injected.setdefault(event.fault, event)
         for index, first in injected.items():
-            self._page.line(f"  {index:>3}  {seconds(first.time_us):>9}  {event_sentence(first, self._past)}", hang=18)
+            self._printer.line(
+                f"  {index:>3}  {seconds(first.time_us):>9}  {event_sentence(first, self._past)}", hang=18
+            )
         for index, fault in enumerate(self._run.spec.faults or ()):
             if index not in injected:
-                self._page.line(f"  {index:>3}  {fault['kind']} was never injected")
+                self._printer.line(f"  {index:>3}  {fault['kind']} was never injected")
 
     def outcome(self, what: str, time_us: int, outcome: WhatIfResult) -> None:
         """Print the result of `what-if`."""
-        self._page.line((f"from {seconds(time_us)} on, {what}", "bold"))
+        self._printer.line((f"from {seconds(time_us)} on, {what}", "bold"))
         for label, found in (("original", outcome.was), ("changed", outcome.now)):
             rules = dict.fromkeys(rule for rule, _, _ in found)
-            self._page.line(f"  {label:<9} " + ("VALID" if not found else f"INVALID  {', '.join(rules)}"), hang=12)
+            self._printer.line(f"  {label:<9} " + ("VALID" if not found else f"INVALID  {', '.join(rules)}"), hang=12)
         new = [one for one in outcome.now if one[0] not in {rule for rule, _, _ in outcome.was}]
         if new:
-            self._page.line(f"  new       {new[0][0]} at {seconds(new[0][1])}: {new[0][2]}", hang=12)
+            self._printer.line(f"  new       {new[0][0]} at {seconds(new[0][1])}: {new[0][2]}", hang=12)
         if outcome.first == (None, None):
-            self._page.line("  nothing else differs")
+            self._printer.line("  nothing else differs")
             return
-        self._page.line("  the first difference")
+        self._printer.line("  the first difference")
         for label, described in zip(("original", "changed"), self._describe_pair(*outcome.first), strict=True):
-            self._page.line(f"    {label:<8} {described}", hang=13)
+            self._printer.line(f"    {label:<8} {described}", hang=13)
 
     def _describe_pair(self, was: Event | None, now: Event | None) -> tuple[str, str]:
         """Describe two different events. If their sentences are equal, add the fields that differ."""

@@ -45,15 +45,15 @@ class Session:
     """
 
     def __init__(
-        self, run: StoredRun, page: Printer, watching: Callable[[], AbstractContextManager[ProgressListener]]
+        self, run: StoredRun, printer: Printer, watching: Callable[[], AbstractContextManager[ProgressListener]]
     ) -> None:
         self.run = run
         self.is_over = False
-        self._page = page
+        self._printer = printer
         self._watching = watching
         self._positions = Positions(run)
         self._names = self._positions.past.names
-        self._answers = Answers(run, page, self._positions)
+        self._answers = Answers(run, printer, self._positions)
         #: index of a violation's last event -> the violation
         self._violations = {
             violation["events"][-1]: violation for violation in reversed(run.violations) if violation.get("events")
@@ -96,8 +96,8 @@ class Session:
         """Print a summary of the run, and go to its first violation, if any."""
         run = self.run
         found = ", ".join(dict.fromkeys(violation["rule"] for violation in run.violations))
-        self._page.listed("note", run.notes, style="yellow")
-        self._page.line(
+        self._printer.listed("note", run.notes, style="yellow")
+        self._printer.line(
             (str(run.run_directory), "bold"),
             f"  {run.spec.mode} seed {run.spec.seed}, {seconds(run.end_us)}, {count(len(run.events), 'event')}  ",
             (f"{run.verdict.upper()}  {found}".rstrip(), "" if run.verdict == "valid" else "bold red"),
@@ -110,7 +110,7 @@ class Session:
 
     def refit(self) -> None:
         """Adapt to the terminal's current width."""
-        self._page.fit()
+        self._printer.fit()
 
     @property
     def prompt(self) -> str:
@@ -168,13 +168,13 @@ class Session:
             words = "nothing has happened yet"
             if before is not None:
                 words = f"previous event, at {seconds(before.time_us)}: {event_sentence(before, self._positions.past)}"
-            self._page.line(time, (words, "dim"), hang=4)
+            self._printer.line(time, (words, "dim"), hang=4)
         elif isinstance(at, Event):
-            self._page.line(time, (f"#{at.index}  ", "dim"), event_sentence(at, self._positions.past), hang=4)
+            self._printer.line(time, (f"#{at.index}  ", "dim"), event_sentence(at, self._positions.past), hang=4)
             if at.index in self._violations:
-                self._page.line((f"    this violates {self._violations[at.index]['rule']}", "bold red"))
+                self._printer.line((f"    this violates {self._violations[at.index]['rule']}", "bold red"))
         else:
-            self._page.line(time, self._positions.message_words(at), hang=4)
+            self._printer.line(time, self._positions.message_words(at), hang=4)
 
     def _step(
         self, find: Callable[[Position, str, Sequence[str]], Position | None], where: str, words: Sequence[str]
@@ -223,13 +223,15 @@ class Session:
         state, nodes = self._now(), self._nodes()
         thing = "-".join(words).lower()
         if not words:
-            print_cluster(self._page, state, self._names)
+            print_cluster(self._printer, state, self._names)
         elif thing in nodes or (thing.isdecimal() and int(thing) in nodes.values()):
-            print_node(self._page, state, self._names, self._positions, nodes[thing] if thing in nodes else int(thing))
+            print_node(
+                self._printer, state, self._names, self._positions, nodes[thing] if thing in nodes else int(thing)
+            )
         elif thing in state.partitions:
-            print_partition(self._page, state, self._names, thing)
+            print_partition(self._printer, state, self._names, thing)
         elif found := [one for one in coordinated(state) if thing in ("transactions", one.transactional_id.lower())]:
-            print_transactions(self._page, found)
+            print_transactions(self._printer, found)
         elif " ".join(words) in group_ids(state):
             self._run_tool("kafka-consumer-groups", ["--group", " ".join(words)])
         else:
@@ -264,7 +266,7 @@ class Session:
 
     def _run_tool(self, tool: str, words: Sequence[str]) -> None:
         for line in run_tool(self._now(), tool, words):
-            self._page.line(line, hang=4)
+            self._printer.line(line, hang=4)
 
     def _what_if(self, words: Sequence[str]) -> None:
         text, time_us = " ".join(words), self.position.time_us
@@ -290,10 +292,10 @@ class Session:
         for name, command in self.commands.items():
             usage = f"  {name} {command.usage}".rstrip()
             if len(usage) > _USAGE - 2:
-                self._page.line((usage, "bold"), hang=6)
+                self._printer.line((usage, "bold"), hang=6)
                 usage = ""
-            self._page.line((f"{usage:<{_USAGE}}", "bold"), command.about, hang=_USAGE)
-        self._page.line("Commands can be abbreviated. An empty line repeats `next` or `back`.")
+            self._printer.line((f"{usage:<{_USAGE}}", "bold"), command.about, hang=_USAGE)
+        self._printer.line("Commands can be abbreviated. An empty line repeats `next` or `back`.")
 
     def _quit(self, words: Sequence[str]) -> None:
         self.is_over = True

@@ -32,7 +32,7 @@ def coordinated(state: ClusterState) -> list[Coordinated]:
     )
 
 
-def print_transactions(page: Printer, found: list[Coordinated], broker: int | None = None) -> None:
+def print_transactions(printer: Printer, found: list[Coordinated], broker: int | None = None) -> None:
     """Print one line for each id and coordinator; with `broker`, only for that coordinator."""
     newest = {one.transactional_id: one.coordinator_epoch for one in found}
     rows = [
@@ -48,11 +48,11 @@ def print_transactions(page: Printer, found: list[Coordinated], broker: int | No
         if broker in (None, one.broker)
     ]
     if rows:
-        page.line()
-        page.table(_COLUMNS, rows, 2)
+        printer.line()
+        printer.table(_COLUMNS, rows, 2)
 
 
-def print_open_transactions(page: Printer, state: ClusterState, name: str) -> None:
+def print_open_transactions(printer: Printer, state: ClusterState, name: str) -> None:
     """Print the last stable offset of a partition that has had transactions, and what holds it back."""
     broker = state.cluster.running_brokers().get(state.partition(name).leader)
     replica = None if broker is None else broker.replica_manager.partitions.get(name)
@@ -60,7 +60,7 @@ def print_open_transactions(page: Printer, state: ClusterState, name: str) -> No
         return
     index, ids = replica.log.transactions, {one.value.producer_id: one for one in coordinated(state)}
     aborted = ", ".join(f"{one.first_offset} to {one.marker_offset}" for one in index.aborted[-3:])
-    page.line(
+    printer.line(
         f"  last stable offset {replica.last_stable_offset}"
         + (f"; the last aborted transactions are at {aborted}" if aborted else ""),
         hang=4,
@@ -72,4 +72,4 @@ def print_open_transactions(page: Printer, state: ClusterState, name: str) -> No
             if owner is None
             else (f"{owner.transactional_id} is {owner.value.state} on broker {owner.broker}")
         )
-        page.line(f"  open since offset {first_offset}: producer {producer_id}; {known}", hang=4)
+        printer.line(f"  open since offset {first_offset}: producer {producer_id}; {known}", hang=4)

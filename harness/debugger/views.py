@@ -19,7 +19,7 @@ _COLUMNS = ("role", "leader", "epoch", "ISR", "high watermark", "log end", "on d
 _MAX_MESSAGES = 6
 
 
-def print_cluster(page: Printer, state: ClusterState, names: NodeNames) -> None:
+def print_cluster(printer: Printer, state: ClusterState, names: NodeNames) -> None:
     """Print one line for each node and each partition, and name the brokers whose view is stale."""
     rows = []
     for node, described in state.nodes.items():
@@ -29,12 +29,12 @@ def print_cluster(page: Printer, state: ClusterState, names: NodeNames) -> None:
         broker = state.cluster.running_brokers().get(node) if node in state.cluster.brokers else None
         lifecycle = str(described.get("broker", {}).get("state", "-"))
         rows.append((names(node), condition, lifecycle, quorum, "-" if broker is None else _controller(state, broker)))
-    page.table(("node", "process", "broker", "quorum", "controller"), rows, 2)
+    printer.table(("node", "process", "broker", "quorum", "controller"), rows, 2)
     decided = [state.partition(name) for name in state.partitions]
     if decided:
-        page.line()
-        page.table(("partition", "leader", "epoch", "ISR", "replicas", "stale on"), list(map(_summary, decided)), 2)
-    print_transactions(page, coordinated(state))
+        printer.line()
+        printer.table(("partition", "leader", "epoch", "ISR", "replicas", "stale on"), list(map(_summary, decided)), 2)
+    print_transactions(printer, coordinated(state))
 
 
 def _summary(partition: PartitionState) -> tuple[str, ...]:
@@ -45,11 +45,11 @@ def _summary(partition: PartitionState) -> tuple[str, ...]:
     return tuple(map(str, cells))
 
 
-def print_partition(page: Printer, state: ClusterState, names: NodeNames, name: str) -> None:
+def print_partition(printer: Printer, state: ClusterState, names: NodeNames, name: str) -> None:
     """Print a partition's committed state, and each broker's view of its replica."""
     partition = state.partition(name)
     leader = partition.leader if partition.leader >= 0 else "none"
-    page.line(
+    printer.line(
         (f"{name}  ", "bold"),
         f"committed: leader {leader}, leader epoch {partition.leader_epoch}, ISR {partition.isr}, "
         f"replicas {partition.replicas}, partition epoch {partition.partition_epoch}",
@@ -57,52 +57,52 @@ def print_partition(page: Printer, state: ClusterState, names: NodeNames, name: 
     )
     rows = [(names(node), *_cells(state, partition, node)) for node in partition.on]
     if rows:
-        page.table(("", *_COLUMNS), rows, 2)
+        printer.table(("", *_COLUMNS), rows, 2)
     for node in partition.replicas:
         if node not in partition.on:
-            page.line(f"  {names(node)} {'does not host it' if state.cluster.is_running(node) else 'is down'}")
-    print_open_transactions(page, state, name)
+            printer.line(f"  {names(node)} {'does not host it' if state.cluster.is_running(node) else 'is down'}")
+    print_open_transactions(printer, state, name)
 
 
-def print_node(page: Printer, state: ClusterState, names: NodeNames, positions: Positions, node: int) -> None:
+def print_node(printer: Printer, state: ClusterState, names: NodeNames, positions: Positions, node: int) -> None:
     """Print a node's state, its unsynced files and its messages in flight."""
     process = state.cluster.node(node)
     described = state.nodes.get(node, {})
     condition = "paused" if process.paused else "running" if process.running else "down"
-    page.line((f"{names(node)}  ", "bold"), condition)
+    printer.line((f"{names(node)}  ", "bold"), condition)
     for part in ("raft", "controller", "zookeeper"):
         if described.get(part):
-            page.line(f"  {'quorum' if part == 'raft' else part:<12}{facts(described[part])}", hang=14)
+            printer.line(f"  {'quorum' if part == 'raft' else part:<12}{facts(described[part])}", hang=14)
     broker = state.cluster.running_brokers().get(node) if node in state.cluster.brokers else None
     if broker is not None:
         groups = [f"{name} (generation {group['generation']})" for name, group in described["broker"]["groups"].items()]
         nested = ("cache", "partitions", "groups", "transactions")
         alone = {name: fact for name, fact in described["broker"].items() if name not in nested}
-        page.line(f"  {'broker':<12}{facts(alone)}", hang=14)
-        page.line(f"  {'sees as controller':<20}{_controller(state, broker)}")
+        printer.line(f"  {'broker':<12}{facts(alone)}", hang=14)
+        printer.line(f"  {'sees as controller':<20}{_controller(state, broker)}")
         if groups:
-            page.line(f"  {'groups':<12}{', '.join(groups)}", hang=14)
+            printer.line(f"  {'groups':<12}{', '.join(groups)}", hang=14)
         hosted = [state.partition(name) for name in state.partitions]
         rows = [(one.name, *_cells(state, one, node)) for one in hosted if node in one.on]
         if rows:
-            page.table(("partition", *_COLUMNS), rows, 2)
-        print_transactions(page, coordinated(state), node)
+            printer.table(("partition", *_COLUMNS), rows, 2)
+        print_transactions(printer, coordinated(state), node)
     waiting = [name.partition("/")[0] for name, file in sorted(process.disk.files.items()) if not file.is_synced]
     if waiting:
-        page.line(f"  {'not synced':<12}{', '.join(dict.fromkeys(waiting))}", hang=14)
+        printer.line(f"  {'not synced':<12}{', '.join(dict.fromkeys(waiting))}", hang=14)
     if process.backlog:
-        page.line(f"  {'waiting':<12}{count(len(process.backlog), 'callback')} will run after the pause", hang=14)
+        printer.line(f"  {'waiting':<12}{count(len(process.backlog), 'callback')} will run after the pause", hang=14)
     near = [message for message in positions.in_flight(state.time_us) if node in (message.source, message.destination)]
-    print_messages(page, positions, near[-_MAX_MESSAGES:], "in flight")
+    print_messages(printer, positions, near[-_MAX_MESSAGES:], "in flight")
 
 
-def print_messages(page: Printer, positions: Positions, messages: Sequence[Message], label: str) -> None:
+def print_messages(printer: Printer, positions: Positions, messages: Sequence[Message], label: str) -> None:
     """Print messages under a heading, each with its send time, latency and content."""
     if messages:
-        page.line((f"  {label}", "bold"))
+        printer.line((f"  {label}", "bold"))
     for message in messages:
         took = "lost" if message.arrived_us is None else f"+{(message.arrived_us - message.sent_us) / 1_000:.1f} ms"
-        page.line(f"  {seconds(message.sent_us):>9} {took:>9}  {positions.message_words(message)}", hang=6)
+        printer.line(f"  {seconds(message.sent_us):>9} {took:>9}  {positions.message_words(message)}", hang=6)
 
 
 def _controller(state: ClusterState, broker: KafkaApis) -> str:

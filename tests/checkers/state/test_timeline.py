@@ -57,6 +57,13 @@ def test_roles_end_with_the_process_but_not_with_a_pause(history: History) -> No
     ]
 
 
+def test_a_base_class_selects_the_events_of_its_subclasses(history: History) -> None:
+    history.leads(1)
+    history.add("node-stopped", 1)
+    history.add("log-opened", 1, KEY)
+    assert [event.index for event in history.timeline().all(ev.LogPosition, ev.LeaderStart)] == [0, 2]
+
+
 def test_stale_metadata_of_a_real_broker_gives_a_dead_one_no_role(history: History) -> None:
     history.add("node-stopped", 1)
     history.add("leader-seen", 1, KEY, 3, isr=[1, 2], replicas=[1, 2])
