@@ -43,7 +43,7 @@ class Produce(KeyedOperation, f="produce", key="partition"):
     records: Sequence[str]
     acks: int
     idempotent: bool = False
-    retries: int | None = None
+    retries: bool = False
     base_offset: int | None = None
     offsets: Sequence[int] | None = None
     leader_epochs: Sequence[int] = SOME
@@ -167,6 +167,7 @@ class CreateTopic(TopicChange, f="create-topic"):
     partitions: int = -1
     replication_factor: int = -1
     configs: Mapping[str, Any] | None = None
+    assignments: Sequence[Sequence[int]] | None = None
 
 
 class CreatePartitions(TopicChange, f="create-partitions"):
@@ -297,6 +298,7 @@ class TransactionalOperation(KeyedOperation, key="transactional id"):
     fatal: bool = False
     producer_id: Epoch = -1
     producer_epoch: Epoch = -1
+    transaction_version: Epoch = 0
 
 
 class InitTransactions(TransactionalOperation, f="init-transactions"):
@@ -323,4 +325,3 @@ class Txn(TransactionalOperation, f="txn"):
     inputs: Mapping[str, tuple[str, int]] = EMPTY
     end: Literal["commit", "abort"] | None = None
     end_us: int | None = None
-    transaction_version: Epoch = 0

@@ -48,7 +48,7 @@ class OperationReader(Reader):
                 producer=f"producer (process {event.process})",
                 channel=event.process if event.idempotent else None,
                 is_idempotent=event.idempotent,
-                has_hidden_retries=bool(event.retries),
+                has_hidden_retries=event.retries,
             )
             for record in event.records
         ]

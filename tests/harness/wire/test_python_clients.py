@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from declared_fields import differences
 from wire_cluster import assert_valid
 
 from fencepost.harness.wire.execution import WireExecution
@@ -161,3 +162,4 @@ def test_a_client_writes_and_reads_through_failovers(client: Callable[[str], lis
     replay = WireExecution.replaying(execution.recording)
     replay.run_to_end()
     assert digest(replay.recorder.events) == digest(events)
+    assert differences(events) == []

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from declared_fields import differences
 from real_sandbox import why_not
 
 from fencepost.checkers.suite.checker_set import run_checkers
@@ -117,6 +118,7 @@ def test_the_run_is_stored_with_the_servers_logs(real_run: tuple[Path, dict[str,
     assert sorted(log.name for log in (run / "logs").iterdir()) == ["201.log", "202.log", "203.log"]
     assert "LEADING" in "".join(log.read_text() for log in (run / "logs").iterdir())
     assert report["replay"].endswith("--schedule store/real-zookeeper-1")
+    assert differences(read_history(run / "history.jsonl").events) == []
 
 
 def test_one_impossible_read_is_found(real_run: tuple[Path, dict[str, Any]]) -> None:

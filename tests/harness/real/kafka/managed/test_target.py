@@ -12,8 +12,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from declared_fields import differences
 from real_sandbox import why_not
 
+from fencepost import read_history
 from fencepost.harness.real.java.distributions import java_command, kafka_class_path
 from fencepost.histories.errors import InputError
 
@@ -82,6 +84,7 @@ def test_acks_1_loses_what_only_a_deposed_leader_had(tmp_path: Path) -> None:
     assert lost["message"].startswith("The setting acks=1 permits this loss.")
     assert any("was cut off from" in line for line in lost["because"])
     assert (tmp_path / report["run_directory"] / "report.html").is_file()
+    assert differences(read_history(tmp_path / report["run_directory"] / "history.jsonl").events) == []
     verdicts = {checker["checker"]: checker["verdict"] for checker in report["checkers"]}
     assert verdicts == {
         **dict.fromkeys(verdicts, "valid"),
