@@ -270,9 +270,9 @@ class DuringFaults(DeadlineChecker):
                 self._unregistered.add(change.broker)
         if changes.brokers:
             self._update_all(event)
-            return
         for name in dict.fromkeys(change.partition for change in changes.partitions):
-            self.stop(self._commit, key=name)
+            if not changes.brokers:
+                self.stop(self._commit, key=name)
             self._update_partition(name, event)
 
     @handles()
@@ -390,6 +390,8 @@ class DuringFaults(DeadlineChecker):
 
     def _commit_needs(self, clock: Clock) -> Iterable[Needs]:
         metadata, leader = self.state.metadata, self._leaders[clock.key]
+        if clock.key not in metadata.partitions:  # a leader may append before it learns that its topic is deleted
+            return ()
         followers = [member for member in self._online_isr(clock.key) if member != leader.node]
         # The minimum may have risen since the leader last reported it.
         wanted = int(metadata.setting(topic_of(clock.key), "min.insync.replicas", "1"))

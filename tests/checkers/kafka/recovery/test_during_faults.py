@@ -370,6 +370,22 @@ def test_a_commit_needs_the_minimum_that_was_set_after_the_leader_started(minimu
     assert found(history, 12_100_000) == broken
 
 
+@pytest.mark.parametrize("with_broker", [False, True])
+@pytest.mark.parametrize("appends_first", [False, True])
+def test_nothing_is_due_for_a_deleted_topic(appends_first: bool, with_broker: bool) -> None:
+    history = led_by_11()
+    change(history, [11, 12])
+    if appends_first:
+        appends(history, 2 * SECOND)
+    broker = {"broker_id": 14, "incarnation_id": "of 14", "broker_epoch": 14, "fenced": False}
+    records = [(98, "RegisterBrokerRecord", broker)] * with_broker + [(99, "RemoveTopicRecord", {"topic_id": "t"})]
+    history.applied(1, 100, "deleted", *records)
+    if not appends_first:
+        appends(history, 2 * SECOND)
+    assert found(history, 60 * SECOND) == []
+    assert checked(history).verdict == "valid"
+
+
 @pytest.mark.parametrize(("high_watermark", "broken"), [(8, []), (7, ["CommitBoundedTime"])])
 def test_a_commit_ends_the_time_limit(high_watermark: int, broken: list[str]) -> None:
     history = led_by_11()
