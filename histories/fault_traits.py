@@ -61,6 +61,9 @@ class Trait(Flag):
     CHANGES_VOTERS = auto()
     ROLLS_BACK_MIGRATION = auto()
 
+    #: Changes what brokers answer to real clients. It is injected when it first meets a request.
+    MEETS_REQUESTS = auto()
+
     #: Cannot be injected into a real server from outside.
     SIMULATION_ONLY = auto()
     #: On a real server it needs Fencepost's LD_PRELOAD library.
@@ -131,6 +134,11 @@ TRAITS: dict[str, Trait] = {
     "finalise-early": Trait.NONE,
     "roll-back": Trait.ROLLS_BACK_MIGRATION | Trait.INSTANT,
     "hasty-roll-back": Trait.ROLLS_BACK_MIGRATION | Trait.INSTANT,
+    # Protocol
+    "fail": Trait.MEETS_REQUESTS | Trait.SIMULATION_ONLY,
+    "throttle": Trait.MEETS_REQUESTS | Trait.SIMULATION_ONLY,
+    "stale-metadata": Trait.MEETS_REQUESTS | Trait.SIMULATION_ONLY,
+    "close-idle": Trait.MEETS_REQUESTS | Trait.SIMULATION_ONLY,
 }
 
 

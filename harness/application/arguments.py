@@ -139,11 +139,20 @@ def typed_fault(line: str) -> dict[str, Any]:
         *words, _, fault["duration"] = words
     elif not has_trait(kind, Trait.INSTANT):
         fault["duration"] = _UNTIL_HEALED
+    if has_trait(kind, Trait.MEETS_REQUESTS):
+        words = _named_words(words)
     if target := [word for word in words if "=" not in word]:
         fault["target"] = f"node {target[-1]}" if re.fullmatch(r"(broker )?\d+", " ".join(target)) else " ".join(target)
     for name, _, value in (word.partition("=") for word in words if "=" in word):
         fault[name] = _value(name, value)
     return fault
+
+
+def _named_words(words: list[str]) -> list[str]:
+    """Turn `Produce with ERROR on TARGET` into `request=Produce error=ERROR TARGET`."""
+    line = re.sub(r"^(\w+) with (\w+)", r"request=\1 error=\2", " ".join(words))
+    line = re.sub(r"^([A-Z]\w*)(?= |$)", r"request=\1", line)
+    return [word for word in line.split() if word != "on"]
 
 
 def _value(name: str, text: str) -> Any:

@@ -18,6 +18,7 @@ HELP = (
     "  kill leader orders-0 for 5s",
     "  isolate broker 2",
     "  slow broker 1 others=brokers latency=80ms",
+    "  fail Produce with NOT_ENOUGH_REPLICAS for 3s",
     f"Scenarios: {', '.join(name for name, scenario in SCENARIOS.items() if not scenario.kills)}",
     "Also: heal, status, help, quit. `fencepost faults` lists all kinds.",
 )
@@ -33,6 +34,7 @@ def status(cluster: LiveCluster, most: int | None = None) -> list[str]:
         nodes = map(execution.cluster.node, execution.cluster.brokers)
         brokers = [f"{node.node_id} {'paused' if node.paused else 'up' if node.running else 'DOWN'}" for node in nodes]
         lines = [f"brokers  {', '.join(brokers)}; controller {state.controller or 'none'}"]
+        lines += execution.gateway.refusals()
         try:
             names = [name for name in state.partitions if not name.startswith("__")]
             partitions = list(map(state.partition, names[:most]))

@@ -61,7 +61,7 @@ class LiveCluster:
     recover_within: the time for progress after the faults, such as "30s". By default it follows the clients' timeouts.
     verify, input_ids, output_ids: command lines, as for `fencepost exec`. timeout: how long each may run.
     store: where `assert_valid` stores a run that is not valid. records: store what the clients sent, for a replay.
-    host, port, advertised_host, controllers, zookeepers, combined, strict: as for `fencepost cluster`.
+    host, port, advertised_host, controllers, zookeepers, combined, strict, first_broker_id: as for `fencepost cluster`.
     Raises InputError if an argument is invalid, or if the cluster cannot listen.
     """
 
@@ -96,6 +96,7 @@ class LiveCluster:
         zookeepers: int = 3,
         combined: bool = False,
         strict: bool = False,
+        first_broker_id: int = 1,
     ) -> None:
         if mode not in ("kraft", "zk") or not 1 <= instances <= _MOST_INSTANCES:
             raise InputError(f"the mode must be kraft or zk, and the instances must be 1 to {_MOST_INSTANCES}")
@@ -119,7 +120,13 @@ class LiveCluster:
         settings, configs = from_file | arguments.as_texts(properties), arguments.as_texts(topic_config)
         first_topics = [arguments.read_topic_argument(text, configs) for text in arguments.several(topics)]
         spec = wire_spec(
-            seed, brokers=brokers, instances=instances, mode=mode, properties=settings, topics=first_topics
+            seed,
+            brokers=brokers,
+            instances=instances,
+            mode=mode,
+            properties=settings,
+            topics=first_topics,
+            first_broker_id=first_broker_id,
         )
         shape = replace(spec.run.shape, controllers=controllers, zookeepers=zookeepers, combined=combined)
         check_shape(shape, "the cluster")

@@ -173,7 +173,7 @@ def check_application(
         "scenarios": [name for name, _ in course.scenarios],
         "missed_scenarios": missed,
         "faults": list(run.coverage.faults),
-        "notes": [note for note in own.notes if note not in own.gaps],
+        "notes": [*execution.gateway.refusals(), *(note for note in own.notes if note not in own.gaps)],
         "checked": own.covered,
         "not_checked": own.not_covered,
         "failures": course.failures,

@@ -15,6 +15,8 @@ from fencepost.harness.simulation.recovered import has_recovered
 from fencepost.harness.simulation.spec import asked_in_header, check_spec, config_of, with_required_quorum
 from fencepost.harness.simulation.timing import phases
 from fencepost.harness.wire.broker.api import MalformedFrame
+from fencepost.harness.wire.broker.failures import wrong_field
+from fencepost.harness.wire.broker.faults import ProtocolFaults
 from fencepost.harness.wire.broker.listener import listen
 from fencepost.harness.wire.broker.operations import Operations
 from fencepost.harness.wire.broker.shared import SharedContext
@@ -75,7 +77,9 @@ class WireExecution(Execution):
         """Replace the simulated clients with the hosts of the applications, and give the brokers their listeners."""
         cluster = self.cluster
         self._operations = Operations(cluster.simulation, self.context, len(cluster.clients))
-        self.gateway = Gateway(self.context, self._operations)
+        max_idle_us = 1000 * int(self.context.properties["connections.max.idle.ms"])
+        faults = cluster.protocol_faults = ProtocolFaults(cluster, max_idle_us)
+        self.gateway = Gateway(self.context, self._operations, faults)
         self.hosts = [
             ApplicationHost(
                 client.node_id,
@@ -93,7 +97,7 @@ class WireExecution(Execution):
         for host in self.hosts:
             host.gateway = self.gateway
         cluster.clients[:] = self.hosts
-        cluster.simulation.shared(ExtraHandlers).makers.append(partial(listen, self.context, self._operations))
+        cluster.simulation.shared(ExtraHandlers).makers.append(partial(listen, self.context, self._operations, faults))
         if self.wire_spec.contents is not None:
             self.recorder.subscribe(partial(observe_deletions, cluster))
 
@@ -182,7 +186,11 @@ class WireExecution(Execution):
         earlier = self.spec.faults or []
         faults = [stored_form(fault, f"the faults: fault {index}") for index, fault in enumerate(faults, len(earlier))]
         check_spec(replace(self.spec, faults=[*earlier, *faults]), "the faults")
-        added = [fault.to_data() for fault in schedule_from_data([*earlier, *faults], "the faults")[len(earlier) :]]
+        schedule = schedule_from_data([*earlier, *faults], "the faults")
+        for index, one in enumerate(schedule):
+            if (wrong := wrong_field(one, self.spec.mode)) is not None:
+                raise InputError(f"the faults: fault {index}: {wrong}")
+        added = [fault.to_data() for fault in schedule[len(earlier) :]]
         for fault in added:
             if fault.get("at_us") is not None:
                 fault["at_us"] += self.cluster.now_us

@@ -10,16 +10,20 @@ from functools import partial
 
 from fencepost.harness.wire.broker.api import OWN_CLIENT_ID, MalformedFrame, RequestFrame, ResponseFrame, request_frames
 from fencepost.harness.wire.broker.call import report_point
+from fencepost.harness.wire.broker.faults import ProtocolFaults
 from fencepost.harness.wire.broker.operations import Operations
 from fencepost.harness.wire.broker.shared import Session, SharedContext
 from fencepost.harness.wire.codec.reader import MalformedError, Message, Reader
+from fencepost.harness.wire.codec.schemas import request_title
 from fencepost.harness.wire.codec.writer import response_frame
 from fencepost.harness.wire.requests.api_versions import API_VERSIONS
 from fencepost.harness.wire.requests.offsets import COMMITS
+from fencepost.histories.plurals import count
 from fencepost.model.client.client_node import ClientNode
 from fencepost.model.kernel.connection import Connection
 
 _LENGTH_BYTES = 4
+_MAX_REFUSALS = 10
 
 
 class ApplicationHost(ClientNode):
@@ -62,7 +66,7 @@ class Gateway:
     own_connections: those on which Fencepost has written for a test.
     """
 
-    def __init__(self, context: SharedContext, operations: Operations) -> None:
+    def __init__(self, context: SharedContext, operations: Operations, faults: ProtocolFaults) -> None:
         self.output: list[tuple[int, bytes | None]] | None = None
         self.requests: Counter[tuple[str, str, int]] = Counter()
         self.refused: Counter[str] = Counter()
@@ -70,6 +74,7 @@ class Gateway:
         self._context = context
         self._frames = request_frames(context.mode)
         self._operations = operations
+        self._faults = faults
         self._max_frame_bytes = int(context.properties["socket.request.max.bytes"])
         self._connections: dict[int, ClientConnection] = {}
         self._free_channels: list[int] = []
@@ -81,6 +86,13 @@ class Gateway:
             if client_id != OWN_CLIENT_ID:
                 numbers[api] += number
         return numbers
+
+    def refusals(self) -> list[str]:
+        """Return a line for each of the first reasons why connections were closed; unsupported requests come first."""
+        reasons = sorted(self.refused, key=lambda why: not why.endswith("not supported"))
+        lines = [f"the cluster closed a connection: {why}" for why in reasons[:_MAX_REFUSALS]]
+        more = len(reasons) - len(lines)
+        return [*lines, f"it closed connections for {count(more, 'more reason')}"] if more else lines
 
     # --- from the clients ---------------------------------------------------------------------------------------------
 
@@ -96,6 +108,7 @@ class Gateway:
         connection = self._connections[number] = ClientConnection(Session(number, host.index, broker_id), host, channel)
         callbacks = partial(self._on_response, connection), partial(self._drop, connection)
         connection.stream = host.network.open(host, broker_id, f"application {channel}", *callbacks)
+        self._faults.on_open(connection.session, connection.stream)
 
     def receive(self, number: int, data: bytes) -> None:
         """Take bytes from a client, and send each complete request to the broker."""
@@ -138,6 +151,7 @@ class Gateway:
             connection.is_held = False
             del unread[:end]
             if frame.is_own:
+                connection.session.is_own = True
                 self.own_connections.add(connection.session.number)
             self.requests[frame.header.client_id, frame.api.name, frame.header.version] += 1
             self._operations.on_request(frame)
@@ -148,12 +162,13 @@ class Gateway:
         header = reader.header()
         frame = self._frames.get(header.api_key)
         if frame is None:
-            raise MalformedError(f"API {header.api_key} is not supported")
+            title = request_title(header.api_key) or "a request that Kafka does not have"
+            raise MalformedError(f"{title} (API {header.api_key}) is not supported")
         if header.version in frame.api.versions:
             return frame(session, header, reader.request(frame.api.name, header.version))
         if header.api_key == API_VERSIONS:
             return frame(session, header._replace(version=0), Message(is_unsupported=True))
-        raise MalformedError(f"version {header.version} of {frame.__name__} is not supported")
+        raise MalformedError(f"version {header.version} of {frame.api.title} (API {header.api_key}) is not supported")
 
     # --- to the clients -----------------------------------------------------------------------------------------------
 
@@ -191,5 +206,6 @@ class Gateway:
     def _drop(self, connection: ClientConnection) -> None:
         if self._connections.pop(connection.session.number, None) is not None:
             self._free_channels.append(connection.channel)
+            self._faults.on_close(connection.session)
             self._operations.abandon(connection.session)
             self.hang_up(connection.session.number)

@@ -15,7 +15,7 @@ from fencepost.histories.group_partitions import OFFSETS_TOPIC, TRANSACTIONS_TOP
 from fencepost.model.configuration.checked import read_server_properties, read_topic_properties
 from fencepost.model.configuration.known import server_fields
 from fencepost.model.configuration.properties_file import Property
-from fencepost.model.configuration.shape import Shape
+from fencepost.model.configuration.shape import FIRST_CONTROLLER_ID, Shape
 from fencepost.nemesis.core.spellings import stored_form
 from fencepost.nemesis.core.targets import is_topic
 
@@ -45,6 +45,7 @@ _LIVE_ON_ZOOKEEPER = {"zookeeper.session.timeout.ms": "6000"}
 #: The broker properties that only real clients can notice, with Kafka's defaults.
 WIRE_PROPERTIES = {
     "auto.create.topics.enable": "true",
+    "connections.max.idle.ms": "600000",
     "delete.topic.enable": "true",
     "message.max.bytes": "1048588",
     "fetch.max.bytes": "57671680",
@@ -120,6 +121,7 @@ def wire_spec(
     properties: Mapping[str, str] | None = None,
     faults: Iterable[dict[str, Any]] = (),
     mode: str = "kraft",
+    first_broker_id: int = 1,
 ) -> WireSpec:
     """Return the spec of a cluster with `LIVE_PROPERTIES` and the user's broker properties. Raises InputError."""
     given = dict(properties or {})
@@ -130,11 +132,15 @@ def wire_spec(
     factor = min(brokers, int(given.get("default.replication.factor", 3)))
     replication = {"default.replication.factor": str(factor), "min.insync.replicas": str(min(2, factor))}
     defaults = {**LIVE_PROPERTIES, **({} if mode == "kraft" else _LIVE_ON_ZOOKEEPER), **replication}
+    last_first = max(1, FIRST_CONTROLLER_ID - brokers)
+    if type(first_broker_id) is not int or not 0 <= first_broker_id <= last_first:
+        raise InputError(f"--first-broker-id {first_broker_id!r:.60}: it must be from 0 to {last_first}")
+    ids = () if first_broker_id == 1 else tuple(range(first_broker_id, first_broker_id + brokers))
     run = RunSpec(
         seed,
         mode,
         "kafka-defaults",
-        Shape(brokers=brokers, clients=instances),
+        Shape(brokers=brokers, clients=instances, own_broker_ids=ids),
         properties={**defaults, **given},
         workload=[],
         faults=[stored_form(fault, f"fault {index}") for index, fault in enumerate(faults)],

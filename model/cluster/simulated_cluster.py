@@ -64,6 +64,8 @@ class SimulatedCluster(DiskFaults):
         self.brokers = shape.broker_ids()
         self.client_ids = shape.client_ids()
         self.servers: dict[int, Any] = {}
+        #: Set if real clients connect; see `nemesis.core.cluster.ProtocolFaults`.
+        self.protocol_faults: Any = None
         self._operators: ClientNode | None = None
         self.clients: list[ClientNode] = [
             self.make_client(index, node_id, client_config) for index, node_id in enumerate(self.client_ids)

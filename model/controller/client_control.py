@@ -27,12 +27,18 @@ from fencepost.model.protocol.controller import AdminResponse
 QUOTAS = ("producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate")
 
 
+def is_quota_value(name: str, value: str) -> bool:
+    """Return whether a quota can have this value. It is above 0, and whole if it is a byte rate."""
+    digits = value if name.endswith("_byte_rate") else value.replace(".", "", 1)
+    return digits.isdecimal() and 0 < float(value) <= 2**63
+
+
 def client_setting(arguments: dict[str, Any]) -> tuple[str, str, str, str | None] | None:
     """Return (entity type, entity name, quota or mechanism, value) of an `alter-client`, or None if it is invalid."""
     kind, name, key = arguments["resource_type"], arguments["resource_name"], arguments["key"]
     value = None if arguments["value"] is None else str(arguments["value"])
     is_credential = kind == "user" and name != "" and key in SCRAM_MECHANISMS
-    is_quota = kind in CLIENT_ENTITIES and key in QUOTAS and (value is None or (value.isdecimal() and int(value) > 0))
+    is_quota = kind in CLIENT_ENTITIES and key in QUOTAS and (value is None or is_quota_value(key, value))
     return (kind, name, key, value) if is_credential or is_quota else None
 
 

@@ -66,7 +66,7 @@ KIND_ALIASES: dict[str, tuple[str, ...]] = {
     "slow-cpu": ("slow-node",),
     "cpu": ("slow-node",),
     "overload": ("slow-node",),
-    "throttle": ("slow-node",),
+    "quota": ("throttle",),
     "session-expiry": ("expire-session",),
     "session-timeout": ("expire-session",),
     "clock": ("clock-skew", "clock-jump", "clock-drift"),

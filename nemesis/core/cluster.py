@@ -22,6 +22,16 @@ class Recorder(Protocol):
         """Record a fault. `error` is the reason why it was skipped."""
 
 
+class ProtocolFaults(Protocol):
+    """The brokers' listeners for real clients. A fault is a `kinds.protocol.ActiveFault`."""
+
+    def begin(self, index: int, fault: Any) -> None:
+        """Activate the fault with this position in the schedule."""
+
+    def end(self, index: int) -> Any:
+        """Deactivate a fault, and return it."""
+
+
 class Cluster(Protocol):
     """The nodes, links, disks and clocks of a cluster. Several nodes may claim the same role at once."""
 
@@ -45,6 +55,10 @@ class Cluster(Protocol):
 
     @property
     def recorder(self) -> Recorder: ...
+
+    @property
+    def protocol_faults(self) -> ProtocolFaults | None:
+        """None unless real clients connect to simulated brokers."""
 
     @property
     def now_us(self) -> int:

@@ -114,6 +114,11 @@ class Fault:
     period: InitVar[str | None] = None
     offset: InitVar[str | None] = None
     until: Trigger | None = None
+    request: str | None = None
+    error: str | None = None
+    times: int | None = None
+    applied: bool | None = None
+    realistic: bool | None = None
 
     def __post_init__(
         self,

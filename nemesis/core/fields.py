@@ -63,6 +63,10 @@ def _are_brokers(value: Any) -> bool:
     )
 
 
+def _is_name(value: Any) -> bool:
+    return isinstance(value, str) and value.isidentifier()
+
+
 def _is_setting(value: Any) -> bool:
     return isinstance(value, str) and all(value.partition("=")[::2])
 
@@ -154,6 +158,20 @@ FIELDS: dict[str, Field] = {
         lambda value: _whole(value, -900_000, 10_000_000) and value != 0,
         "the drift in parts per million; negative is slow",
         (500, -500, 500_000, -500_000),
+    ),
+    "request": Field("the name of a request", _is_name, "such as `Produce`; see [Requests](requests.md)", ("Produce",)),
+    "error": Field("the name of an error", _is_name, "such as `NOT_ENOUGH_REPLICAS`", ("NOT_ENOUGH_REPLICAS",)),
+    "times": Field(
+        "a whole number from 1", lambda value: _whole(value, 1), "the fault ends when it has hit so often", (1,)
+    ),
+    "applied": Field(
+        "true or false", lambda value: isinstance(value, bool), "the request takes effect first", (False,)
+    ),
+    "realistic": Field(
+        "true or false",
+        lambda value: isinstance(value, bool),
+        "fail only requests that Kafka could answer so, with the error that their version has",
+        (True,),
     ),
     "remains": Field("true", lambda value: value is True, "the fault lasts to the end of the run", (True,)),
 }

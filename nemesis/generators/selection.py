@@ -69,6 +69,8 @@ def selected_kinds(selection: str, mode: str) -> tuple[str, ...]:
     known += tuple(name for name, kind in KINDS.items() if supports_mode(kind.modes, mode) and kind.only_if_named)
     names = tuple(dict.fromkeys(name.strip() for name in selection.split(",")))
     for name in names:
+        if name in KINDS and KINDS[name].plane == "protocol":
+            raise FaultError(f"only real clients meet the fault {name}; use it with `fencepost exec`")
         if name not in known:
             if name in KINDS and KINDS[name].modes:
                 raise FaultError(f"{name} is a kind of fault of --mode {KINDS[name].modes[0]} only")

@@ -32,7 +32,7 @@ from fencepost.nemesis.core.fields import FIELDS
 from fencepost.nemesis.core.targets import Occurrence, RandomSource, TargetBindings, resolve_all
 
 #: The parts of a cluster that faults affect, the mildest first.
-PLANES = ("network", "process", "clock", "disk", "administration")
+PLANES = ("network", "process", "clock", "disk", "administration", "protocol")
 
 #: A directed link: source, destination.
 Link = tuple[int, int]
@@ -48,7 +48,10 @@ class Injection:
     remaining, state: a list and a number for the kind's own use, such as the nodes that it has yet to restart.
     is_injected: the fault was recorded as injected, not as skipped.
     is_over: the fault has ended.
+    end_early: ends the fault now, as its `until` would.
     """
+
+    end_early: Callable[[], None]
 
     def __init__(
         self,

@@ -8,6 +8,7 @@ A fault that `remains` is not undone at the heal, and only the surviving nodes m
 """
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any
 
 from fencepost.nemesis.core.cluster import Cluster
@@ -125,7 +126,7 @@ class Injector:
         for part in [nodes] if kind.hits_together or not nodes else [[node] for node in nodes]:
             injection = Injection(self._cluster, index, fault, rng, self._bindings, self._holds)
             injection.nodes, injection.node = part, part[-1] if part else None
-            injection.occurrence = occurrence
+            injection.occurrence, injection.end_early = occurrence, partial(self.end_now, index)
             why = self._why_skipped(injection)
             if why is not None:
                 injection.skip(why)

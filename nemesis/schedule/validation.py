@@ -62,7 +62,7 @@ def _grown(nodes: tuple[int, ...], added: int, most: int) -> tuple[int, ...]:
 
 def targets_of(fault: Fault) -> Iterator[tuple[str, Mapping[str, Any]]]:
     """Yield (field name, target) for each target that the fault uses."""
-    if KINDS[fault.kind].has_target:
+    if KINDS[fault.kind].has_target or (fault.target and KINDS[fault.kind].plane == "protocol"):
         yield "target", fault.target
     if fault.other is not None and "other" in KINDS[fault.kind].needs:
         yield "other", fault.other

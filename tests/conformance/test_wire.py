@@ -4,8 +4,10 @@ FENCEPOST_STORE_RESPONSES=1 stores them again, after an exchange has changed.
 """
 
 import os
+import re
 import socket
 import time
+import zipfile
 
 import pytest
 
@@ -15,6 +17,9 @@ from real_side.node import free_ports, node
 from sequences.settings import jars_or_skip
 from wire_exchanges import EXCHANGES, PROPERTIES, STORED, VERSION, stored_lines
 from wire_exchanges.peer import Peer
+
+from fencepost.harness.wire.broker.api import RELEASES, request_frames
+from fencepost.harness.wire.requests import APIS
 
 pytestmark = pytest.mark.conformance
 
@@ -77,3 +82,16 @@ def test_the_stored_responses_are_those_of_kafka() -> None:
     if os.environ.get("FENCEPOST_STORE_RESPONSES"):
         STORED.write_text("".join("\n".join([f"# {name}", *own, "", ""]) for name, own in lines.items()))
     assert lines == {name: stored_lines(name) for name in EXCHANGES}
+
+
+@pytest.mark.parametrize(("mode", "version"), [("kraft", "4.1.0"), ("zk", "3.9.1")])
+def test_the_offered_versions_are_those_of_one_release(mode: str, version: str) -> None:
+    assert version.startswith(RELEASES[mode])
+    apis = [frame.api for frame in request_frames(mode).values() if frame.api.title != "AddPartitionsToTxn"]
+    with zipfile.ZipFile(jars_or_skip(version) / f"kafka-clients-{version}.jar") as jar:
+        for api in apis:
+            text = jar.read(f"common/message/{api.title}Request.json").decode()
+            last = int(re.findall(r'"validVersions":\s*"(?:\d+-)?(\d+)"', text)[0])
+            is_unstable = bool(re.search(r'"latestVersionUnstable":\s*true', text))
+            assert api.last_offered(mode) == last - is_unstable, api.title
+    assert len(apis) > len(APIS) / 2

@@ -88,7 +88,8 @@ class RequestedFaults(BaseChecker):
         needs_time = has_trait(event.f, _NEEDS_TIME)
         if event.error is not None:
             if event.asked or index in self._requested:
-                self._skipped.append(description)
+                is_unmet = has_trait(event.f, Trait.MEETS_REQUESTS)
+                self._skipped.append(f"fault {index}, {event.f}: {event.error}" if is_unmet else description)
         elif event.asked and needs_time and not event.duration_us and not event.remains:
             self._skipped.append(f"{description}, whose duration is 0")
         elif index in self._requested and event.duration_us:

@@ -13,6 +13,7 @@ from fencepost.harness.wire.codec.reader import Header, Message
 from fencepost.harness.wire.codec.schemas import schema_name
 from fencepost.harness.wire.codec.writer import Values
 from fencepost.model.client.classification import ADMINISTRATION
+from fencepost.model.protocol import errors as protocol_errors
 
 T = TypeVar("T")
 Handler = TypeVar("Handler", bound=Callable[[Any], None])
@@ -21,6 +22,8 @@ Described = tuple[str, dict[str, Any]]
 
 #: The client id under which Fencepost writes for a test. These requests are not the application's.
 OWN_CLIENT_ID = "fencepost-input"
+#: mode -> the release of Kafka whose versions of the requests are offered
+RELEASES = {"kraft": "4.1", "zk": "3.9"}
 #: The APIs whose messages have other names in the model.
 _MODEL_NAMES = {"Heartbeat": "GroupHeartbeat", "OffsetForLeaderEpoch": "OffsetsForLeaderEpoch"}
 
@@ -66,6 +69,29 @@ class Change(NamedTuple):
 Recorded = Sent | Received | Change
 
 
+def _always(request: Message, version: int, error: str) -> str:
+    return error
+
+
+class Errors(NamedTuple):
+    """The errors that Kafka can give a valid request because of a passing condition. Only these are generated.
+
+    before: those that leave nothing behind. after: those that it can give when the request has had its effect.
+    as_sent: gets a request, its version and one of them. It returns the error that Kafka would send for that, or None
+    if this request cannot get it.
+    """
+
+    before: tuple[str, ...] = ()
+    after: tuple[str, ...] = ()
+    as_sent: Callable[[Message, int, str], str | None] = _always
+
+
+#: A coordinator has moved or is loading. If it moves during a write, the write may still be committed.
+MOVED = (protocol_errors.NOT_COORDINATOR, protocol_errors.COORDINATOR_NOT_AVAILABLE)
+OF_COORDINATOR = (*MOVED, protocol_errors.COORDINATOR_LOAD_IN_PROGRESS)
+_NO_ERRORS = Errors()
+
+
 @dataclass(frozen=True, slots=True)
 class Api:
     """A request as `api` has declared it. title: Kafka's name, such as `ListOffsets`. name: kio's, `list_offsets`."""
@@ -76,7 +102,13 @@ class Api:
     versions: range
     records: Sequence[Recorded]
     needs_kraft: bool
+    errors: Errors
+    offered_up_to: Mapping[str, int]
     handle: Callable[[Any], None]
+
+    def last_offered(self, mode: str) -> int:
+        """Return the last version that ApiVersions names."""
+        return self.offered_up_to.get(mode, self.versions[-1])
 
 
 #: All declared requests by their keys. Importing the package `requests` fills it.
@@ -118,20 +150,28 @@ RESPONSE_FRAMES: dict[int, type[ResponseFrame]] = {}
 
 
 def api(
-    key: int, title: str, *, versions: tuple[int, int], records: Sequence[Recorded], needs_kraft: bool = False
+    key: int,
+    title: str,
+    *,
+    versions: tuple[int, int],
+    records: Sequence[Recorded],
+    needs_kraft: bool = False,
+    errors: Errors = _NO_ERRORS,
+    offered_up_to: Mapping[str, int] | None = None,
 ) -> Callable[[Handler], Handler]:
     """Declare the decorated function as the handler of a request. Raises ValueError if Kafka has no such request.
 
     versions: the first and the last. records: what the request adds to the history.
-    needs_kraft: Kafka on ZooKeeper does not have the request.
+    needs_kraft: Kafka on ZooKeeper does not have the request. errors: those that generated faults may give it.
+    offered_up_to: mode -> the last version of its release (`RELEASES`), if that is lower. Later ones are still served.
     """
-    offered = range(versions[0], versions[1] + 1)
-    name = schema_name(key, title, offered)
+    served = range(versions[0], versions[1] + 1)
+    name = schema_name(key, title, served)
     if key in APIS or not all(isinstance(one, Recorded) for one in records):
         raise ValueError(f"{title}: declare it once, with records that are each a Sent, a Received or a Change")
 
     def declare(handle: Handler) -> Handler:
-        APIS[key] = Api(key, title, name, offered, records, needs_kraft, handle)
+        APIS[key] = Api(key, title, name, served, records, needs_kraft, errors, offered_up_to or {}, handle)
         stem = _MODEL_NAMES.get(title, title)
         _REQUEST_FRAMES[key] = _frame_class(f"{stem}Request", RequestFrame, api=APIS[key])
         RESPONSE_FRAMES[key] = _frame_class(f"{stem}Response", ResponseFrame)

@@ -4,25 +4,44 @@ The model's requests are for one partition, group or topic each. A handler asks 
 and continues in a function that gets all their responses. Every handler ends with `respond`, `end` or `hang_up`.
 """
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeVar
 
 from fencepost.harness.wire.broker.api import RESPONSE_FRAMES, RequestFrame
+from fencepost.harness.wire.broker.failures import is_applied, with_error
+from fencepost.harness.wire.broker.faults import ProtocolFaults
 from fencepost.harness.wire.broker.operations import Operations
 from fencepost.harness.wire.broker.shared import BrokerProcess
+from fencepost.harness.wire.codec.schemas import RESPONSE, schema
 from fencepost.harness.wire.codec.writer import Values, check_fields
 from fencepost.model.kernel.connection import Connection, Reply
 from fencepost.model.kernel.transport import TO_CLIENT
 from fencepost.model.metadata.image import PartitionRegistration
 from fencepost.model.metadata.records import CLUSTER_NAME
+from fencepost.model.protocol import consumer_group, data, group, transaction
 from fencepost.model.protocol.controller import AdminRequest
 from fencepost.nemesis.core.events import APPLICATION
+from fencepost.nemesis.kinds.protocol import ActiveFault, Fail, Throttle
 
 K = TypeVar("K")
 
 #: point -> the point that stands for it and for another
 _EITHER = {"producing": "working", "fetched": "working", "acknowledged": "processed", "sending-commit": "processed"}
+#: The model's requests whose handlers here need more than a `Refusal` in place of the response.
+_RESPONSES: dict[type, Callable[[str], Any]] = {
+    data.FetchRequest: data.FetchResponse,
+    data.ListOffsetsRequest: data.ListOffsetsResponse,
+    data.InitProducerIdRequest: data.InitProducerIdResponse,
+    group.JoinGroupRequest: group.JoinGroupResponse,
+    group.SyncGroupRequest: group.SyncGroupResponse,
+    group.OffsetFetchRequest: group.OffsetFetchResponse,
+    consumer_group.ConsumerGroupHeartbeatRequest: consumer_group.ConsumerGroupHeartbeatResponse,
+    consumer_group.ListGroupsRequest: consumer_group.ListGroupsResponse,
+    transaction.AddPartitionsToTxnRequest: transaction.AddPartitionsToTxnResponse,
+    transaction.EndTxnRequest: transaction.EndTxnResponse,
+}
+_MAX_THROTTLE_MS = (1 << 31) - 1
 _METADATA_CHECK_US, _METADATA_WAIT_US = 1_000, 1_000_000
 
 
@@ -60,14 +79,20 @@ class Call:
     points: name -> subjects; the points that the application reaches when the response has left the broker.
     """
 
-    def __init__(self, process: BrokerProcess, operations: Operations, frame: RequestFrame, reply: Reply) -> None:
-        self.process, self.operations = process, operations
+    def __init__(
+        self, process: BrokerProcess, operations: Operations, faults: ProtocolFaults, frame: RequestFrame, reply: Reply
+    ) -> None:
+        self.process, self.operations, self.faults = process, operations, faults
         self.node, self.broker, self.context = process.node, process.broker, process.context
         self.image = process.broker.image
         self.frame, self.reply = frame, reply
         self.request, self.version = frame.message, frame.header.version
         self.principal = frame.session.principal
         self.points: dict[str, Iterable[str]] = {}
+        #: The error that a fault has given this request, by whether it takes effect first.
+        self._injected: dict[bool, str] = {}
+        self._throttle_us: int | None = None
+        self._has_asked = False
 
     def run(self, step: Callable[..., None], *args: Any) -> None:
         """Run `step(call, *args)`. If it raises, close only this connection, and note the gap."""
@@ -85,12 +110,51 @@ class Call:
         if not self.frame.is_own:
             report_point(self.reply.connection, name, subjects)
 
+    # --- faults of the protocol ---------------------------------------------------------------------------------------
+
+    def injected_error(self, applied: bool = False) -> str | None:
+        """Return the error that a `fail` fault gives this request, before or after its effect. The caller sends it."""
+        api = self.frame.api
+        for one in () if self._injected else self._hitting(Fail.name):
+            error = one.fault.error or ""
+            sent = api.errors.as_sent(self.request, self.version, error) if one.fault.realistic else error
+            if sent is not None and is_applied(one.fault, api) == applied:
+                self._injected[applied] = sent
+                one.meet()
+                break
+        return self._injected.get(applied)
+
+    def throttle(self, is_exempt: bool = False) -> int:
+        """Return for how many microseconds a fault throttles the connection after this request. It is decided once."""
+        if self._throttle_us is None:
+            self._throttle_us = 0
+            fault = None if is_exempt else next(self._hitting(Throttle.name), None)
+            fields = schema(self.frame.api.name, self.version, RESPONSE).fields
+            if fault is not None and any(field.name == "throttle_time" for field in fields):
+                self._throttle_us = max(1000, fault.fault.delay_us or 0)
+                fault.meet()
+        return self._throttle_us
+
+    def _hitting(self, kind: str) -> Iterator[ActiveFault]:
+        return self.faults.hitting(self.frame.session, kind, self.frame.api.title)
+
+    def _with_faults(self, values: dict[str, Any]) -> dict[str, Any]:
+        """Add the throttle time, and the error of a request that is answered without the model."""
+        fault = None if self._has_asked or self.frame.api.errors.before else next(self._hitting(Fail.name), None)
+        if fault is not None and (failed := with_error(self.frame.api, self.version, values, fault.fault.error or "")):
+            fault.meet()
+            values = dict(failed)
+        if throttle_us := self.throttle():
+            values["throttle_time"] = min(throttle_us // 1000, _MAX_THROTTLE_MS)
+        return values
+
     # --- the end ------------------------------------------------------------------------------------------------------
 
     def respond(self, **values: Any) -> None:
         """Send the response; see `codec.writer`. Raises LookupError for a field that no version has."""
         check_fields(self.frame.api.name, values)
-        self.reply.push(RESPONSE_FRAMES[self.frame.api.key](self.frame, values))
+        self.reply.push(RESPONSE_FRAMES[self.frame.api.key](self.frame, self._with_faults(values)))
+        self.frame.session.active_us = self.node.now_us
         for name, subjects in self.points.items():
             self.report(name, subjects)
         self.end()
@@ -110,7 +174,13 @@ class Call:
             self.node.schedule(_METADATA_CHECK_US, self.run, Call._respond_at, offset, deadline_us, values)
 
     def end(self) -> None:
-        """Go on to the connection's next request."""
+        """Go on to the connection's next request, when its throttle time has passed."""
+        if throttle_us := self.throttle():
+            self.node.schedule(throttle_us, self._take_next)
+        else:
+            self._take_next()
+
+    def _take_next(self) -> None:
         queue = self.frame.session.queue
         queue.popleft()
         if queue:
@@ -128,6 +198,8 @@ class Call:
 
     def ask_now(self, request: Any) -> Any:
         """Return the broker's response to a request that never waits."""
+        if (failed := self._in_place_of(request)) is not None:
+            return failed
         gathering = _Gathering(self, {}, _with_only_response, ())
         self.broker.handler_of(type(request))(request, _InnerReply(gathering, 0, None))
         return gathering.responses[0]
@@ -136,13 +208,23 @@ class Call:
         """Pass requests to the broker in order, and call `then(call, responses by the same keys, *args)`."""
         gathering = _Gathering(self, dict(requests), then, args)
         for key, request in requests.items():
-            if not isinstance(request, Refusal):
+            if (failed := self._in_place_of(request)) is not None:
+                gathering.responses[key] = failed
+            else:
                 gathering.missing += 1
                 reply = _InnerReply(gathering, key, self.operations.begin_change(self.frame, request))
                 self.broker.handler_of(type(request))(request, reply)
         gathering.is_waiting = gathering.missing > 0
         if not gathering.is_waiting:
             then(self, gathering.responses, *args)
+
+    def _in_place_of(self, request: Any) -> Any:
+        """Return the response to a request that must not reach the model, or None."""
+        if isinstance(request, Refusal):
+            return request
+        self._has_asked = True
+        error = self.injected_error()
+        return None if error is None else _RESPONSES.get(type(request), Refusal)(error)
 
     def admin_request(self, operation: str, /, **arguments: Any) -> AdminRequest:
         """Return the model's request for an admin operation of this client."""
@@ -193,6 +275,8 @@ class _InnerReply(Reply):
         gathering, call = self._gathering, self._gathering.call
         if self._change is not None:
             call.operations.end_change(self._change, response)
+        if response.error is None and (error := call.injected_error(applied=True)):
+            response = type(response)(error)
         gathering.responses[self._key] = response
         gathering.missing -= 1
         if gathering.is_waiting and not gathering.missing:

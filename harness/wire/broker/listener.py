@@ -11,6 +11,7 @@ from typing import Any
 
 from fencepost.harness.wire.broker.api import MalformedFrame, RequestFrame, request_frames
 from fencepost.harness.wire.broker.call import Call
+from fencepost.harness.wire.broker.faults import ProtocolFaults
 from fencepost.harness.wire.broker.operations import Operations
 from fencepost.harness.wire.broker.shared import BrokerProcess, SharedContext
 from fencepost.model.broker.kafka_apis import KafkaApis
@@ -24,9 +25,11 @@ class WireListener:
 
     process: BrokerProcess
     operations: Operations
+    faults: ProtocolFaults
 
     def on_frame(self, frame: RequestFrame | MalformedFrame, reply: Reply) -> None:
         """Take a frame from the network."""
+        frame.session.active_us = self.process.node.now_us
         frame.session.queue.append(partial(self._begin, frame, reply))
         if len(frame.session.queue) == 1:
             self._begin(frame, reply)
@@ -34,13 +37,13 @@ class WireListener:
     def _begin(self, frame: RequestFrame | MalformedFrame, reply: Reply) -> None:
         if isinstance(frame, MalformedFrame):
             reply.hang_up()
-        else:
-            Call(self.process, self.operations, frame, reply).run(frame.api.handle)
+        elif not frame.session.is_closed:
+            Call(self.process, self.operations, self.faults, frame, reply).run(frame.api.handle)
 
 
 def listen(
-    context: SharedContext, operations: Operations, node: Node, broker: KafkaApis
+    context: SharedContext, operations: Operations, faults: ProtocolFaults, node: Node, broker: KafkaApis
 ) -> dict[type, Callable[[Any, Reply], None]]:
     """Open a broker's listener. Return the node's handler for each class of frame."""
-    listener = WireListener(BrokerProcess(node, broker, context), operations)
+    listener = WireListener(BrokerProcess(node, broker, context), operations, faults)
     return dict.fromkeys((MalformedFrame, *request_frames(context.mode).values()), listener.on_frame)

@@ -1,6 +1,6 @@
 """The lists of topics and partitions that many requests and responses have."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from fencepost.harness.wire.broker.call import Call, Refusal
@@ -11,6 +11,8 @@ from fencepost.model.protocol import errors
 
 METADATA_TOPIC = "__cluster_metadata"
 INTERNAL_TOPICS = (OFFSETS_TOPIC, TRANSACTIONS_TOPIC)
+#: The errors of a broker that has just lost a partition or its disk, or does not know the partition yet.
+OF_LEADER = (errors.NOT_LEADER_OR_FOLLOWER, errors.KAFKA_STORAGE_ERROR, errors.UNKNOWN_TOPIC_OR_PARTITION)
 
 
 class Named(NamedTuple):
@@ -48,6 +50,11 @@ def lookup_error(call: Call, partition: Named, operation: str) -> Refusal | None
     if not call.may(operation, "topic", partition.topic):
         return Refusal(errors.TOPIC_AUTHORIZATION_FAILED)
     return None if call.partition_state(*partition.key) else Refusal(errors.UNKNOWN_TOPIC_OR_PARTITION)
+
+
+def unknown_topic_error(topics: Sequence[Message]) -> str:
+    """Return the error of a broker that lacks these topics of a request, which have either names or ids."""
+    return errors.UNKNOWN_TOPIC_ID if any(one.get("topic_id") for one in topics) else errors.UNKNOWN_TOPIC_OR_PARTITION
 
 
 def by_topic(

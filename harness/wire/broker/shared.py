@@ -25,6 +25,7 @@ class SharedContext:
     properties: every broker property that has an effect. given: the names of those that the spec sets.
     addresses: (application's host, broker) -> (host name, port).
     batches: the bytes of each batch that was sent, by its name.
+    quota_entities: the model's (type, name) of each entity that has had a quota.
     gaps: why the run does not show what Kafka would have done; see `note_gap`.
     """
 
@@ -36,6 +37,7 @@ class SharedContext:
         self.given = (*spec.run.properties, *spec.properties)
         self.addresses: dict[tuple[int, int], tuple[str, int]] = {}
         self.batches: dict[str, bytes] = {}
+        self.quota_entities: dict[tuple[str, str], None] = {}
         self.gaps: list[str] = []
         #: The real time at virtual time 0. It moves if virtual time is skipped, but the one for logs must not.
         self._origin_ms = self._log_origin_ms = 0
@@ -121,6 +123,8 @@ class Session:
 
     principal: the subject of the ACLs. fetched: the partitions that it has read.
     queue: a function that begins each request that has reached the broker. The first request is in progress.
+    active_us: when the broker last read from it or wrote to it. is_closed: the broker has closed it as idle.
+    is_own: Fencepost has written on it for a test. was_throttled: its last Fetch was.
     """
 
     number: int
@@ -129,3 +133,7 @@ class Session:
     principal: str = "User:ANONYMOUS"
     fetched: set[str] = field(default_factory=set)
     queue: deque[Callable[[], None]] = field(default_factory=deque)
+    active_us: int = 0
+    is_closed: bool = False
+    is_own: bool = False
+    was_throttled: bool = False

@@ -76,10 +76,16 @@ def schema(api: str, version: int, direction: str) -> Schema:
     return Schema(_fields(message), message.__flexible__, message.__header_schema__.__flexible__)
 
 
+def request_title(key: int) -> str:
+    """Return Kafka's name of the request with this key, such as `ListOffsets`; "" if there is none."""
+    name: str = _kio("index").api_key_map.get(key, "")
+    return name.title().replace("_", "")
+
+
 def schema_name(key: int, title: str, versions: range) -> str:
     """Return kio's name of a request. Raises ValueError if Kafka has not this key with this name and these versions."""
     name: str = _kio("index").api_key_map.get(key, "")
-    if name.title().replace("_", "") != title or not versions or not set(versions) <= set(_versions(name)):
+    if request_title(key) != title or not versions or not set(versions) <= set(_versions(name)):
         raise ValueError(f"Kafka has no request {title} with the key {key} and the versions {list(versions)}")
     return name
 

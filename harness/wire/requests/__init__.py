@@ -9,7 +9,7 @@ import importlib
 import pkgutil
 from types import ModuleType
 
-from fencepost.harness.wire.broker.api import APIS
+from fencepost.harness.wire.broker.api import APIS as APIS
 
 
 def check_declared(module: ModuleType) -> None:

@@ -1,33 +1,35 @@
-"""ApiVersions (18).
+"""ApiVersions (18) and UpdateFeatures (57).
 
 Like Kafka, a broker closes the connection after any other request or version, except for a newer ApiVersions.
 """
 
 from fencepost.harness.wire.broker.api import APIS, Api, api, request_frames
-from fencepost.harness.wire.broker.call import Call
+from fencepost.harness.wire.broker.call import Call, Refusal, error_values
 from fencepost.harness.wire.broker.shared import SharedContext
+from fencepost.harness.wire.codec.reader import Message
 from fencepost.model.protocol import errors
 
 API_VERSIONS = 18
 
-#: The level of the feature metadata.version in Kafka 4.0.
-_METADATA_VERSION = 25
+#: The level of the feature metadata.version in Kafka 4.1 (4.1-IV1).
+_METADATA_VERSION = 27
 #: Before this version of ApiVersions, clients fail on a feature whose lowest level is 0 (KAFKA-17011).
 _LEVEL_0_VERSION = 4
+_UPGRADE, _SAFE_DOWNGRADE, _UNSAFE_DOWNGRADE = 1, 2, 3
 
 
 @api(API_VERSIONS, "ApiVersions", versions=(0, 4), records=[])
 def handle(call: Call) -> None:
     """Respond with the versions of each request, and the cluster's features."""
     if call.request.get("is_unsupported"):
-        call.respond(error_code=errors.UNSUPPORTED_VERSION, api_keys=[_versions(APIS[API_VERSIONS])])
+        call.respond(error_code=errors.UNSUPPORTED_VERSION, api_keys=[_versions(APIS[API_VERSIONS], call.context.mode)])
         return
     if not all(map(_is_software_name, (call.request.get(f"client_software_{x}", "x") for x in ("name", "version")))):
         call.respond(error_code=errors.INVALID_REQUEST)
         return
-    levels = _feature_levels(call.context) if call.context.mode == "kraft" else {}
+    levels = _feature_levels(call.context)
     call.respond(
-        api_keys=[_versions(frame.api) for frame in request_frames(call.context.mode).values()],
+        api_keys=[_versions(frame.api, call.context.mode) for frame in request_frames(call.context.mode).values()],
         finalized_features_epoch=max(0, call.broker.metadata_offset()),
         supported_features=tuple(
             {"name": name, "min_version": low, "max_version": high}
@@ -44,6 +46,8 @@ def handle(call: Call) -> None:
 
 def _feature_levels(context: SharedContext) -> dict[str, tuple[int, int, int]]:
     """Return the lowest, the finalized and the highest level of each feature."""
+    if context.mode != "kraft":
+        return {}
     return {
         "metadata.version": (_METADATA_VERSION, _METADATA_VERSION, _METADATA_VERSION),
         "group.version": (0, 1, 1),
@@ -55,7 +59,39 @@ def _is_software_name(text: str) -> bool:
     return text.isascii() and text.replace("-", "").replace(".", "").isalnum() and text == text.strip("-.")
 
 
-def _versions(offered: Api) -> dict[str, int]:
+def _versions(offered: Api, mode: str) -> dict[str, int]:
     """Like Kafka 4, offer Produce from version 0. Otherwise older librdkafka does not compress (KAFKA-18659)."""
     min_version = 0 if offered.title == "Produce" else offered.versions[0]
-    return {"api_key": offered.key, "min_version": min_version, "max_version": offered.versions[-1]}
+    return {"api_key": offered.key, "min_version": min_version, "max_version": offered.last_offered(mode)}
+
+
+@api(57, "UpdateFeatures", versions=(0, 2), records=[], offered_up_to={"zk": 1})
+def handle_update_features(call: Call) -> None:
+    """Accept only the levels that the features have, because the model reads them when it starts (KIP-584).
+
+    Since Kafka 4.0, the first error fails the whole request.
+    """
+    if not call.may("ALTER"):
+        call.respond(error_code=errors.CLUSTER_AUTHORIZATION_FAILED)
+        return
+    results = {one.feature: _update_result(call, one) for one in call.request.feature_updates}
+    failed = next((result for result in results.values() if result.error), None)
+    if failed is not None and call.context.mode == "kraft":
+        call.respond(**error_values(failed))
+    else:
+        call.respond(results=[{"feature": name, **error_values(result)} for name, result in results.items()])
+
+
+def _update_result(call: Call, update: Message) -> Refusal:
+    name, wanted = f"{update.feature:.200}", update.max_version_level
+    lowest, level, highest = _feature_levels(call.context).get(update.feature, (0, 0, 0))
+    kind = update.get("upgrade_type", _SAFE_DOWNGRADE if update.get("allow_downgrade") else _UPGRADE)
+    if call.context.mode != "kraft":
+        return Refusal(errors.INVALID_REQUEST, f"a cluster on ZooKeeper has no feature {name}")
+    if kind not in (_UPGRADE, _SAFE_DOWNGRADE, _UNSAFE_DOWNGRADE) or not lowest <= wanted <= highest:
+        return Refusal(errors.INVALID_UPDATE_VERSION, f"{name} has the levels {lowest} to {highest}")
+    if wanted < level and kind == _UPGRADE:
+        return Refusal(errors.INVALID_UPDATE_VERSION, f"a lower level of {name} needs a downgrade")
+    if wanted != level and not call.request.get("validate_only"):
+        return Refusal("FEATURE_UPDATE_FAILED", f"the simulated cluster cannot change {name} while it runs")
+    return Refusal(None)

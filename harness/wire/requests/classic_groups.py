@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from fencepost.harness.wire.broker.api import Described, Received, Sent, api
+from fencepost.harness.wire.broker.api import MOVED, OF_COORDINATOR, Described, Errors, Received, Sent, api
 from fencepost.harness.wire.broker.call import Call
 from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec.consumer_protocol import (
@@ -30,6 +30,9 @@ from fencepost.model.protocol.group import (
 
 #: The first versions of JoinGroup with MEMBER_ID_REQUIRED (KIP-394), and with `skip_assignment` (KIP-814).
 _MEMBER_ID_VERSION, _SKIP_ASSIGNMENT_VERSION = 4, 9
+GROUP_ERRORS = Errors(before=OF_COORDINATOR)
+#: A coordinator that loads answers Heartbeat without an error, and SyncGroup with REBALANCE_IN_PROGRESS.
+_MOVED = Errors(before=MOVED)
 
 
 def _member(request: Message) -> tuple[str, str, str | None]:
@@ -63,7 +66,7 @@ def assignments(request: Message, response: Values) -> Iterator[Described]:
         yield request.group_id, {"member": member, "generation": generation, "partitions": partitions}
 
 
-@api(11, "JoinGroup", versions=(0, 9), records=[Sent("app-join", _joins)])
+@api(11, "JoinGroup", versions=(0, 9), records=[Sent("app-join", _joins)], errors=GROUP_ERRORS)
 def handle_join(call: Call) -> None:
     """Join a group. Version 0 has no rebalance timeout, and uses the session timeout for it."""
     request = call.request
@@ -106,7 +109,7 @@ def _respond_join(call: Call, response: JoinGroupResponse) -> None:
     )
 
 
-@api(14, "SyncGroup", versions=(0, 5), records=[Received("app-assignment", assignments)])
+@api(14, "SyncGroup", versions=(0, 5), records=[Received("app-assignment", assignments)], errors=_MOVED)
 def handle_sync(call: Call) -> None:
     """Pass on the leader's assignments, and respond with the member's own."""
     request = call.request
@@ -142,7 +145,7 @@ def _respond_sync(call: Call, response: SyncGroupResponse) -> None:
     )
 
 
-@api(12, "Heartbeat", versions=(0, 4), records=[])
+@api(12, "Heartbeat", versions=(0, 4), records=[], errors=_MOVED)
 def handle_heartbeat(call: Call) -> None:
     """Renew a member's session."""
     heartbeat = GroupHeartbeatRequest(*_member(call.request), call.request.generation_id, call.principal)
@@ -153,7 +156,13 @@ def _respond_heartbeat(call: Call, response: GroupResponse) -> None:
     call.respond(error_code=response.error)
 
 
-@api(13, "LeaveGroup", versions=(0, 5), records=[Sent("app-leave", lambda request, _: [(request.group_id, {})])])
+@api(
+    13,
+    "LeaveGroup",
+    versions=(0, 5),
+    records=[Sent("app-leave", lambda request, _: [(request.group_id, {})])],
+    errors=GROUP_ERRORS,
+)
 def handle_leave(call: Call) -> None:
     """Remove members from a group. Before version 3 there is one, and its error is that of the request."""
     request = call.request

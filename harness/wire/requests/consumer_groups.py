@@ -9,7 +9,7 @@ from fencepost.harness.wire.codec.consumer_protocol import indexes_by_topic
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
 from fencepost.harness.wire.requests.acls import authorized_operations
-from fencepost.harness.wire.requests.classic_groups import assignments, joining
+from fencepost.harness.wire.requests.classic_groups import GROUP_ERRORS, assignments, joining
 from fencepost.harness.wire.requests.group_administration import CLIENT_HOST
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.consumer_group import (
@@ -34,7 +34,7 @@ def _leaves(request: Message, _: SharedContext) -> list[Described]:
 _RECORDS = (Sent("app-join", _joins), Sent("app-leave", _leaves), Received("app-assignment", assignments))
 
 
-@api(68, "ConsumerGroupHeartbeat", versions=(0, 1), records=_RECORDS, needs_kraft=True)
+@api(68, "ConsumerGroupHeartbeat", versions=(0, 1), records=_RECORDS, needs_kraft=True, errors=GROUP_ERRORS)
 def handle_heartbeat(call: Call) -> None:
     """Join, leave, or report the member's state. From version 1 the client makes its member id (KIP-1082)."""
     request = call.request

@@ -9,9 +9,17 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
-from fencepost.harness.wire.broker.api import Described, Received, api
+from fencepost.harness.wire.broker.api import Described, Errors, Received, api
 from fencepost.harness.wire.broker.call import Call, Refusal
-from fencepost.harness.wire.broker.partitions import Named, by_topic, current_leader, lookup_error, named
+from fencepost.harness.wire.broker.partitions import (
+    OF_LEADER,
+    Named,
+    by_topic,
+    current_leader,
+    lookup_error,
+    named,
+    unknown_topic_error,
+)
 from fencepost.harness.wire.codec import batches
 from fencepost.harness.wire.codec.batches import BatchHeader, ClientRecord
 from fencepost.harness.wire.codec.compression import ZSTD
@@ -22,8 +30,8 @@ from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import FetchRequest, FetchResponse
 from fencepost.model.protocol.records import RecordBatch
 
-#: The first versions with zstd, and with the leader in an error (KIP-951).
-_ZSTD_VERSION, _LEADER_VERSION = 10, 16
+#: The first versions with KAFKA_STORAGE_ERROR, with zstd, and with the leader in an error (KIP-951).
+_STORAGE_VERSION, _ZSTD_VERSION, _LEADER_VERSION = 6, 10, 16
 #: The session epochs of a full fetch: one that asks for a session, and one that does not.
 _FULL_FETCHES = (0, -1)
 _MOVED = (errors.NOT_LEADER_OR_FOLLOWER, errors.FENCED_LEADER_EPOCH)
@@ -61,13 +69,30 @@ def _waits(_: Message, response: Values) -> Iterator[Described]:
             yield key, {"offset": partition["_offset"]}
 
 
-@api(1, "Fetch", versions=(4, 18), records=[Received("app-fetch", _reads), Received("app-wait", _waits)])
+def _as_sent(request: Message, version: int, error: str) -> str | None:
+    if error == errors.UNKNOWN_TOPIC_OR_PARTITION:
+        return unknown_topic_error(request.topics)
+    if error == errors.UNKNOWN_LEADER_EPOCH:  # the client knows an election that the broker has not seen yet
+        epochs = [one.get("current_leader_epoch", -1) for topic in request.topics for one in topic.partitions]
+        return error if min(epochs, default=-1) > 0 else None
+    return error if version >= _STORAGE_VERSION else errors.NOT_LEADER_OR_FOLLOWER
+
+
+_RECORDS = (Received("app-fetch", _reads), Received("app-wait", _waits))
+_ERRORS = Errors(before=(*OF_LEADER, errors.UNKNOWN_LEADER_EPOCH), as_sent=_as_sent)
+
+
+@api(1, "Fetch", versions=(4, 18), records=_RECORDS, errors=_ERRORS, offered_up_to={"zk": 17})
 def handle(call: Call) -> None:
     """Respond when there are `min_bytes` or an error, or after `max_wait`."""
-    if call.request.get("session_epoch", -1) in _FULL_FETCHES:
-        _Fetch(call).read(call)
-    else:
+    session = call.frame.session
+    session.was_throttled = call.throttle(is_exempt=session.was_throttled) > 0
+    if call.request.get("session_epoch", -1) not in _FULL_FETCHES:
         call.respond(error_code="FETCH_SESSION_ID_NOT_FOUND")
+    elif session.was_throttled:
+        call.respond()
+    else:
+        _Fetch(call).read(call)
 
 
 class _Fetch:
@@ -82,17 +107,23 @@ class _Fetch:
         }
         self._deadline_us = call.node.now_us + call.request.max_wait * 1000
         self._timer: Timer | None = None
+        #: partition -> the start of the batch in which its byte limit falls
+        self._tails: dict[Named, bytes] = {}
 
     def read(self, call: Call) -> None:
         self._stop_waiting()
+        self._tails.clear()
         responses: dict[Named, Any] = {}
         left_bytes = max_bytes = min(call.request.max_bytes, int(call.context.properties["fetch.max.bytes"]))
         for partition, wanted in self._wanted.items():
+            limit_bytes = min(left_bytes, wanted.partition_max_bytes)
             response = responses[partition] = lookup_error(call, partition, "READ") or self._read_partition(
-                partition, wanted, min(left_bytes, wanted.partition_max_bytes), left_bytes == max_bytes
+                partition, wanted, limit_bytes, left_bytes == max_bytes
             )
-            if isinstance(response, FetchResponse):
-                left_bytes -= sum(batch.size_bytes for batch in response.batches)
+            if isinstance(response, FetchResponse) and response.batches:
+                whole_bytes = sum(batch.size_bytes for batch in response.batches)
+                self._tails[partition] = self._tail(partition, response.batches[-1], limit_bytes - whole_bytes)
+                left_bytes -= whole_bytes + len(self._tails[partition])
         # A partition that the broker's metadata lacks does not end the wait for the others.
         served = [response for response in responses.values() if not isinstance(response, Refusal)]
         if (
@@ -136,6 +167,15 @@ class _Fetch:
             return FetchResponse("UNSUPPORTED_COMPRESSION_TYPE")
         return response
 
+    def _tail(self, partition: Named, last: RecordBatch, room_bytes: int) -> bytes:
+        """Return as much of the next batch as fits. Kafka sends a slice of its file (LogSegment.read)."""
+        replica = self._call.broker.replica_manager.partitions[partition.name]
+        following = replica.log.read(last.end_offset, 1, replica.readable_end(bool(self._call.request.isolation_level)))
+        if not following or room_bytes <= 0:
+            return b""
+        data = encoded_batch(self._call, following[0])
+        return data[: min(room_bytes, len(data) - 1)]  # the model only estimates the size of a marker
+
     def _wake(self) -> None:
         self._stop_waiting()
         self._timer = self._call.node.schedule(0, self._call.run, self.read)
@@ -159,13 +199,14 @@ class _Fetch:
                 return {"error_code": response.error, "high_watermark": -1, "records": b"", **leader}
             diverging = response.diverging
             aborted = [{"producer_id": producer_id, "first_offset": offset} for producer_id, offset in response.aborted]
+            whole = [encoded_batch(call, batch) for batch in response.batches]
             return {
                 "high_watermark": response.high_watermark,
                 "last_stable_offset": response.last_stable_offset,
                 "log_start_offset": response.log_start_offset,
                 "diverging_epoch": diverging and {"epoch": diverging[0], "end_offset": diverging[1]},
                 "aborted_transactions": aborted if call.request.isolation_level else None,
-                "records": b"".join([encoded_batch(call, batch) for batch in response.batches]),
+                "records": b"".join([*whole, self._tails.get(partition, b"")]),
                 "_batches": response.batches,
                 "_offset": self._wanted[partition].fetch_offset,
                 "_is_first": partition.name not in call.frame.session.fetched,

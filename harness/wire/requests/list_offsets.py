@@ -4,9 +4,9 @@ from collections import Counter
 from dataclasses import replace
 from typing import Any
 
-from fencepost.harness.wire.broker.api import api
+from fencepost.harness.wire.broker.api import Errors, api
 from fencepost.harness.wire.broker.call import Call, Refusal
-from fencepost.harness.wire.broker.partitions import INTERNAL_TOPICS, Named, by_topic, lookup_error, named
+from fencepost.harness.wire.broker.partitions import INTERNAL_TOPICS, OF_LEADER, Named, by_topic, lookup_error, named
 from fencepost.harness.wire.codec import batches
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
@@ -28,7 +28,16 @@ _SINCE = {LATEST: 1, EARLIEST: 1, MAX_TIMESTAMP: 7, _EARLIEST_LOCAL: 8, _LATEST_
 _NOT_AVAILABLE_VERSION = 5
 
 
-@api(2, "ListOffsets", versions=(1, 11), records=[])
+def _as_sent(request: Message, _: int, error: str) -> str | None:
+    """A new leader withholds only the latest offset (KIP-207)."""
+    are_latest = all(one.timestamp == LATEST for topic in request.topics for one in topic.partitions)
+    return error if are_latest or error != errors.OFFSET_NOT_AVAILABLE else None
+
+
+_ERRORS = Errors(before=(*OF_LEADER, errors.OFFSET_NOT_AVAILABLE), as_sent=_as_sent)
+
+
+@api(2, "ListOffsets", versions=(1, 11), records=[], errors=_ERRORS, offered_up_to={"kraft": 10, "zk": 9})
 def handle(call: Call) -> None:
     """Respond with an offset for each partition. A partition that is named twice is refused."""
     asked = [
@@ -74,7 +83,7 @@ def _offset(call: Call, partition: Named, wanted: Message) -> Values:
     return {"offset": header.base_offset + header.last_offset_delta + 1, "leader_epoch": response.leader_epoch}
 
 
-@api(23, "OffsetForLeaderEpoch", versions=(2, 4), records=[])
+@api(23, "OffsetForLeaderEpoch", versions=(2, 4), records=[], errors=Errors(before=OF_LEADER))
 def handle_leader_epoch(call: Call) -> None:
     """Respond with the end offset of an epoch in each partition."""
     requests: dict[Named, OffsetsForLeaderEpochRequest | Refusal] = {}

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from fencepost.harness.wire.broker.api import api
+from fencepost.harness.wire.broker.api import Errors, api
 from fencepost.harness.wire.broker.call import Call, Refusal
 from fencepost.harness.wire.broker.partitions import INTERNAL_TOPICS
 from fencepost.harness.wire.broker.shared import CLUSTER_ID
@@ -23,26 +23,48 @@ _TOPIC_ID_VERSION = 12
 _MAX_DESCRIBED_PARTITIONS = 2000
 
 
-@api(3, "Metadata", versions=(0, 13), records=[CREATION])
+_ERRORS = Errors(before=(errors.LEADER_NOT_AVAILABLE,))
+
+
+@api(3, "Metadata", versions=(0, 13), records=[CREATION], errors=_ERRORS, offered_up_to={"zk": 12})
 def handle(call: Call) -> None:
     """Respond with the unfenced brokers and the topics. Begin to create the missing ones, if that is allowed."""
+    values = _metadata(call)
+    for fault, image in call.faults.stale_images(call.frame.session, call.image):
+        call.image = image
+        if (stale := _metadata(call)) != values:
+            fault.meet()
+            call.respond(**stale)
+            return
+    call.image = call.broker.image
+    if values["topics"] and (error := call.injected_error()):
+        values["topics"] = [_failed(topic, error) for topic in values["topics"]]
+    elif call.request.get("allow_auto_topic_creation", True) and call.context.is_enabled("auto.create.topics.enable"):
+        for topic in values["topics"]:
+            if topic["error_code"] == errors.UNKNOWN_TOPIC_OR_PARTITION:
+                topic["error_code"] = create_on_first_use(call, topic["name"])
+    call.respond(**values)
+
+
+def _metadata(call: Call) -> dict[str, Any]:
     request = call.request
     with_operations = request.get("include_topic_authorized_operations", False)
     if request.topics is None or (call.version == 0 and not request.topics):
         topics = [_topic(call, name, with_operations) for name in _visible_topics(call)]
     elif any(topic.get("topic_id") or topic.name is None for topic in request.topics):
-        topics = [
-            _topic_by_id(call, topic, with_operations)
-            for topic in request.topics
-            if topic.topic_id or call.version < _TOPIC_ID_VERSION
-        ]
+        asked = [topic for topic in request.topics if topic.topic_id or call.version < _TOPIC_ID_VERSION]
+        topics = [_topic_by_id(call, topic, with_operations) for topic in asked]
     else:
         topics = [_topic(call, name, with_operations) for name in dict.fromkeys(one.name for one in request.topics)]
-        if request.get("allow_auto_topic_creation", True) and call.context.is_enabled("auto.create.topics.enable"):
-            for topic in topics:
-                if topic["error_code"] == errors.UNKNOWN_TOPIC_OR_PARTITION:
-                    topic["error_code"] = create_on_first_use(call, topic["name"])
-    call.respond(topics=topics, brokers=_brokers(call, with_fenced=False), **_cluster(call))
+    return {"topics": topics, "brokers": _brokers(call, with_fenced=False), **_cluster(call)}
+
+
+def _failed(topic: Values, error: str) -> Values:
+    """LEADER_NOT_AVAILABLE is an error of the partitions. Any other is one of the topic."""
+    if error != errors.LEADER_NOT_AVAILABLE:
+        return {"name": topic["name"], "error_code": error}
+    partitions = [{**one, "error_code": error, "leader_id": -1} for one in topic.get("partitions", ())]
+    return {**topic, "partitions": partitions}
 
 
 def _visible_topics(call: Call) -> list[str]:
@@ -111,7 +133,7 @@ def _partitions(call: Call, topic_id: str) -> list[Values]:
     ]
 
 
-@api(60, "DescribeCluster", versions=(0, 2), records=[])
+@api(60, "DescribeCluster", versions=(0, 2), records=[], offered_up_to={"zk": 1})
 def handle_describe_cluster(call: Call) -> None:
     """Respond with the brokers. Clients cannot reach the controllers."""
     endpoint_type = call.request.get("endpoint_type", _BROKER_ENDPOINTS)
@@ -156,7 +178,7 @@ def _with_elr(call: Call, topic: str, partition: Values) -> Values:
     return {**partition, **elr, "error_code": None}
 
 
-@api(10, "FindCoordinator", versions=(0, 6), records=[])
+@api(10, "FindCoordinator", versions=(0, 6), records=[], errors=Errors(before=(errors.COORDINATOR_NOT_AVAILABLE,)))
 def handle_find_coordinator(call: Call) -> None:
     """Respond with the coordinator of each key. Before version 4 there is one key."""
     request, key_type = call.request, call.request.get("key_type", _GROUP)

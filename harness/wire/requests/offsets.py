@@ -3,7 +3,17 @@
 from collections.abc import Iterator
 from typing import Any
 
-from fencepost.harness.wire.broker.api import Change, Described, Outcome, Received, Sent, api
+from fencepost.harness.wire.broker.api import (
+    MOVED,
+    OF_COORDINATOR,
+    Change,
+    Described,
+    Errors,
+    Outcome,
+    Received,
+    Sent,
+    api,
+)
 from fencepost.harness.wire.broker.call import Call
 from fencepost.harness.wire.broker.operations import FENCED
 from fencepost.harness.wire.broker.partitions import Named, by_topic, lookup_error, named
@@ -62,6 +72,9 @@ def _commit_outcome(value: Values, response: Values) -> Outcome:
 
 
 COMMITS = Sent("app-commit", _commits, _commit_outcome)
+COMMIT_ERRORS = Errors(before=OF_COORDINATOR, after=MOVED)
+#: Topic ids came with Kafka 4.2.
+_WITHOUT_IDS = {"kraft": 9, "zk": 9}
 
 
 class Commit:
@@ -105,7 +118,7 @@ class Commit:
         call.respond(topics=by_topic(results))
 
 
-@api(8, "OffsetCommit", versions=(2, 10), records=[COMMITS])
+@api(8, "OffsetCommit", versions=(2, 10), records=[COMMITS], errors=COMMIT_ERRORS, offered_up_to=_WITHOUT_IDS)
 def handle_commit(call: Call) -> None:
     """Commit the offsets of the partitions that exist."""
     request, commit = call.request, Commit(call)
@@ -131,7 +144,14 @@ def _reads(_: Message, response: Values) -> Iterator[Described]:
             yield group["group_id"], {"offsets": {name: one["committed_offset"] for name, one in found.items()}}
 
 
-@api(9, "OffsetFetch", versions=(1, 10), records=[Received("app-fetch-offsets", _reads)])
+@api(
+    9,
+    "OffsetFetch",
+    versions=(1, 10),
+    records=[Received("app-fetch-offsets", _reads)],
+    errors=Errors(before=OF_COORDINATOR),
+    offered_up_to=_WITHOUT_IDS,
+)
 def handle_fetch(call: Call) -> None:
     """Respond with the committed offsets of each group: those of the named partitions, or all."""
     groups = call.request.get("groups", (call.request,))

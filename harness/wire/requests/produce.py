@@ -6,16 +6,18 @@ Not modelled: a topic's compression.type. A batch keeps the codec of its produce
 from collections.abc import Iterator
 from typing import Any
 
-from fencepost.harness.wire.broker.api import Described, Outcome, Sent, api
+from fencepost.harness.wire.broker.api import Described, Errors, Outcome, Sent, api
 from fencepost.harness.wire.broker.call import Call, Refusal
 from fencepost.harness.wire.broker.operations import FENCED
 from fencepost.harness.wire.broker.partitions import (
     INTERNAL_TOPICS,
+    OF_LEADER,
     Named,
     by_topic,
     current_leader,
     lookup_error,
     named,
+    unknown_topic_error,
 )
 from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec import batches
@@ -34,6 +36,8 @@ INVALID_RECORD = "INVALID_RECORD"
 _TOO_LARGE = "MESSAGE_TOO_LARGE"
 _WRONG_TIME = "INVALID_TIMESTAMP"
 _NO_TIMESTAMP = -1
+#: The first version with KAFKA_STORAGE_ERROR.
+_STORAGE_VERSION = 4
 #: The first versions with zstd, with the leader in an error (KIP-951), with TRANSACTION_ABORTABLE, and with
 #: transaction protocol 2.
 _ZSTD_VERSION, _LEADER_VERSION, _ABORTABLE_VERSION, _TRANSACTION_2_VERSION = 7, 10, 11, 12
@@ -73,7 +77,29 @@ def _outcome(value: Values, response: Values) -> Outcome:
     return outcome
 
 
-@api(0, "Produce", versions=(3, 13), records=[Sent("app-produce", _batches, _outcome)])
+def _as_sent(request: Message, version: int, error: str) -> str | None:
+    if error == errors.UNKNOWN_TOPIC_OR_PARTITION:
+        return unknown_topic_error(request.topic_data)
+    if error == errors.KAFKA_STORAGE_ERROR:
+        return error if version >= _STORAGE_VERSION else errors.NOT_LEADER_OR_FOLLOWER
+    return error if request.acks == -1 or error == errors.NOT_LEADER_OR_FOLLOWER else None
+
+
+_ERRORS = Errors(
+    before=(*OF_LEADER, errors.NOT_ENOUGH_REPLICAS),
+    after=(errors.NOT_ENOUGH_REPLICAS_AFTER_APPEND, errors.REQUEST_TIMED_OUT, errors.NOT_LEADER_OR_FOLLOWER),
+    as_sent=_as_sent,
+)
+
+
+@api(
+    0,
+    "Produce",
+    versions=(3, 13),
+    records=[Sent("app-produce", _batches, _outcome)],
+    errors=_ERRORS,
+    offered_up_to={"zk": 11},
+)
 def handle(call: Call) -> None:
     """Append each partition's batch. Without acks there is no response, and an error closes the connection."""
     sent = {

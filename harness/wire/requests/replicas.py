@@ -1,4 +1,4 @@
-"""ElectLeaders (43), AlterPartitionReassignments (45), ListPartitionReassignments (46) and DescribeLogDirs (35).
+"""ElectLeaders (43), AlterPartitionReassignments (45), ListPartitionReassignments (46), and log directories (34, 35).
 
 The lists come from this broker's metadata and logs. Kafka's controller answers ListPartitionReassignments itself.
 """
@@ -13,6 +13,7 @@ from fencepost.model.protocol import errors
 from fencepost.model.protocol.controller import AdminRequest
 
 _ELECTION_TYPES = {0: "preferred", 1: "unclean"}
+_LOG_DIRECTORY = "/simulated"
 
 
 def _all_partitions(call: Call) -> list[Named]:
@@ -52,7 +53,7 @@ def _error_of(_: Named, response: Any) -> Values:
     return error_values(response)
 
 
-@api(45, "AlterPartitionReassignments", versions=(0, 1), records=[])
+@api(45, "AlterPartitionReassignments", versions=(0, 1), records=[], offered_up_to={"zk": 0})
 def handle_alter_reassignments(call: Call) -> None:
     """Begin or cancel the reassignment of each partition."""
     may_resize = call.request.get("allow_replication_factor_change", True)
@@ -106,4 +107,22 @@ def handle_describe_log_dirs(call: Call) -> None:
         return {"partition_size": sum(batch.size_bytes for batch in replica.log.batches())}
 
     replicas = {partition: hosted[partition] for partition in sorted(hosted) if topics is None or partition in wanted}
-    call.respond(results=[{"log_dir": "/simulated", "topics": by_topic(replicas, values_of)}])
+    call.respond(results=[{"log_dir": _LOG_DIRECTORY, "topics": by_topic(replicas, values_of)}])
+
+
+@api(34, "AlterReplicaLogDirs", versions=(1, 2), records=[])
+def handle_alter_log_dirs(call: Call) -> None:
+    """Accept a move only to the one directory that DescribeLogDirs shows, where each replica already is."""
+    results: dict[Named, str | None] = {}
+    for directory in call.request.dirs:
+        for partition in (Named(topic.name, index) for topic in directory.topics for index in topic.partitions):
+            if not call.may("ALTER"):
+                results[partition] = errors.CLUSTER_AUTHORIZATION_FAILED
+            elif directory.path != _LOG_DIRECTORY:
+                results[partition] = "LOG_DIR_NOT_FOUND"
+            elif partition.name in call.broker.replica_manager.partitions:
+                results[partition] = None
+            else:
+                is_known = call.partition_state(*partition.key) is not None
+                results[partition] = "REPLICA_NOT_AVAILABLE" if is_known else errors.UNKNOWN_TOPIC_OR_PARTITION
+    call.respond(results=by_topic(results, fields=("topic_name", "partitions", "partition_index")))

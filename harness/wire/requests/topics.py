@@ -33,16 +33,22 @@ _DELETION = Change("delete-topic", lambda request: (request.arguments["name"], {
 
 
 def create_on_first_use(call: Call, name: str) -> str:
-    """Begin to create a topic with the broker's defaults, and return the error for this Metadata request."""
+    """Begin to create a topic with the broker's defaults, and return the error for this Metadata request.
+
+    On ZooKeeper the broker creates the topic itself, and so knows the result (DefaultAutoTopicCreationManager).
+    """
     if not (call.may("CREATE") or call.may("CREATE", "topic", name)):
         return errors.TOPIC_AUTHORIZATION_FAILED
-    creating = call.process.creating
+    is_on_zookeeper, creating = call.context.mode == "zk", call.process.creating
+    live = sum(not broker.fenced for broker in call.image.brokers.values())
+    if is_on_zookeeper and live < call.context.config.default_replication_factor:
+        return errors.INVALID_REPLICATION_FACTOR
     partitions = call.context.config.num_partitions * (len(creating) + 1)
     if name not in creating and name != METADATA_TOPIC and _limit_error(call, partitions) is None:
         creating.add(name)
         request = AdminRequest("create-topic", {"name": name})
         call.broker.administer(request, _on_created, call, name, call.operations.begin_change(call.frame, request))
-    return errors.UNKNOWN_TOPIC_OR_PARTITION
+    return errors.LEADER_NOT_AVAILABLE if is_on_zookeeper and name in creating else errors.UNKNOWN_TOPIC_OR_PARTITION
 
 
 def _on_created(response: AdminResponse | None, call: Call, name: str, process: int) -> None:

@@ -1,5 +1,7 @@
 """DescribeProducers (61), DescribeTransactions (65) and ListTransactions (66), from the broker's memory (KIP-664)."""
 
+import re
+
 from fencepost.harness.wire.broker.api import api
 from fencepost.harness.wire.broker.call import Call
 from fencepost.harness.wire.broker.partitions import Named, by_topic, lookup_error
@@ -68,12 +70,17 @@ def _transaction(call: Call, name: str) -> Values:
     }
 
 
-@api(66, "ListTransactions", versions=(0, 1), records=[])
+@api(66, "ListTransactions", versions=(0, 2), records=[], offered_up_to={"zk": 1})
 def handle_list(call: Call) -> None:
     """Respond with this coordinator's transactional ids that pass the filters."""
     request, coordinator = call.request, call.broker.transactions
     if coordinator.is_loading:
         call.respond(error_code=errors.COORDINATOR_LOAD_IN_PROGRESS)
+        return
+    try:
+        pattern = re.compile(request.get("transactional_id_pattern") or "(?s).*")
+    except (re.error, RecursionError, OverflowError):
+        call.respond(error_code=errors.INVALID_REGULAR_EXPRESSION)
         return
     min_duration_us = request.get("duration_filter", -1) * 1000
     states = [
@@ -82,6 +89,7 @@ def handle_list(call: Call) -> None:
         if value.state in (request.state_filters or _STATES)
         and value.producer_id in (request.producer_id_filters or (value.producer_id,))
         and (min_duration_us < 0 or value.start_us < 0 or call.node.wall_us - value.start_us > min_duration_us)
+        and pattern.fullmatch(name)
         and call.may("DESCRIBE", TRANSACTIONAL_ID, name)
     ]
     unknown = [name for name in request.state_filters if name not in _STATES]

@@ -6,14 +6,14 @@ The model uses the errors of the newest versions. Old versions get the errors th
 from collections.abc import Iterator
 from typing import Any
 
-from fencepost.harness.wire.broker.api import Described, Outcome, Sent, api
+from fencepost.harness.wire.broker.api import MOVED, OF_COORDINATOR, Described, Errors, Outcome, Sent, api
 from fencepost.harness.wire.broker.call import Call
 from fencepost.harness.wire.broker.operations import FENCED
 from fencepost.harness.wire.broker.partitions import Named, by_topic
 from fencepost.harness.wire.broker.shared import SharedContext
 from fencepost.harness.wire.codec.reader import Message
 from fencepost.harness.wire.codec.writer import Values
-from fencepost.harness.wire.requests.offsets import COMMITS, Commit
+from fencepost.harness.wire.requests.offsets import COMMIT_ERRORS, COMMITS, Commit
 from fencepost.histories.event import FAIL, INFO, OK
 from fencepost.model.protocol import errors
 from fencepost.model.protocol.data import InitProducerIdRequest, InitProducerIdResponse
@@ -29,6 +29,14 @@ from fencepost.model.protocol.transaction import (
 _FENCED_VERSIONS = {"init_producer_id": 4, "add_partitions_to_txn": 2, "add_offsets_to_txn": 2, "end_txn": 2}
 #: The first version of EndTxn and TxnOffsetCommit with transaction protocol 2 (KIP-890).
 _TRANSACTION_2_VERSION = 5
+
+
+def _as_sent(request: Message, _: int, error: str) -> str | None:
+    """A producer without a transactional id has no coordinator. A broker may have run out of producer ids."""
+    return error if request.get("transactional_id", "") is not None else errors.COORDINATOR_LOAD_IN_PROGRESS
+
+
+_ERRORS = Errors(before=(*OF_COORDINATOR, errors.CONCURRENT_TRANSACTIONS), after=MOVED, as_sent=_as_sent)
 
 
 def _error(call: Call, error: str | None) -> str | None:
@@ -60,7 +68,7 @@ def _init_outcome(value: Values, response: Values) -> Outcome:
     return Outcome(OK, None, {"producer": [response["producer_id"], response["producer_epoch"]]})
 
 
-@api(22, "InitProducerId", versions=(0, 5), records=[Sent("app-init-producer", _inits, _init_outcome)])
+@api(22, "InitProducerId", versions=(0, 5), records=[Sent("app-init-producer", _inits, _init_outcome)], errors=_ERRORS)
 def handle_init_producer_id(call: Call) -> None:
     """Respond with a producer id and epoch."""
     request = call.request
@@ -78,7 +86,7 @@ def _respond_producer(call: Call, response: Any) -> None:
     call.respond(error_code=error, producer_id=response.producer_id, producer_epoch=response.producer_epoch)
 
 
-@api(24, "AddPartitionsToTxn", versions=(0, 3), records=[])
+@api(24, "AddPartitionsToTxn", versions=(0, 3), records=[], errors=_ERRORS)
 def handle_add_partitions(call: Call) -> None:
     """Add partitions to a transaction. Only brokers use the versions from 4."""
     request = call.request
@@ -99,7 +107,7 @@ def _respond_add_partitions(
     call.respond(results_by_topic_v3_and_below=topics)
 
 
-@api(25, "AddOffsetsToTxn", versions=(0, 4), records=[])
+@api(25, "AddOffsetsToTxn", versions=(0, 4), records=[], errors=_ERRORS)
 def handle_add_offsets(call: Call) -> None:
     """Add a group's partition of __consumer_offsets to a transaction."""
     add = AddOffsetsToTxnRequest(*_producer(call.request), call.request.group_id, call.principal)
@@ -115,7 +123,14 @@ def _ends(request: Message, _: SharedContext) -> Iterator[Described]:
     yield request.transactional_id, {"producer": producer, "commit": request.committed}
 
 
-@api(26, "EndTxn", versions=(0, 5), records=[Sent("app-end-transaction", _ends, _outcome)])
+@api(
+    26,
+    "EndTxn",
+    versions=(0, 5),
+    records=[Sent("app-end-transaction", _ends, _outcome)],
+    errors=_ERRORS,
+    offered_up_to={"zk": 4},
+)
 def handle_end(call: Call) -> None:
     """Commit or abort a transaction."""
     call.report("ending-transaction", [call.request.transactional_id])
@@ -128,7 +143,7 @@ def _respond_end(call: Call, response: Any) -> None:
     _respond_producer(call, response)
 
 
-@api(28, "TxnOffsetCommit", versions=(0, 5), records=[COMMITS])
+@api(28, "TxnOffsetCommit", versions=(0, 5), records=[COMMITS], errors=COMMIT_ERRORS, offered_up_to={"zk": 4})
 def handle_offset_commit(call: Call) -> None:
     """Commit offsets as a part of a transaction."""
     request, commit = call.request, Commit(call)

@@ -5,7 +5,13 @@ from wire_cluster import assert_valid
 from wire_exchanges import EXCHANGES, stored_lines
 from wire_peer import SimulatedPeer
 
-ON_ZOOKEEPER = ("versions_of_produce_and_fetch", "committed_offsets", "transactions_of_version_1", "record_deletion")
+ON_ZOOKEEPER = (
+    "versions_of_produce_and_fetch",
+    "committed_offsets",
+    "transactions_of_version_1",
+    "record_deletion",
+    "quotas",
+)
 
 
 @pytest.mark.parametrize(

@@ -261,4 +261,78 @@ def acls_without_an_authorizer(peer: Peer) -> None:
     )
 
 
-EXCHANGES = (metadata, topic_creation, topic_changes, configs, replicas, quorum, acls_without_an_authorizer)
+def _quota(entity: dict[str, str | None], **values: float | None) -> dict[str, Any]:
+    return {
+        "entity": [{"entity_type": kind, "entity_name": name} for kind, name in entity.items()],
+        "ops": [{"key": key, "value": value or 0.0, "remove": value is None} for key, value in values.items()],
+    }
+
+
+def _in_order(response: Any) -> Any:
+    for entry in response["entries"] or ():
+        for name in ("entity", "values"):
+            entry.get(name, []).sort(key=str)
+    return {
+        **response,
+        "entries": response["entries"] and sorted(response["entries"], key=lambda one: str(one["entity"])),
+    }
+
+
+def quotas(peer: Peer) -> None:
+    def describe(*components: tuple[str, int, str | None], strict: bool = False) -> None:
+        listed = [dict(zip(("entity_type", "match_type", "match"), one, strict=True)) for one in components]
+        peer.ask("describe_client_quotas", 1, only=_in_order, components=listed, strict=strict)
+
+    def alter(*entries: dict[str, Any], validate_only: bool = False) -> None:
+        peer.ask("alter_client_quotas", 1, only=_in_order, entries=entries, validate_only=validate_only)
+
+    ann, both = {"user": "ann+b/c"}, {"user": "ann+b/c", "client-id": None}
+    alter(_quota({"user": "only-validated"}, producer_byte_rate=1.0), validate_only=True)
+    alter(
+        _quota(ann, producer_byte_rate=1024.0, request_percentage=12.5),
+        _quota(both, consumer_byte_rate=2048.0),
+        _quota({"user": None}, producer_byte_rate=4096.0),
+        _quota({"client-id": "app"}, producer_byte_rate=8192.0),
+    )
+    for values in ({"producer_byte_rate": 1.5}, {"producer_byte_rate": -1.0}, {"speed": 1.0}):
+        alter(_quota({"user": "wrong"}, **values))
+    for entity in ({}, {"group": "g"}, {"user": "u", "ip": "127.0.0.1"}):
+        alter(_quota(entity, producer_byte_rate=1.0))
+    peer.until(lambda response: len(response["entries"]) == 4, "describe_client_quotas", 0)
+    for strict in (False, True):
+        for components in ([], [("user", 0, "ann+b/c")], [("user", 1, None)], [("client-id", 2, None)]):
+            describe(*components, strict=strict)
+    describe(("user", 2, None), ("client-id", 1, None))
+    for wrong in (("group", 2, None), ("user", 0, None), ("user", 1, "ann"), ("user", 7, None), ("ip", 2, None)):
+        describe(wrong)
+    describe(("user", 2, None), ("user", 1, None))
+    alter(_quota(ann, request_percentage=None), _quota(both, consumer_byte_rate=None))
+    peer.until(lambda response: len(response["entries"]) == 3, "describe_client_quotas", 0)
+    describe(("user", 2, None))
+
+
+def features_and_log_directories(peer: Peer) -> None:
+    for version in range(3):
+        for name, level in (("group.version", 1), ("group.version", 0), ("group.version", 9), ("unknown", 1)):
+            peer.ask("update_features", version, feature_updates=[{"feature": name, "max_version_level": level}])
+    lower = {"feature": "group.version", "max_version_level": 0, "upgrade_type": 2}
+    peer.ask("update_features", 1, feature_updates=[lower], validate_only=True)
+    name, _ = peer.topic()
+    own = peer.silently("describe_log_dirs", 4, topics=[])["results"][0]["log_dir"]
+    for path, topic in ((own, name), ("/missing", name), (own, "missing")):
+        peer.ask("alter_replica_log_dirs", 2, dirs=[{"path": path, "topics": [{"name": topic, "partitions": [0]}]}])
+    for pattern in ("no-such-.*", "("):
+        peer.ask("list_transactions", 2, transactional_id_pattern=pattern)
+
+
+EXCHANGES = (
+    metadata,
+    topic_creation,
+    topic_changes,
+    configs,
+    replicas,
+    quorum,
+    acls_without_an_authorizer,
+    quotas,
+    features_and_log_directories,
+)

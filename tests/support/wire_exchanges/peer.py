@@ -116,7 +116,7 @@ class Peer:
 
 
 def _batches(data: bytes) -> list[dict[str, int]]:
-    """Return the header of each complete batch, and a checksum of its records."""
+    """Return the header of each complete batch, a checksum of its records, and the size of the rest."""
     names = (
         "offset",
         "length",
@@ -135,4 +135,4 @@ def _batches(data: bytes) -> list[dict[str, int]]:
         header = dict(zip(names, struct.unpack_from(">qii5xhiqqqhii", data), strict=True))
         batches.append({**header, "content": zlib.crc32(data[61:end])})
         data = data[end:]
-    return batches
+    return [*batches, {"partial_bytes": len(data)}] if data else batches

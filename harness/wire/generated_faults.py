@@ -1,0 +1,68 @@
+"""Generates faults of the protocol for a campaign against an application."""
+
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any
+
+from fencepost.harness.wire.requests import APIS
+from fencepost.histories.fault_traits import Trait, kinds_with
+from fencepost.nemesis.core.targets import RandomSource
+from fencepost.nemesis.kinds.protocol import CloseIdle, Fail, StaleMetadata
+
+PROTOCOL_KINDS = kinds_with(Trait.MEETS_REQUESTS)
+
+_THROTTLES_US = (1_000, 5_000, 50_000, 300_000, 1_000_000)
+_IDLE_TIMES_US = (20_000, 100_000, 600_000)
+#: The requests that carry records get most errors, because their handling has the most state.
+_WEIGHTS = {"Produce": 4, "Fetch": 2}
+
+
+def kafka_errors() -> dict[str, list[tuple[str, bool]]]:
+    """Return the errors that may be generated for each request, each with whether the request takes effect first."""
+    return {
+        api.title: [*((error, False) for error in api.errors.before), *((error, True) for error in api.errors.after)]
+        for _, api in sorted(APIS.items())
+        if api.errors.before
+    }
+
+
+def protocol_faults(
+    rng: RandomSource,
+    kind: str,
+    used: Collection[str],
+    partitions: Sequence[str],
+    when: Mapping[str, Any],
+    duration_us: int,
+) -> list[dict[str, Any]]:
+    """Return a fault of one of `PROTOCOL_KINDS` with those that it needs; none if the application cannot meet it.
+
+    used: the requests that the application sends, such as `offset_commit`. partitions: those that it uses.
+    when: the field `at_us` or `at_point`.
+    """
+    fault = {"kind": kind, **when, "duration_us": duration_us}
+    titles = [api.title for _, api in sorted(APIS.items()) if api.name in used]
+    if kind == Fail.name:
+        return _failure(rng, fault, titles)
+    if kind == CloseIdle.name:
+        return [{**fault, "delay_us": rng.choice(_IDLE_TIMES_US)}]
+    if kind == StaleMetadata.name:
+        return _stale_metadata(rng, fault, partitions) if partitions else []
+    request = rng.choice([None, *(title for title in titles if title in _WEIGHTS)])
+    return [{**fault, "delay_us": rng.choice(_THROTTLES_US), **({"request": request} if request else {})}]
+
+
+def _failure(rng: RandomSource, fault: dict[str, Any], titles: list[str]) -> list[dict[str, Any]]:
+    errors = kafka_errors()
+    weighted = [(title, _WEIGHTS.get(title, 1)) for title in titles if title in errors]
+    if not weighted:
+        return []
+    request = rng.weighted(weighted)
+    error, is_applied = rng.choice(errors[request])
+    times = {"times": rng.between(1, 3)} if rng.chance(1, 2) else {}
+    return [{**fault, "request": request, "error": error, "applied": is_applied, "realistic": True, **times}]
+
+
+def _stale_metadata(rng: RandomSource, fault: dict[str, Any], partitions: Sequence[str]) -> list[dict[str, Any]]:
+    """A leader shuts down, and one broker or all still name it."""
+    partition = rng.choice(partitions)
+    stale = {"target": {"role": "follower", "partition": partition}} if rng.chance(1, 2) else {}
+    return [{**fault, **stale}, {**fault, "kind": "shutdown", "target": {"role": "leader", "partition": partition}}]

@@ -1,0 +1,117 @@
+"""Faults of Kafka's protocol, which only real clients meet. Without a target they hit all brokers.
+
+Such a fault counts as injected when it first meets a request, and is recorded then. If it ends before that, it is
+recorded as skipped.
+"""
+
+from typing import ClassVar
+
+from fencepost.nemesis.kinds.kind import Injection, Kind, kind
+
+
+class ActiveFault:
+    """A fault of the protocol, from its beginning to its end. The brokers' listeners act on it, and call `meet`."""
+
+    def __init__(self, injection: Injection, brokers: list[int]) -> None:
+        self.fault, self.brokers = injection.fault, brokers
+        self.times_met = 0
+        self._injection = injection
+        self._end_us = injection.cluster.now_us + self.fault.duration_us
+
+    def meet(self) -> None:
+        """Note that the fault has changed what a client gets. It ends if that has happened `times` times."""
+        injection, cluster = self._injection, self._injection.cluster
+        self.times_met += 1
+        if self.times_met == 1:
+            # With links, the rules know that the fault does not disturb the servers among themselves.
+            links = [(broker, client) for broker in self.brokers for client in cluster.client_ids]
+            injection.record(self.brokers, links, duration_us=self._end_us - cluster.now_us)
+        if self.times_met == self.fault.times:
+            injection.end_early()
+
+
+class ProtocolKind(Kind):
+    """unmet: why a fault that met nothing is skipped. `{request}` is a placeholder."""
+
+    plane = "protocol"
+    has_target = False
+    ignores = ("target",)
+    only_if_named = True
+    unmet: ClassVar[str]
+
+    def inject(self, injection: Injection) -> None:
+        cluster, target = injection.cluster, injection.fault.target
+        brokers = [
+            node for node in (injection.resolve(target) if target else cluster.brokers) if node in cluster.brokers
+        ]
+        if cluster.protocol_faults is None:
+            injection.skip("only real clients meet this fault; use it with `fencepost exec`")
+        elif not brokers:
+            injection.skip("no broker fits the target")
+        else:
+            injection.is_injected = True
+            cluster.protocol_faults.begin(injection.index, ActiveFault(injection, brokers))
+
+    def undo(self, injection: Injection) -> None:
+        assert injection.cluster.protocol_faults is not None
+        if not injection.cluster.protocol_faults.end(injection.index).times_met:
+            injection.skip(self.unmet.format(request=f"{injection.fault.request or 'such'} request"))
+
+
+@kind
+class Fail(ProtocolKind):
+    """The brokers answer each `request` with `error`. The request has no effect, unless it is `applied`.
+
+    That is the default for an error that Kafka returns only afterwards, such as NOT_ENOUGH_REPLICAS_AFTER_APPEND.
+
+    Stands for: a passing condition in a broker, such as a shrunken ISR or a coordinator that loads.
+    """
+
+    name = "fail"
+    needs = ("request", "error")
+    may = ("times", "applied", "realistic")
+    unmet = "no {request} came that could get the error"
+    description = "{nodes} answered {request} with {error}"
+
+
+@kind
+class Throttle(ProtocolKind):
+    """Responses ask the client to wait for `delay_us`, and the broker ignores the connection for that long (KIP-219).
+
+    A throttled Fetch has no records, and the connection's next one is served.
+
+    Stands for: a client that exceeds its quota.
+    """
+
+    name = "throttle"
+    needs = ("delay_us",)
+    may = ("request", "times")
+    unmet = "no {request} came that can be throttled"
+    description = "{nodes} throttled clients by {delay_us}"
+
+
+@kind
+class StaleMetadata(ProtocolKind):
+    """The brokers answer Metadata as they would have when the fault began. It needs a change, such as a new leader.
+
+    Stands for: a broker that lags behind the metadata log, or has missed an UpdateMetadata.
+    """
+
+    name = "stale-metadata"
+    may = ("times",)
+    unmet = "no Metadata request came after a change; let a leader change during the fault"
+    description = "{nodes} gave clients stale metadata"
+
+
+@kind
+class CloseIdle(ProtocolKind):
+    """The brokers close each connection of a client that has carried nothing for `delay_us`.
+
+    Stands for: a low `connections.max.idle.ms`, or the idle timeout of a load balancer.
+    """
+
+    name = "close-idle"
+    needs = ("delay_us",)
+    may = ("times",)
+    unmet = "no connection was idle for that long"
+    description = "{nodes} closed connections that were idle for {delay_us}"
