@@ -45,6 +45,7 @@ _CLUSTER = (
     shared.STEADY_MODE,
     *shared.QUORUM,
     shared.BROKERS,
+    Option("--first-broker-id", IntRange(0, 0), "The id of the first broker. The others follow it.", default=1),
     *shared.BROKER_SETTINGS,
     shared.BUG,
     Option("--host", Text("HOST"), "The address to listen on. The cluster has no authentication.", default="127.0.0.1"),
@@ -56,7 +57,7 @@ _CLUSTER = (
 #: The options that `LiveCluster` takes as they are.
 _AS_GIVEN = (
     *("topics", "seed", "bugs", "pipelines", "allow", "store", "records", "host", "port", "advertised_host"),
-    *("expect", "verify", "input_ids", "output_ids"),
+    *("expect", "verify", "input_ids", "output_ids", "first_broker_id"),
 )
 _SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
     textwrap.fill(f"{name:<22}{scenario.description}", 76, initial_indent="  ", subsequent_indent=" " * 24)

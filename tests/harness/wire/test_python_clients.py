@@ -14,6 +14,8 @@ import pytest
 from declared_fields import differences
 from wire_cluster import assert_valid
 
+from fencepost.checkers.suite.conclusion import injected_faults
+from fencepost.harness.application.arguments import typed_fault
 from fencepost.harness.wire.execution import WireExecution
 from fencepost.harness.wire.server import WireServer
 from fencepost.harness.wire.spec import Topic, wire_spec
@@ -27,12 +29,24 @@ RECORDS: list[Sent] = [
 ]
 CODECS = ("gzip", "snappy", "lz4", "zstd")
 TIMEOUT_S = 120
+#: A fetch has one batch, and ends inside the next.
+FETCH_BYTES = 400
 
 #: The leader dies with an acknowledgement on its way, and another leader dies while the group reads.
 FAULTS = [
     {"kind": "kill", "at_point": {"point": "application:producing", "count": 2}, "target": "here", "duration": "1s"},
     {"kind": "kill", "at_point": {"point": "application:fetched"}, "target": "here", "duration": "1s"},
 ]
+PROTOCOL_FAULTS = (
+    "fail Metadata with LEADER_NOT_AVAILABLE times=1",
+    "fail Produce with NOT_ENOUGH_REPLICAS times=1",
+    "fail Produce with NOT_ENOUGH_REPLICAS_AFTER_APPEND times=1",
+    "fail FindCoordinator with COORDINATOR_NOT_AVAILABLE times=1",
+    "fail Fetch with NOT_LEADER_OR_FOLLOWER times=1",
+    "throttle Produce delay=50ms times=1",
+    "throttle Fetch delay=50ms times=1",
+    "close-idle delay=40ms times=1",
+)
 
 
 def parts() -> Iterator[tuple[str, list[Sent]]]:
@@ -62,7 +76,7 @@ def with_confluent_kafka(servers: str, protocol: str = "classic") -> list[Sent]:
             "group.id": "g",
             "auto.offset.reset": "earliest",
             "group.protocol": protocol,
-            "max.partition.fetch.bytes": 1,
+            "max.partition.fetch.bytes": FETCH_BYTES,
         }
     )
     consumer.subscribe(["orders"])
@@ -96,7 +110,7 @@ def with_kafka_python(servers: str) -> list[Sent]:
             future.get(TIMEOUT_S)
         producer.close()
     consumer = KafkaConsumer(
-        "orders", **common, group_id="g", auto_offset_reset="earliest", max_partition_fetch_bytes=1
+        "orders", **common, group_id="g", auto_offset_reset="earliest", max_partition_fetch_bytes=FETCH_BYTES
     )
     read = until_all_are_read(lambda: as_sent(consumer.poll(100)))
     consumer.close()
@@ -124,7 +138,7 @@ def with_aiokafka(servers: str) -> list[Sent]:
             bootstrap_servers=servers,
             group_id="g",
             auto_offset_reset="earliest",
-            max_partition_fetch_bytes=1,
+            max_partition_fetch_bytes=FETCH_BYTES,
             enable_auto_commit=False,
         ) as consumer:
             while len(read) < len(RECORDS):
@@ -163,3 +177,14 @@ def test_a_client_writes_and_reads_through_failovers(client: Callable[[str], lis
     replay.run_to_end()
     assert digest(replay.recorder.events) == digest(events)
     assert differences(events) == []
+
+
+@pytest.mark.parametrize("client", [with_confluent_kafka, with_kafka_python, with_aiokafka])
+def test_a_client_writes_and_reads_through_faults_of_the_protocol(client: Callable[[str], list[Sent]]) -> None:
+    spec = wire_spec(1, topics=[Topic("orders", 1)], faults=map(typed_fault, PROTOCOL_FAULTS), first_broker_id=0)
+    with WireServer(spec) as server:
+        assert in_a_process(client, server.bootstrap_servers()) == RECORDS
+    assert_valid(server.execution)
+    assert len(injected_faults(server.execution.recorder.events)) == len(PROTOCOL_FAULTS)
+    sizes = [batch.size_bytes for batch in server.execution.committed_batches("orders-0")]
+    assert min(sizes) < FETCH_BYTES < sum(sizes)

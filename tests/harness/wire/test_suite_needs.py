@@ -45,7 +45,7 @@ def test_the_request_that_creates_a_topic_gets_the_error_of_the_mode(mode: str, 
 def test_a_client_infers_the_release_of_the_mode(mode: str, release: tuple[int, int]) -> None:
     from kafka.protocol.broker_version_data import BrokerVersionData
 
-    response = WireCluster(wire_spec(1, brokers=1, mode=mode)).connect(1).ask("api_versions", 4)
+    response = WireCluster(wire_spec(1, brokers=1, mode=mode)).connect(1).ask("api_versions", 0)
     offered = {one["api_key"]: (one["min_version"], one["max_version"]) for one in response["api_keys"]}
     assert BrokerVersionData(api_versions=offered).broker_version == release
 
