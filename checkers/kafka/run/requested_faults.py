@@ -54,6 +54,8 @@ class RequestedFaults(BaseChecker):
         #: The indexes of the faults whose time or failpoint has not come yet.
         self._waiting = dict.fromkeys(header.get("requested_faults", ()))
         self._skipped: list[str] = []
+        #: Why the first of them met no request, if it is a fault of the protocol.
+        self._reason = ""
         #: start time -> the injected faults that have a duration
         self._lasting: dict[int, list[str]] = {}
         #: index -> (start time, description) of the injected faults that need time
@@ -88,8 +90,9 @@ class RequestedFaults(BaseChecker):
         needs_time = has_trait(event.f, _NEEDS_TIME)
         if event.error is not None:
             if event.asked or index in self._requested:
-                is_unmet = has_trait(event.f, Trait.MEETS_REQUESTS)
-                self._skipped.append(f"fault {index}, {event.f}: {event.error}" if is_unmet else description)
+                if not self._skipped and has_trait(event.f, Trait.MEETS_REQUESTS):
+                    self._reason = f": {event.error}"
+                self._skipped.append(description)
         elif event.asked and needs_time and not event.duration_us and not event.remains:
             self._skipped.append(f"{description}, whose duration is 0")
         elif index in self._requested and event.duration_us:
@@ -101,6 +104,7 @@ class RequestedFaults(BaseChecker):
         if self._skipped:
             first, others = self._skipped[0], len(self._skipped) - 1
             more = f" and {others} more" if others else ""
-            self.gap(f"a fault of the schedule was not injected ({first}{more}), so the run did not test the schedule")
+            missed = f"a fault of the schedule was not injected ({first}{more})"
+            self.gap(f"{missed}, so the run did not test the schedule{self._reason}")
         self.notes += self._not_reached.values()
         return super().finish()

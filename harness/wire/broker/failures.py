@@ -8,9 +8,14 @@ from fencepost.harness.wire.codec.writer import Values
 from fencepost.histories.suggestions import did_you_mean
 from fencepost.nemesis.core.faults import Fault
 
+#: Clients take this error for a success. Without the batch in the log, they would be blamed for its loss.
+_ALREADY_WRITTEN = ("Produce", "DUPLICATE_SEQUENCE_NUMBER")
+
 
 def is_applied(fault: Fault, api: Api) -> bool:
     """Return whether the request takes effect before it gets the fault's error."""
+    if (api.title, fault.error) == _ALREADY_WRITTEN:
+        return True
     is_only_after = fault.error in api.errors.after and fault.error not in api.errors.before
     return is_only_after if fault.applied is None else fault.applied
 
@@ -28,7 +33,7 @@ def wrong_field(fault: Fault, mode: str) -> str | None:
         hint = hint if hint.startswith("did") else "use its name in Kafka's protocol, such as NOT_LEADER_OR_FOLLOWER"
         return f"error: there is no {fault.error!r:.60}; {hint}"
     after = apis[fault.request].errors.after
-    if fault.applied and fault.error not in after:
+    if fault.applied and fault.error not in after and (fault.request, fault.error) != _ALREADY_WRITTEN:
         hint = f"use {' or '.join(after)}" if after else "take it out"
         return f"applied: Kafka does not answer {fault.error} when {fault.request} has had its effect; {hint}"
     return None

@@ -61,6 +61,7 @@ def leader_in_metadata(connection: WireConnection) -> int:
         ("NOT_ENOUGH_REPLICAS", "", 1, "fail"),
         ("NOT_LEADER_OR_FOLLOWER", "", 1, "fail"),
         ("OUT_OF_ORDER_SEQUENCE_NUMBER", "", 1, "fail"),
+        ("DUPLICATE_SEQUENCE_NUMBER", "", 3, "info"),
         ("NOT_LEADER_OR_FOLLOWER", "applied=true", 3, "info"),
         ("NOT_ENOUGH_REPLICAS_AFTER_APPEND", "on leader orders-0", 3, "info"),
     ],
