@@ -174,6 +174,7 @@ def check_application(
         "missed_scenarios": missed,
         "faults": list(run.coverage.faults),
         "notes": [*execution.gateway.refusals(), *(note for note in own.notes if note not in own.gaps)],
+        "refusals": execution.gateway.refusals(),
         "checked": own.covered,
         "not_checked": own.not_covered,
         "failures": course.failures,

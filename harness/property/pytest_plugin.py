@@ -98,7 +98,8 @@ def _judge_live_cluster(live: "LiveCluster") -> None:
                 pytrace=False,
             ) from None
     if live.last_result is not None and live.last_result.verdict == "valid":
-        warn_of(live.last_result.data["application"]["notes"])
+        about = live.last_result.data["application"]
+        warn_of([note for note in about["notes"] if note not in about["refusals"]])  # the fixture warns of those
 
 
 def _judge_examples(examples: "dict[Hashable, Evidence]", notes: list[str], item: pytest.Item) -> None:
@@ -173,6 +174,7 @@ def cluster(fencepost_spec: Any) -> "ClusterUnderTest":
 def live_cluster(request: pytest.FixtureRequest) -> Iterator["LiveCluster"]:
     """A running cluster for real Kafka clients, with `start(...)`, `inject(...)` and `assert_valid()`."""
     from fencepost.harness.application.live_cluster import LiveCluster
+    from fencepost.harness.property.examples import warn_of
     from fencepost.histories.errors import FencepostError
 
     options: dict[str, Any] = {"store": context.store}
@@ -187,6 +189,7 @@ def live_cluster(request: pytest.FixtureRequest) -> Iterator["LiveCluster"]:
     with live:
         live.inject(*([schedule] if isinstance(schedule, str) else schedule))
         yield live
+    warn_of(live.server.execution.gateway.refusals())
 
 
 def _seed(text: str) -> int:

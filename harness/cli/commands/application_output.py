@@ -40,6 +40,8 @@ def _print_table(page: Printer, outcomes: Sequence[Outcome], verdict: str) -> No
             for one in outcomes
         ],
     )
+    refusals = (line for outcome in outcomes for line in _data(outcome)["application"].get("refusals", ()))
+    page.listed("note", list(dict.fromkeys(refusals)), 0)
     page.line()
     verdicts = [outcome.verdict for outcome in outcomes]
     left_out = verdicts.count(NOT_APPLICABLE)

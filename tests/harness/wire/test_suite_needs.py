@@ -1,6 +1,9 @@
 """What the test suites of client libraries expect of a cluster."""
 
+from pathlib import Path
+
 import pytest
+from plugged_pytest import run_pytest
 from wire_cluster import WireCluster, assert_valid
 from wire_exchanges.records import produced
 from wire_messages import batch, framed, request_frame
@@ -59,3 +62,16 @@ def test_unsupported_requests_are_named_before_other_reasons() -> None:
         "version 2 of Produce (API 0) is not supported",
         "the request ends in the middle of a field",
     ]
+
+
+@pytest.mark.soak
+def test_pytest_names_an_unsupported_request_of_a_test_that_fails(tmp_path: Path) -> None:
+    source = f"""
+import socket
+
+def test_tokens(live_cluster):
+    with socket.create_connection(live_cluster.server.address(0, 1), 60) as connection:
+        connection.sendall({request_frame("describe_delegation_token", 1)!r})
+        assert connection.recv(1)
+"""
+    assert "DescribeDelegationToken (API 41) is not supported" in run_pytest(tmp_path, source).stdout
