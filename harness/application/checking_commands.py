@@ -2,10 +2,12 @@
 
 import os
 import re
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.course import Course, Verification
+from fencepost.harness.application.instances import RUN_DIR
 from fencepost.harness.application.output_tail import last_lines
 from fencepost.harness.runtime.shell import TAIL_BYTES, Finished, ShellCommand
 from fencepost.histories.plurals import count
@@ -36,12 +38,13 @@ _NEVER_RAN = re.compile(
 
 @dataclass(frozen=True, slots=True)
 class CheckingCommands:
-    """The commands that were given. limit_s: how long each may run."""
+    """The commands that were given. limit_s: how long each may run. variables: further ones for them."""
 
     verify: ShellCommand | None
     input_ids: ShellCommand | None
     output_ids: ShellCommand | None
     limit_s: float
+    variables: Mapping[str, str] = field(default_factory=dict)
 
     def __bool__(self) -> bool:
         return any((self.verify, self.input_ids, self.output_ids))
@@ -85,9 +88,9 @@ class CheckingCommands:
     def _run(self, command: ShellCommand, servers: str) -> Finished:
         is_check = command is self.verify
         return command.run(
-            {"bootstrap": servers},
+            {"bootstrap": servers} | ({"run_dir": self.variables[RUN_DIR]} if RUN_DIR in self.variables else {}),
             self.limit_s,
-            environment={**os.environ, "KAFKA_BOOTSTRAP_SERVERS": servers},
+            environment={**os.environ, **self.variables, "KAFKA_BOOTSTRAP_SERVERS": servers},
             keep_bytes=TAIL_BYTES if is_check else _MOST_ID_BYTES,
             merges_output=is_check,
         )

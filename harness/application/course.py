@@ -53,6 +53,17 @@ class Course:
     #: It was meant to run until it is stopped, so an early exit with input left is not on purpose.
     is_service: bool = False
 
+    #: Ctrl-C has ended it.
+    is_interrupted: bool = False
+    #: A seed has chosen when its faults come, so they may come at its very end.
+    is_seeded: bool = False
+    #: The virtual time at which the first faults were given, from which their own times count.
+    faults_from_us: int | None = None
+    #: The names of the requests that it has sent, such as `produce`. It is filled when it has ended.
+    used_apis: set[str] = field(default_factory=set)
+    #: Why a lack of progress or a failed `--verify` need not be the application's fault, or None.
+    doubt: str | None = None
+
     #: The lines of `--input-ids` and `--output-ids`.
     input_ids: list[str] | None = None
     output_ids: list[str] | None = None
@@ -93,6 +104,7 @@ def final_header(execution: WireExecution, course: Course, gaps: Iterable[Gap]) 
         "ended_us": course.ended_us or ended_us,
         "was_stopped": course.was_stopped,
         "has_failed": bool(course.failures),
+        "doubt": course.doubt,
         "verified": None if course.verification is None else course.verification.code,
     }
     for name, ids in (("input_ids", course.input_ids), ("output_ids", course.output_ids)):

@@ -14,7 +14,7 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -29,6 +29,7 @@ from fencepost.histories.event import FAULT, Event
 _POLL_S = 0.02
 #: After SIGTERM, a process has this long to end.
 _STOP_S = 10
+RUN_DIR = "FENCEPOST_RUN_DIR"
 _MARK = "FENCEPOST_EXEC"
 _HOST_EVENTS = ("node-started", "node-stopped", "node-paused", "node-resumed")
 #: Kills the groups whose ids it has read once its input ends, as it does even if Fencepost is killed.
@@ -41,12 +42,13 @@ _SHELL_OPERATOR = re.compile(r"[;&|\n]")
 class Command(NamedTuple):
     """words: the program and its arguments, or a line for the shell.
 
-    output: the file descriptor that gets its standard output. guard: is entered for each write to the terminal.
+    output: the file descriptor that gets its standard output; None shows neither output.
+    guard: is entered for each write to the terminal.
     restarts: how often an instance that fails is started again.
     """
 
     words: Sequence[str] | ShellCommand
-    output: int = STDOUT
+    output: int | None = STDOUT
     restarts: int = 0
     guard: Guard = contextlib.nullcontext
 
@@ -62,18 +64,20 @@ class _Instance:
     is_killed: bool = False
     is_done: bool = False
     starts: int = 0
+    started_s: float = 0.0
     failures: int = 0
 
 
 class Supervisor:
     """Runs the first `number` instances, in a thread of its own. No process is left after `close`.
 
-    failures: how they failed, a line each. missed: the faults that found no process. kills: those that killed one.
+    failures: how they failed, a line each. missed: the faults that found no process. kills: those that ended one.
+    variables: further ones for the environment.
     has_ended: an instance has failed, or all that were started have ended by themselves.
     """
 
-    def __init__(self, server: WireServer, command: Command, number: int) -> None:
-        self._server, self._command = server, command
+    def __init__(self, server: WireServer, command: Command, number: int, variables: Mapping[str, str]) -> None:
+        self._server, self._command, self._variables = server, command, variables
         self._mark = secrets.token_hex(8)
         self.failures: list[str] = []
         self.missed: list[str] = []
@@ -105,6 +109,12 @@ class Supervisor:
     def restarts(self) -> int:
         """How often an instance was started again."""
         return sum(max(0, instance.starts - 1) for instance in self._instances.values())
+
+    @property
+    def starved_share(self) -> float:
+        """The largest share of its life for which a thread of a running instance has waited for a CPU."""
+        now_s, running = time.monotonic(), [(one.process, one.started_s) for one in self._instances.values()]
+        return max((_cpu_wait_s(one.pid) / (now_s - since_s) for one, since_s in running if one is not None), default=0)
 
     def start(self) -> None:
         """Start the instances whose hosts are up. Raises InputError if the program cannot be started."""
@@ -155,7 +165,7 @@ class Supervisor:
             instance.is_up = event.f == "node-started"
             instance.is_paused &= is_shutdown
             instance.is_killed |= is_running and not instance.is_up
-            self.kills += is_running and event.f == "node-stopped"
+            self.kills += is_running and not instance.is_up
             number = signal.SIGTERM if is_shutdown else signal.SIGKILL
         if is_running and event.f != "node-started":
             _signal(instance, number)
@@ -196,15 +206,20 @@ class Supervisor:
 
     def _start(self, instance: _Instance) -> None:
         servers = self._server.bootstrap_servers(instance.number)
-        words = _words(self._command, servers, str(instance.number))
+        values = {"bootstrap": servers, "instance": str(instance.number)}
+        words = _words(
+            self._command, values | {"run_dir": self._variables[RUN_DIR]} if RUN_DIR in self._variables else values
+        )
         environment = {
             "PYTHONUNBUFFERED": "1",
             **os.environ,
+            **self._variables,
             "KAFKA_BOOTSTRAP_SERVERS": servers,
             "FENCEPOST_INSTANCE": str(instance.number),
             _MARK: self._mark,
         }
-        has_input = len(self._instances) == 1 and not instance.starts and not os.isatty(0)
+        is_alone = len(self._instances) == 1 and self._command.output is not None
+        has_input = is_alone and not instance.starts and not os.isatty(0)
         try:
             process = subprocess.Popen(
                 words,
@@ -220,6 +235,7 @@ class Supervisor:
             ) from None
         with self._server.locked():
             instance.process, instance.starts, instance.is_killed = process, instance.starts + 1, not instance.is_up
+            instance.started_s = time.monotonic()
             if instance.is_killed or instance.is_paused:
                 _signal(instance, signal.SIGKILL if instance.is_killed else signal.SIGSTOP)
         self._tell_watchdog()
@@ -254,12 +270,12 @@ def _uninterrupted() -> contextlib.AbstractContextManager[threading.Event]:
     return deferred() if is_main else contextlib.nullcontext(threading.Event())
 
 
-def _words(command: Command, servers: str, instance: str) -> list[str]:
+def _words(command: Command, values: Mapping[str, str]) -> list[str]:
     if isinstance(command.words, ShellCommand):
-        *shell, script = command.words.words({"bootstrap": servers, "instance": instance})
+        *shell, script = command.words.words(values)
         is_one_program = not _SHELL_OPERATOR.search(script) and shutil.which(script.split()[0])
         return [*shell, ("exec " if is_one_program else _PATIENT_SHELL) + script]
-    return [word.replace("{bootstrap}", servers).replace("{instance}", instance) for word in command.words]
+    return [re.sub(r"\{(\w+)\}", lambda found: values.get(found[1], found[0]), word) for word in command.words]
 
 
 def _signal(instance: _Instance, *numbers: Any) -> None:
@@ -271,6 +287,17 @@ def _signal(instance: _Instance, *numbers: Any) -> None:
 def _failure(instance: _Instance, code: int) -> str:
     how = f"exited with code {code}" if code > 0 else f"was ended by signal {-code}"
     return f"the command failed: instance {instance.number} {how}"
+
+
+def _cpu_wait_s(pid: int) -> float:
+    """Return how long the most delayed thread of a process or of its descendants was ready to run. Only Linux knows."""
+    longest_s = 0.0
+    with contextlib.suppress(OSError, ValueError, IndexError):
+        for task in Path(f"/proc/{pid}/task").iterdir():
+            longest_s = max(longest_s, int((task / "schedstat").read_text().split()[1]) / 1e9)
+            with contextlib.suppress(FileNotFoundError):
+                longest_s = max([longest_s, *map(_cpu_wait_s, map(int, (task / "children").read_text().split()))])
+    return longest_s
 
 
 def _kill_marked(mark: bytes) -> None:

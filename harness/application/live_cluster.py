@@ -15,15 +15,17 @@ from fencepost.harness.application import arguments
 from fencepost.harness.application.arguments import typed_fault
 from fencepost.harness.application.checking_commands import CheckingCommands
 from fencepost.harness.application.course import Course, Outputs
-from fencepost.harness.application.instances import Command, Supervisor
+from fencepost.harness.application.instances import RUN_DIR, Command, Supervisor
 from fencepost.harness.application.output_tail import LINES
-from fencepost.harness.application.scenarios import SCENARIOS, Layout
+from fencepost.harness.application.profile import timeouts_us_of
+from fencepost.harness.application.scenarios import SCENARIOS, Layout, Occurrence
 from fencepost.harness.application.topic_access import Data, Headers, Record, Writer, new_record, read_topic
 from fencepost.harness.application.verdict import ApplicationResult, check_application
 from fencepost.harness.application.watch import ProgressWatch
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS, ProgressListener
 from fencepost.harness.runtime.shell import ShellCommand
 from fencepost.harness.schedules.schedule_file import asked
+from fencepost.harness.schedules.stored_schedule import is_generated
 from fencepost.harness.simulation.recovered import has_recovered
 from fencepost.harness.simulation.spec import check_shape
 from fencepost.harness.wire.contents import ContentSpec
@@ -32,7 +34,7 @@ from fencepost.harness.wire.spec import wire_spec
 from fencepost.histories.durations import duration, rough_duration
 from fencepost.histories.errors import InputError
 from fencepost.histories.suggestions import did_you_mean
-from fencepost.histories.vocabulary import Injected
+from fencepost.histories.vocabulary import Injected, LeaderStart
 from fencepost.model.bugs.catalogue import composer_with
 from fencepost.nemesis.kinds import KINDS
 
@@ -62,6 +64,7 @@ class LiveCluster:
     verify, input_ids, output_ids: command lines, as for `fencepost exec`. timeout: how long each may run.
     store: where `assert_valid` stores a run that is not valid. records: store what the clients sent, for a replay.
     host, port, advertised_host, controllers, zookeepers, combined, strict, first_broker_id: as for `fencepost cluster`.
+    directory: the value of FENCEPOST_RUN_DIR for the commands.
     Raises InputError if an argument is invalid, or if the cluster cannot listen.
     """
 
@@ -97,6 +100,7 @@ class LiveCluster:
         combined: bool = False,
         strict: bool = False,
         first_broker_id: int = 1,
+        directory: Path | str | None = None,
     ) -> None:
         if mode not in ("kraft", "zk") or not 1 <= instances <= _MOST_INSTANCES:
             raise InputError(f"the mode must be kraft or zk, and the instances must be 1 to {_MOST_INSTANCES}")
@@ -107,11 +111,14 @@ class LiveCluster:
             arguments.read_allowances(allow),
             None if recover_within is None else arguments.read_time_us("--recover-within", recover_within),
         )
+        #: What the commands get in their environment, beside the address.
+        self.variables = {} if directory is None else {RUN_DIR: str(directory)}
         self._commands = CheckingCommands(
             _shell("--verify", verify),
             _shell("--input-ids", input_ids),
             _shell("--output-ids", output_ids),
             arguments.read_time_us("--timeout", timeout) / 1_000_000,
+            self.variables,
         )
         arguments.check_combination(self.course, self._commands)
         if isinstance(topics, Mapping):
@@ -138,8 +145,6 @@ class LiveCluster:
         self.store, self.keeps_records = Path(store), records
         #: The caller's reasons why the run cannot be valid.
         self.gaps: list[str] = []
-        #: The names of the requests that the application has sent, such as `produce`. It is filled when it has ended.
-        self.used_apis: set[str] = set()
         #: What `result` has returned, if it was called.
         self.last_result: ApplicationResult | None = None
         self._earlier_requests = self.server.execution.gateway.application_requests()
@@ -181,7 +186,7 @@ class LiveCluster:
 
     # --- faults -------------------------------------------------------------------------------------------------------
 
-    def inject(self, *faults: str | Mapping[str, Any]) -> None:
+    def inject(self, *faults: str | Mapping[str, Any] | Occurrence) -> None:
         """Add faults. Each must happen, or the verdict is UNKNOWN. Raises InputError, also if one is skipped at once.
 
         A fault is the name of a scenario (`"lost-ack"`), a line (`"kill leader orders-0 for 3s"`), or an object as in a
@@ -195,11 +200,15 @@ class LiveCluster:
             )
         with self.server.locked() as execution:
             first, added, scenarios = len(execution.spec.faults or ()), list[dict[str, Any]](), []
-            for fault in faults:
+            for given in faults:
+                fault = Occurrence(given) if isinstance(given, str) and given in SCENARIOS else given
                 begin = first + len(added)
                 added += self._faults_of(fault, f"{begin}:")
-                if isinstance(fault, str) and fault in SCENARIOS:
-                    scenarios.append((fault, range(begin, first + len(added))))
+                if isinstance(fault, Occurrence):
+                    scenarios.append((fault.name, range(begin, first + len(added))))
+                    self.course.is_seeded |= fault.number > 1
+            self.course.is_seeded |= is_generated(added)
+            self.course.faults_from_us = self.course.faults_from_us or execution.cluster.now_us
             seen = len(execution.recorder.events)
             try:
                 execution.inject(asked(added))
@@ -214,23 +223,22 @@ class LiveCluster:
                     self.course.refused.add(event.fault)
                     raise InputError(f"{event.f} was not injected: {event.error}")
 
-    def _faults_of(self, fault: str | Mapping[str, Any], prefix: str) -> list[dict[str, Any]]:
+    def _faults_of(self, fault: str | Mapping[str, Any] | Occurrence, prefix: str) -> list[dict[str, Any]]:
         if isinstance(fault, Mapping):
             return [{**({} if fault.keys() & {"at", "at_us", "at_point"} else {"at": "0s"}), **fault}]
+        if isinstance(fault, Occurrence):
+            execution, pipelines = self.server.execution, self.course.pipelines
+            if len(execution.hosts) < SCENARIOS[fault.name].instances:
+                raise InputError(f"{fault.name}: this scenario needs {SCENARIOS[fault.name].instances} instances")
+            hosts, timeout_us = (
+                [host.node_id for host in execution.hosts],
+                max(timeouts_us_of(execution.recorder.events), default=None),
+            )
+            return fault.faults(
+                Layout(execution.cluster.brokers, hosts, pipelines[0][1] if pipelines else None, prefix, timeout_us)
+            )
         if not isinstance(fault, str):
             raise InputError(f"{fault!r:.60}: a fault is a text or an object; give several as separate arguments")
-        if fault in SCENARIOS:
-            execution = self.server.execution
-            if len(execution.hosts) < SCENARIOS[fault].instances:
-                raise InputError(f"{fault}: this scenario needs {SCENARIOS[fault].instances} instances")
-            return SCENARIOS[fault].faults(
-                Layout(
-                    execution.cluster.brokers,
-                    [host.node_id for host in execution.hosts],
-                    self.course.pipelines[0][1] if self.course.pipelines else None,
-                    prefix,
-                )
-            )
         kind = next(iter(fault.split()), "")
         if kind and kind not in KINDS:
             raise InputError(
@@ -303,7 +311,7 @@ class LiveCluster:
     def supervise(self, command: Command) -> Supervisor:
         """Like `start`, and return the supervisor of the processes."""
         self._require_running("it starts no command")
-        supervisor = Supervisor(self.server, command, len(self.server.execution.hosts))
+        supervisor = Supervisor(self.server, command, len(self.server.execution.hosts), self.variables)
         self._supervisors.append(supervisor)
         supervisor.start()
         return supervisor
@@ -366,11 +374,8 @@ class LiveCluster:
             self.stop(watch)
             self.course.gaps += [*(Gap(GapKind.NOT_CHECKED, gap) for gap in self.gaps), *self._wire_gaps()]
             self._recover()
-        return self.last_result or self.check_again(watch)
-
-    def check_again(self, watch: ProgressListener = NO_PROGRESS) -> ApplicationResult:
-        """Return the verdict again, after `result` and a change of `course`."""
-        self.last_result = check_application(self.server.execution, self.course, self.server.lag, watch)
+            self.course.doubt = self.course.doubt or self._unavailable()
+            self.last_result = check_application(self.server.execution, self.course, self.server.lag, watch)
         return self.last_result
 
     def assert_valid(self) -> None:
@@ -383,22 +388,25 @@ class LiveCluster:
 
     def _stop_application(self) -> None:
         course, supervisors = self.course, self._supervisors
+        has_asked = "requested_faults" in self.server.execution.header
         if supervisors:
             with self.server.locked() as execution:
                 course.ended_us = execution.cluster.now_us
             course.was_stopped = not all(supervisor.has_ended for supervisor in supervisors)
+            if (share := max(supervisor.starved_share for supervisor in supervisors)) > _MAX_STALLED_SHARE:
+                course.doubt = f"it waited for a CPU for {share:.0%} of its time; run it again with less load"
         with contextlib.ExitStack() as closing:
             for supervisor in supervisors:
                 closing.callback(supervisor.close)
         for supervisor in supervisors:
             self.note_failures(supervisor.failures)
-            course.gaps += [Gap(GapKind.FAULT_MISSED, message) for message in supervisor.missed]
+            course.gaps += [Gap(GapKind.FAULT_MISSED, message) for message in supervisor.missed if has_asked]
             course.output = [*course.output, *supervisor.output][-LINES:]
             course.restarts += supervisor.restarts
         if supervisors or self._commands:
             time.sleep(_DRAIN_US / 1_000_000)  # the last requests may still be in the sockets
         with self.server.locked() as execution:
-            self.used_apis = set(execution.gateway.application_requests() - self._earlier_requests)
+            self.course.used_apis = set(execution.gateway.application_requests() - self._earlier_requests)
 
     @property
     def _aftermath_us(self) -> int:
@@ -423,9 +431,19 @@ class LiveCluster:
             execution.run_until(execution.cluster.now_us + self._aftermath_us)
             execution.finish()
 
+    def _unavailable(self) -> str | None:
+        """Return which partition cannot work without the brokers that stay down, if there is one."""
+        execution = self.server.execution
+        gone = set(execution.injector.outside())
+        leaders = {event.key: event for event in execution.recorder.events if gone and isinstance(event, LeaderStart)}
+        for key, last in leaders.items():
+            if last.node in gone or len(set(last.replicas) - gone) < (last.min_isr or 1):
+                return f"{key} has too few replicas without the broker that stays down"
+        return None
+
     def _wire_gaps(self) -> list[Gap]:
         execution, lag, gaps = self.server.execution, self.server.lag, []
-        if not self.used_apis:
+        if not self.course.used_apis:
             refused = "".join(f" (a connection was closed: {why})" for why in list(execution.gateway.refused)[:1])
             advice = "it must use the cluster's bootstrap servers, without TLS or SASL"
             gaps.append(Gap(GapKind.NOT_CHECKED, f"the application never connected{refused}; {advice}"))
@@ -441,7 +459,8 @@ class LiveCluster:
         elapsed_us = (self.course.ended_us or execution.cluster.now_us) - execution.ready_us + lag.skipped_us
         if lag.max_us > _MAX_STALL_US or lag.skipped_us > max(_MAX_STALL_US, _MAX_STALLED_SHARE * elapsed_us):
             stall = f"the cluster stood still for {rough_duration(lag.skipped_us)}; run it again with less load"
-            gaps.append(Gap(GapKind.ENVIRONMENT, f"the machine was too slow to keep time: {stall}"))
+            self.course.doubt = f"the machine was too slow to keep time: {stall}"
+            gaps.append(Gap(GapKind.ENVIRONMENT, self.course.doubt))
         return gaps
 
 

@@ -27,10 +27,10 @@ def missed_faults(execution: WireExecution, course: Course) -> tuple[list[str], 
     reasons += [
         f"the scenario {name} did not kill the Kafka client, which went on; start the client's own process"
         for name, indexes in course.scenarios
-        if SCENARIOS[name].kills and _has_survived(events, indexes[0])
+        if SCENARIOS[name].kills and faults[indexes[0]]["kind"] == "kill" and _has_survived(events, indexes[0])
     ]
     others = (unmet & injected).difference(*(indexes for _, indexes in course.scenarios))
-    reasons += [f"fault {index} never reached its until" for index in sorted(others)]
+    reasons += [f"fault {index} never reached its until" for index in sorted(others) if "draws" not in faults[index]]
     if _has_missed_all_faults(execution, course.first_event):
         reasons.append(
             "all faults had ended before the application connected; let them last longer, or wait for a "

@@ -31,13 +31,16 @@ def last_lines(text: str) -> list[str]:
 
 
 class OutputTail:
-    """Two pipes, `stdout` and `stderr`, to give to processes. destination: the file descriptor that gets `stdout`."""
+    """Two pipes, `stdout` and `stderr`, to give to processes.
 
-    def __init__(self, destination: int, guard: Guard) -> None:
+    destination: the file descriptor that gets `stdout`; None passes neither on.
+    """
+
+    def __init__(self, destination: int | None, guard: Guard) -> None:
         self.lines: deque[str] = deque(maxlen=LINES)
         self._guard = guard
         self._threads: list[threading.Thread] = []
-        self.stdout, self.stderr = self._pipe_to(destination), self._pipe_to(STDERR)
+        self.stdout, self.stderr = self._pipe_to(destination), self._pipe_to(destination and STDERR)
 
     def close(self) -> None:
         """Read the rest. Call it when the processes have ended."""
@@ -46,15 +49,15 @@ class OutputTail:
         for thread in self._threads:
             thread.join(_DRAIN_S)
 
-    def _pipe_to(self, destination: int) -> int:
+    def _pipe_to(self, destination: int | None) -> int:
         source, inlet = os.pipe()
         self._threads.append(threading.Thread(target=self._copy, args=(source, destination), daemon=True))
         self._threads[-1].start()
         return inlet
 
-    def _copy(self, source: int, destination: int) -> None:
+    def _copy(self, source: int, destination: int | None) -> None:
         """A terminal gets whole lines, because the progress line would erase the start of one."""
-        unfinished, is_terminal = b"", os.isatty(destination)
+        unfinished, is_terminal = b"", destination is not None and os.isatty(destination)
         while data := os.read(source, _READ_BYTES):
             text = unfinished + data
             end = text.rfind(b"\n") + 1 or (len(text) if len(text) > _READ_BYTES else 0)
@@ -63,9 +66,9 @@ class OutputTail:
         self._take(unfinished, unfinished + b"\n" if is_terminal and unfinished else b"", destination)
         os.close(source)
 
-    def _take(self, kept: bytes, shown: bytes, destination: int) -> None:
+    def _take(self, kept: bytes, shown: bytes, destination: int | None) -> None:
         self.lines.extend(last_lines(kept.decode(errors="replace")))
-        if shown:
+        if shown and destination is not None:
             # The application must not fail because nobody reads our output.
             with self._guard(), contextlib.suppress(OSError):
                 while shown:

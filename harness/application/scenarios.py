@@ -9,20 +9,23 @@ from fencepost.histories.vocabulary import AppRequest, GroupGeneration
 
 Faults = list[dict[str, Any]]
 #: The longest wait for a timeout of the application, such as its session timeout.
-_LONGEST = "3m"
+_LONGEST, _LONGEST_US = "3m", 180_000_000
+#: The longest of the usual defaults, that of transaction.timeout.ms; and by how much an outage exceeds a timeout.
+_USUAL_TIMEOUT_US, _BEYOND_TIMEOUT_US = 60_000_000, 5_000_000
 
 
 class Layout(NamedTuple):
     """brokers, hosts: the node ids of the brokers and of the instances.
 
     output: the output side of the first pipeline, as in `Course`; None without one.
-    prefix: makes the names of a scenario's faults unique.
+    prefix: makes the names of a scenario's faults unique. timeout_us: the longest of the clients' timeouts, if known.
     """
 
     brokers: Sequence[int]
     hosts: Sequence[int]
     output: str | None
     prefix: str
+    timeout_us: int | None = None
 
 
 class Habit(NamedTuple):
@@ -45,7 +48,8 @@ class Scenario(NamedTuple):
     has_happened: whether a history shows the scenario's effect, if its faults alone do not prove it.
     aftermath_us: its faults go on for so long after the application has ended.
     requires: it cannot apply to an application without this habit. kills: it needs a process to kill.
-    takes_time: a job may be done before it is through.
+    takes_time: a job may be done before it is through. outlasts_timeouts: its length follows from the clients'.
+    needs_spare_broker: all partitions must work without one of the brokers. deletes_input: before it was read.
     """
 
     description: str
@@ -57,6 +61,33 @@ class Scenario(NamedTuple):
     requires: Habit | None = None
     kills: bool = False
     takes_time: bool = False
+    outlasts_timeouts: bool = False
+    needs_spare_broker: bool = False
+    deletes_input: bool = False
+
+    def point(self, layout: Layout) -> str:
+        """Return the step of the application that it waits for."""
+        return str(_first_trigger(self.faults(layout))["point"])
+
+
+class Occurrence(NamedTuple):
+    """A scenario that hits this occurrence of its step; 1 is the first. timeout_us: as in `Layout`."""
+
+    name: str
+    number: int = 1
+    timeout_us: int | None = None
+
+    def faults(self, layout: Layout) -> Faults:
+        """Return its faults, as a schedule file has them."""
+        faults = SCENARIOS[self.name].faults(layout._replace(timeout_us=self.timeout_us or layout.timeout_us))
+        if self.number > 1:
+            _first_trigger(faults)["count"] = self.number
+        return faults
+
+
+def _first_trigger(faults: Faults) -> dict[str, Any]:
+    trigger: dict[str, Any] = faults[0].get("at_point") or faults[0]["until"]
+    return trigger
 
 
 def _at(point: str, **trigger: Any) -> dict[str, Any]:
@@ -99,6 +130,25 @@ def _rolling_restart(layout: Layout) -> Faults:
         faults.append(_fault("shutdown", when, f"node {broker}", "1500ms", name=f"{layout.prefix}{place}"))
         when = {"at_point": {"point": "broker.isr-committed", "after": f"{layout.prefix}{place}", "delay": "300ms"}}
     return faults
+
+
+def _deploy(layout: Layout) -> Faults:
+    """An instance that ignores SIGTERM is killed when its successor starts. The next follows a second later."""
+    faults, when = [], _at("working")
+    for place, host in enumerate(layout.hosts):
+        faults.append(_fault("shutdown", when, f"node {host}", "5s", name=f"{layout.prefix}{place}"))
+        when = _after(f"{layout.prefix}{place}", "ended", "1s")
+    return faults
+
+
+def _outage(layout: Layout) -> Faults:
+    length = f"{min(layout.timeout_us or _USUAL_TIMEOUT_US, _LONGEST_US) + _BEYOND_TIMEOUT_US}us"
+    first, *others = (f"node {broker}" for broker in layout.brokers)
+    name = f"{layout.prefix}outage"
+    return [
+        _fault("kill", _at("working"), first, length, name=name),
+        *(_fault("kill", _after(name, "began", "0s"), other, length) for other in others),
+    ]
 
 
 def _late_instance(layout: Layout) -> Faults:
@@ -182,6 +232,26 @@ SCENARIOS = {
         f"produce in a transaction, with a transaction timeout below {_LONGEST}",
         lambda layout: _pause(_at("acknowledged-in-transaction"), "transaction.timed-out", "500ms"),
         requires=TRANSACTIONS,
+    ),
+    "deploy": Scenario(
+        "The instances get SIGTERM and are replaced, one by one.",
+        "produce or fetch, and run for 6 s for each instance",
+        _deploy,
+        requires=WRITING,
+        kills=True,
+        takes_time=True,
+    ),
+    "outage": Scenario(
+        "All brokers are down for longer than the clients' timeouts.",
+        "produce or fetch a record",
+        _outage,
+        outlasts_timeouts=True,
+    ),
+    "broker-stays-down": Scenario(
+        "A leader is killed and never returns. The application must go on without it.",
+        "produce or fetch a record",
+        lambda layout: [_fault("kill", _at("working"), "here", remains=True)],
+        needs_spare_broker=True,
     ),
 }
 

@@ -1,51 +1,40 @@
-"""The runs of `fencepost exec`: perhaps two without faults, then one for each schedule. Each has its own cluster."""
+"""The runs of `fencepost exec` without `--runs`: perhaps some without faults, then one for each schedule."""
 
 import time
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
-from typing import NamedTuple
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
 
 from fencepost.checkers.core.gaps import Gap, GapKind
 from fencepost.harness.application.course import Outputs
-from fencepost.harness.application.instances import Command, Supervisor
-from fencepost.harness.application.live_cluster import WATCH_S, LiveCluster
-from fencepost.harness.application.records import disagreement
-from fencepost.harness.application.scenarios import GROUPS, SCENARIOS, TRANSACTIONS, Schedule
+from fencepost.harness.application.plan import Plan, Run
+from fencepost.harness.application.profile import Profile, profile_of
+from fencepost.harness.application.scenarios import GROUPS, SCENARIOS, TRANSACTIONS, Layout, Occurrence, Schedule
 from fencepost.harness.application.verdict import ApplicationResult
-from fencepost.harness.application.watch import ProgressWatch
+from fencepost.harness.runtime.progress_listener import ProgressListener
 from fencepost.harness.terminal.progress import Progress
 from fencepost.harness.text.plain import say
-from fencepost.histories.durations import duration
 
 NOT_APPLICABLE = "not-applicable"
-
-
-class Plan(NamedTuple):
-    """duration_us: stop the command after this time. timeout_us: otherwise it fails if it runs for longer.
-
-    instances: the fewest to run. needs_baseline: the outputs are compared with those of runs without faults.
-    new_cluster: makes one for so many instances and a baseline. on_accepted: is called when it has made one.
-    """
-
-    command: Command
-    setup: Command | None
-    duration_us: int | None
-    timeout_us: int
-    until_caught_up: bool
-    instances: int
-    needs_baseline: bool
-    new_cluster: Callable[[int, Outputs | None], LiveCluster]
-    on_accepted: Callable[[], None]
+NO_FAULTS, BASELINE = "no-faults", "baseline"
+#: Consecutive seeds step through the occurrences by the golden ratio, so that any few of them are spread evenly.
+_STRIDE = 0.6180339887
+#: The last occurrences are left out, because their number varies from run to run.
+_AIMED_SHARE = 0.95
 
 
 @dataclass(slots=True)
 class Outcome:
-    """What became of a schedule. result: None if it was not run. not_applicable: why it cannot apply, if so."""
+    """What became of a schedule. result: None if it was not run. not_applicable: why it cannot apply, if so.
+
+    is_reference: it is a run without faults that was to come before the others.
+    """
 
     name: str
     result: ApplicationResult | None
     seconds: float = 0.0
     not_applicable: str | None = None
+    is_reference: bool = False
 
     @property
     def verdict(self) -> str:
@@ -53,26 +42,144 @@ class Outcome:
         return NOT_APPLICABLE if self.not_applicable or self.result is None else self.result.verdict
 
 
-def run_series(plan: Plan, schedules: Sequence[Schedule]) -> list[Outcome]:
-    """Run and store all, up to a KeyboardInterrupt. A failure without faults is the only outcome. Raises InputError."""
-    series = _Series(plan)
-    if plan.needs_baseline and (failed := series.take_baseline()) is not None:
-        return [failed]
-    outcomes: list[Outcome] = []
-    for number, schedule in enumerate(schedules, 1):
-        # Such a scenario would start a second instance, or pause one for minutes, and could not happen all the same.
-        is_costly = schedule.is_optional and SCENARIOS[schedule.name].requires in (GROUPS, TRANSACTIONS)
-        if is_costly and any(one.verdict == "valid" for one in outcomes) and (lack := series.lack(schedule.name)):
-            outcomes.append(Outcome(schedule.name, None, not_applicable=lack))
-            continue
-        title = f"scenario {number} of {len(schedules)}: {schedule.name}"
-        outcomes.append(series.run(schedule, title if len(schedules) > 1 or plan.needs_baseline else None))
-        if series.is_interrupted:
-            break
-    for schedule, outcome in zip(schedules, outcomes, strict=False):
-        if schedule.is_optional and _has_only_missed_faults(outcome):
-            outcome.not_applicable = series.lack(schedule.name)
-    return outcomes
+@dataclass(slots=True)
+class Reference:
+    """What the runs without faults have shown. profile: None if there was none. baseline: for `--expect`."""
+
+    profile: Profile | None = None
+    baseline: Outputs | None = None
+
+    def run_of(self, plan: Plan, schedule: Schedule, seed: int, turn: int) -> Run:
+        """Return the run of a schedule. turn: chooses the occurrence that a scenario hits; 1 is the first."""
+        faults = schedule.faults
+        if schedule.name in SCENARIOS and self.profile is not None:
+            pipelines = plan.cluster.get("pipelines", ())
+            output = pipelines[0].partition(":")[2].strip() if pipelines else None
+            total = self.profile.points.get(SCENARIOS[schedule.name].point(Layout([1], [0], output, "")), 0)
+            number = 1 + int((turn - 1) * _STRIDE % 1 * _AIMED_SHARE * total)
+            faults = [Occurrence(schedule.name, number, max(self.profile.timeouts_us, default=None))]
+        return Run(schedule.name, seed, faults, schedule.instances, self.baseline)
+
+
+def run_aimed(plan: Plan, run: Run, watch: ProgressListener) -> tuple[Run, ApplicationResult]:
+    """Perform a run. If its scenario came too late to happen, aim at a much earlier occurrence, and then the first."""
+    result = plan.run(run, watch)
+    for aim in [one for one in run.faults if isinstance(one, Occurrence)]:
+        for number in sorted({1 + (aim.number - 1) // 3, 1} - {aim.number}, reverse=True):
+            if (
+                result.verdict == "unknown"
+                and result.data["application"]["missed_scenarios"]
+                and not result.is_interrupted
+            ):
+                run = run._replace(faults=[aim._replace(number=number)])
+                result = plan.run(run, watch)
+    return run, result
+
+
+def lack(name: str, plan: Plan, used_apis: frozenset[str] | set[str], has_spare_broker: bool = True) -> str | None:
+    """Return why a scenario cannot apply to an application that sends these requests, or None."""
+    scenario = SCENARIOS[name]
+    if scenario.requires is not None and used_apis.isdisjoint(scenario.requires.apis):
+        return scenario.requires.lack
+    if scenario.deletes_input and (plan.needs_baseline or plan.cluster.get("verify")):
+        return "--expect and --verify cannot allow for deleted input"
+    return "the cluster cannot spare a broker" if scenario.needs_spare_broker and not has_spare_broker else None
+
+
+@dataclass(slots=True)
+class Series:
+    """Performs and stores runs one after another. on_accepted: is called when a run has accepted its arguments."""
+
+    plan: Plan
+    seed: int
+    on_accepted: Callable[[], None]
+    reference: Reference = field(default_factory=Reference)
+    is_quiet: bool = False
+    _used_apis: set[str] = field(default_factory=set)
+    _has_spare_broker: bool = True
+    #: The schedules under which the application ended by itself.
+    _finished: set[str] = field(default_factory=set)
+
+    def run_without_faults(self) -> Outcome:
+        """Run once, or twice for a baseline, and fill `reference`. Return the last run, which is stored if it fails."""
+        twin, names = None, [BASELINE] * 2 if self.plan.needs_baseline else [NO_FAULTS]
+        for number, name in enumerate(names, 1):
+            title = f"run {number} of 2 without faults" if self.plan.needs_baseline else "a first run without faults"
+            with self._timed(name, title) as (outcome, watch):
+                result = outcome.result = self.plan.run(Run(name, self.seed, is_quiet=self.is_quiet), watch)
+                if twin is not None and result.verdict == "valid" and (why := result.disagreement(twin)):
+                    result = outcome.result = result.with_gap(Gap(GapKind.NOT_CHECKED, why))
+                if result.verdict != "valid" or name == BASELINE:
+                    self.plan.store(result, name)
+            twin = result.outputs() if self.plan.needs_baseline else None
+            if result.verdict != "valid":
+                break
+        self.reference = Reference(profile_of(result), twin)
+        outcome.is_reference = True
+        return outcome
+
+    def run_all(self, schedules: Sequence[Schedule]) -> list[Outcome]:
+        """Run all, up to a KeyboardInterrupt. A failure without faults is the only outcome. Raises InputError."""
+        scenarios = [SCENARIOS[one.name] for one in schedules if one.name in SCENARIOS]
+        if self.plan.needs_baseline or any(self.seed != 1 or one.outlasts_timeouts for one in scenarios):
+            first = self.run_without_faults()
+            assert first.result is not None
+            is_useless = self.plan.needs_baseline or first.result.is_interrupted
+            if first.verdict == "invalid" or (first.verdict == "unknown" and is_useless):
+                return [first]
+        outcomes: list[Outcome] = []
+        for number, schedule in enumerate(schedules, 1):
+            title = f"scenario {number} of {len(schedules)}: {schedule.name}"
+            if (why := self._certain_lack(schedule, outcomes)) is not None:
+                outcomes.append(Outcome(schedule.name, None, not_applicable=why))
+                continue
+            with self._timed(schedule.name, title if schedules[1:] or self.reference.profile else None) as (one, watch):
+                _, one.result = run_aimed(
+                    self.plan, self.reference.run_of(self.plan, schedule, self.seed, self.seed), watch
+                )
+                watch.begin("storing the run")
+                self.plan.store(one.result, schedule.name)
+            outcomes.append(one)
+            if one.result.is_interrupted:
+                break
+        for schedule, outcome in zip(schedules, outcomes, strict=False):
+            if schedule.is_optional and _has_only_missed_faults(outcome):
+                outcome.not_applicable = self._lack(schedule.name)
+        return outcomes
+
+    def _certain_lack(self, schedule: Schedule, earlier: Sequence[Outcome]) -> str | None:
+        """Return why one of `all` is not even tried: it would take long or mislead, and cannot happen all the same."""
+        scenario = SCENARIOS[schedule.name] if schedule.is_optional else None
+        if scenario is None or not any(one.verdict == "valid" for one in earlier):
+            return lack(schedule.name, self.plan, _ALL_APIS, self._has_spare_broker) if scenario else None
+        is_costly = scenario.requires in (GROUPS, TRANSACTIONS) or scenario.deletes_input
+        return lack(schedule.name, self.plan, self._used_apis if is_costly else _ALL_APIS, self._has_spare_broker)
+
+    def _lack(self, name: str) -> str | None:
+        has_ended = SCENARIOS[name].takes_time and name in self._finished
+        return lack(name, self.plan, self._used_apis) or ("it ends before the scenario does" if has_ended else None)
+
+    @contextmanager
+    def _timed(self, name: str, title: str | None) -> Iterator[tuple[Outcome, Progress]]:
+        """Show the progress of a run. The block gives the outcome its result."""
+
+        def announce() -> None:
+            self.on_accepted()
+            if title is not None:
+                say(f"fencepost: {title}", err=True)
+
+        outcome, began = Outcome(name, None), time.monotonic()
+        with Progress(on_start=announce) as watch:
+            yield outcome, watch
+        assert outcome.result is not None
+        outcome.seconds, profile = time.monotonic() - began, profile_of(outcome.result)
+        self._used_apis |= profile.apis
+        self._has_spare_broker &= profile.has_spare_broker
+        if not outcome.result.run.header["application"]["was_stopped"]:
+            self._finished.add(name)
+
+
+_ALL_APIS = {api for scenario in SCENARIOS.values() if scenario.requires for api in scenario.requires.apis}
 
 
 def _has_only_missed_faults(outcome: Outcome) -> bool:
@@ -82,106 +189,3 @@ def _has_only_missed_faults(outcome: Outcome) -> bool:
         and outcome.name in data["application"]["missed_scenarios"]
         and all(gap["kind"] == GapKind.FAULT_MISSED for gap in data["gaps"])
     )
-
-
-class _Series:
-    def __init__(self, plan: Plan) -> None:
-        self.is_interrupted = False
-        self._plan = plan
-        self._baseline: Outputs | None = None
-        self._used_apis: set[str] = set()
-        #: The schedules under which the application ended by itself.
-        self._finished: set[str] = set()
-
-    def take_baseline(self) -> Outcome | None:
-        """Run twice without faults. Return the run that is not valid, if any."""
-        outputs = None
-        for number in (1, 2):
-            outcome = self.run(Schedule("baseline", []), f"run {number} of 2 without faults", outputs)
-            if outcome.result is None or outcome.verdict != "valid":
-                return outcome
-            outputs = outcome.result.outputs()
-        self._baseline = outputs
-        return None
-
-    def lack(self, name: str) -> str | None:
-        """Return why a scenario cannot apply to the application, by all of its runs so far."""
-        scenario = SCENARIOS[name]
-        if scenario.requires is not None and self._used_apis.isdisjoint(scenario.requires.apis):
-            return scenario.requires.lack
-        return "it ends before the scenario does" if scenario.takes_time and name in self._finished else None
-
-    def run(self, schedule: Schedule, title: str | None, twin: Outputs | None = None) -> Outcome:
-        """Run one schedule, and store it. twin: the outputs of a run without faults, which this one must repeat."""
-        began, plan = time.monotonic(), self._plan
-        cluster = plan.new_cluster(max(plan.instances, schedule.instances), self._baseline)
-        with Progress() as progress:
-            with cluster:
-                plan.on_accepted()
-                if title is not None:
-                    say(f"fencepost: {title}", err=True)
-                try:
-                    if self._set_up(cluster, progress):
-                        cluster.inject(*schedule.faults)
-                        self._run_application(cluster, progress)
-                    cluster.stop(progress)
-                except KeyboardInterrupt:
-                    cluster.course.gaps.append(Gap(GapKind.UNFINISHED, "interrupted before the command had ended"))
-                    self.is_interrupted = True
-            result = cluster.result(progress)
-            if (
-                twin is not None
-                and result.verdict == "valid"
-                and (why := disagreement(cluster.course, twin, result.outputs()))
-            ):
-                cluster.course.gaps.append(Gap(GapKind.NOT_CHECKED, why))
-                result = cluster.check_again(progress)
-            progress.begin("storing the run")
-            result.store(cluster.store, f"exec-{schedule.name}", cluster.keeps_records)
-        self._used_apis |= cluster.used_apis
-        if not cluster.course.was_stopped:
-            self._finished.add(schedule.name)
-        return Outcome(schedule.name, result, time.monotonic() - began)
-
-    def _set_up(self, cluster: LiveCluster, progress: Progress) -> bool:
-        """Return whether the setup has succeeded."""
-        if self._plan.setup is not None:
-            progress.begin("running --setup")
-            supervisor = Supervisor(cluster.server, self._plan.setup._replace(guard=progress.paused), 1)
-            try:
-                supervisor.start()
-                if not supervisor.wait(self._plan.timeout_us / 1_000_000):
-                    supervisor.failures.append(
-                        f"the command had not ended after {duration(self._plan.timeout_us)}; raise --timeout"
-                    )
-            finally:
-                supervisor.close()
-            if supervisor.failures:
-                cluster.note_failures(f"--setup: {failure}" for failure in supervisor.failures)
-                cluster.course.output = supervisor.output
-        cluster.end_setup()
-        return not cluster.course.failures
-
-    def _run_application(self, cluster: LiveCluster, progress: Progress) -> None:
-        plan = self._plan
-        cluster.course.must_catch_up = plan.until_caught_up
-        cluster.course.is_service = plan.duration_us is not None
-        progress.begin("running")
-        watch = ProgressWatch(cluster.server, cluster.course)
-        deadline = time.monotonic() + (plan.duration_us or plan.timeout_us) / 1_000_000
-        supervisor = cluster.supervise(plan.command._replace(guard=progress.paused))
-        while (left_s := deadline - time.monotonic()) > 0:
-            if supervisor.wait(min(WATCH_S, left_s)) or cluster.server.error is not None:
-                return
-            status = watch.status()
-            progress.at(0, status.words)
-            if status.is_stalled or (plan.until_caught_up and status.is_caught_up):
-                return
-        if plan.duration_us is None:
-            late = duration(plan.timeout_us)
-            supervisor.failures.append(
-                f"the command had not caught up after {late}; raise --timeout"
-                if plan.until_caught_up
-                else f"the command had not ended after {late}; give a service --until-caught-up or a --duration, "
-                "or raise --timeout"
-            )

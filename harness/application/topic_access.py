@@ -6,6 +6,7 @@ and the recording. It needs only the oldest versions of three requests.
 
 import socket
 import struct
+import threading
 import time
 import zlib
 from collections import Counter
@@ -61,10 +62,10 @@ def new_record(key: Data, value: Data, headers: Headers = ()) -> ClientRecord:
 
 
 class Writer:
-    """Writes with acks=all, and retries during faults."""
+    """Writes with acks=all, and retries during faults: for a minute, or until `is_over` is set if that is given."""
 
-    def __init__(self, server: WireServer) -> None:
-        self._server = server
+    def __init__(self, server: WireServer, is_over: threading.Event | None = None) -> None:
+        self._server, self._is_over = server, is_over
         self._producer: tuple[int, int] | None = None
         self._sequences = Counter[tuple[str, int]]()
         self._keyless = 0
@@ -73,7 +74,7 @@ class Writer:
         """Return when all are acknowledged. A key chooses the partition as in librdkafka. Raises InputError."""
         if not isinstance(topic, str) or not is_topic(topic):
             raise InputError(f"topic {topic!r:.60}: a name has 1 to 249 letters, digits, '.', '_' and '-'")
-        partitions = _patiently(topic, partial(self._count_partitions, topic))
+        partitions = _patiently(topic, partial(self._count_partitions, topic), self._is_over)
         if partition is not None and partition not in range(partitions):
             raise InputError(f"topic {topic}: it has no partition {partition!r:.20}; the last is {partitions - 1}")
         shares: dict[int, list[ClientRecord]] = {}
@@ -84,7 +85,7 @@ class Writer:
         try:
             for index, share in shares.items():
                 for batch in _batches(share):
-                    _patiently(topic, partial(self._produce, topic, index, batch))
+                    _patiently(topic, partial(self._produce, topic, index, batch), self._is_over)
                     self._sequences[topic, index] += len(batch)
         except InputError:
             self._producer = None  # the last batch may have used its sequence numbers
@@ -202,13 +203,13 @@ def _batches(records: list[ClientRecord]) -> Iterator[list[ClientRecord]]:
     yield batch
 
 
-def _patiently(topic: str, attempt: Callable[[], T]) -> T:
+def _patiently(topic: str, attempt: Callable[[], T], is_over: threading.Event | None = None) -> T:
     deadline = time.monotonic() + _PATIENCE_S
     while True:
         try:
             return attempt()
         except (LookupError, OSError) as error:
-            if time.monotonic() > deadline:
+            if time.monotonic() > deadline if is_over is None else is_over.is_set():
                 raise InputError(
                     f"topic {topic}: not available for {_PATIENCE_S} s: {error}; end the faults first"
                 ) from None

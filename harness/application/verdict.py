@@ -13,7 +13,7 @@ from fencepost.checkers.kafka.application.rules import VERIFIED
 from fencepost.checkers.kafka.run.requested_faults import RequestedFaults
 from fencepost.harness.application.course import OWN_CLIENT_ID, Course, Outputs, final_header
 from fencepost.harness.application.missed_faults import missed_faults
-from fencepost.harness.application.records import keys_of, outputs_of
+from fencepost.harness.application.records import disagreement, keys_of, outputs_of
 from fencepost.harness.report.writing import CheckedRun, write_report
 from fencepost.harness.runs.run import RunResult, finish, report
 from fencepost.harness.runtime.gc_tuning import infrequent_gc
@@ -43,6 +43,7 @@ class ApplicationResult:
     _run: RunResult
     _execution: WireExecution
     _course: Course
+    _lag: Lag
 
     @property
     def verdict(self) -> str:
@@ -54,6 +55,16 @@ class ApplicationResult:
         """The history."""
         return self._run.events
 
+    @property
+    def run(self) -> RunResult:
+        """The checked run, with its header and its spec."""
+        return self._run
+
+    @property
+    def is_interrupted(self) -> bool:
+        """Whether Ctrl-C has ended the run."""
+        return self._course.is_interrupted
+
     def __bool__(self) -> bool:
         """Whether the verdict is `valid`, so that `assert cluster.result()` checks the run."""
         return bool(self._run)
@@ -61,6 +72,20 @@ class ApplicationResult:
     def outputs(self) -> Outputs:
         """Return the records of the pipelines' outputs, to serve as the baseline of another run."""
         return outputs_of(self._execution, self._course)
+
+    def disagreement(self, other: Outputs) -> str | None:
+        """Return why this run and another without faults cannot serve as a baseline, or None if they agree."""
+        return disagreement(self._course, other, self.outputs())
+
+    def with_gap(self, gap: Gap) -> "ApplicationResult":
+        """Return the result of the same run with one more reason against VALID."""
+        self._course.gaps.append(gap)
+        return check_application(self._execution, self._course, self._lag)
+
+    def shown_violations(self) -> list[dict[str, Any]]:
+        """Return the violations without the steps of the cluster, where the message has the application's cause."""
+        hidden: dict[str, Any] = {"steps": [], "because": []}
+        return [one | hidden if one["checker"] == Application.name else one for one in self.data["violations"]]
 
     def store(self, store: Path, name: str, with_records: bool) -> None:
         """Store the run with its report. `data` then has `run_directory`, or says in `unstored` why not.
@@ -105,11 +130,7 @@ class ApplicationResult:
     def print(self, page: Printer, verbose: bool = False) -> None:
         """Print the verdict, what was checked, and where the run is stored."""
         data, about = self.data, self.data["application"]
-        # The chain of a violation is about the cluster. For the application, the message has the cause.
-        violations = [
-            one if verbose or one["checker"] != Application.name else {**one, "steps": [], "because": []}
-            for one in data["violations"]
-        ]
+        violations = data["violations"] if verbose else self.shown_violations()
         # A scenario's own gap says more than that of its faults.
         gaps = [
             gap.removeprefix(f"{Application.name}: ")
@@ -182,10 +203,12 @@ def check_application(
         "restarts": course.restarts,
         "acknowledged": sum(event.count_ for event in produces if event.type == OK),
         "unacknowledged_batches": sum(event.type != OK for event in produces),
-        "commits": sum(event.f == "app-commit" and event.type == OK for event in answers),
+        "commits": sum(isinstance(event, AppCommit) and event.type == OK for event in answers),
         "requests": execution.gateway.requests.total(),
+        "requests_used": sorted(course.used_apis),
+        "faults_from_us": course.faults_from_us,
         "max_lag_us": lag.max_us,
         "stalled_us": lag.skipped_us,
     }
     data |= {"application": about, "run_directory": None, "replay": None, "unstored": None}
-    return ApplicationResult(data, run, execution, course)
+    return ApplicationResult(data, run, execution, course, lag)

@@ -32,12 +32,13 @@ class Status(NamedTuple):
     """is_caught_up: the faults have ended, the groups are at the end, and the output is quiet.
 
     is_stalled: the time limit for progress has passed, so the verdict will be INVALID.
-    words: what it waits for.
+    words: what it waits for. has_recovered: the faults have ended, and it has caught up or is working again.
     """
 
     is_caught_up: bool
     is_stalled: bool
     words: str
+    has_recovered: bool = False
 
 
 class ProgressWatch:
@@ -47,7 +48,9 @@ class ProgressWatch:
         self._server, self._course = server, course
         self._healed_us: list[int] = []
         with server.locked() as execution:
-            header = {**execution.header, "application": running_facts(execution, course, self._healed_us)}
+            # A service is assessed as if it were stopped now.
+            facts = running_facts(execution, course, self._healed_us) | {"was_stopped": course.is_service}
+            header = {**execution.header, "application": facts}
         self._reader = ApplicationReader(header, SharedState(header, Policy(header)))
         self._events = self._inputs = self._active_us = 0
         self._done_us: int | None = None
@@ -80,11 +83,11 @@ class ProgressWatch:
         return len(logs) == len(written)
 
     def _next_fault_us(self, execution: WireExecution) -> int | None:
-        """Return when the last fault that has not begun is due: 0 if it waits for a point. None without one."""
+        """Return when the last hand-written fault that has not begun is due: 0 if it waits for a point."""
         waiting = [
             fault.get("at_us") or 0
             for index, fault in enumerate(execution.spec.faults or ())
-            if index not in self._reader.faults and index not in self._course.refused
+            if index not in self._reader.faults and index not in self._course.refused and "draws" not in fault
         ]
         return max(waiting, default=None) if not self._healed_us else None
 
@@ -119,7 +122,8 @@ class ProgressWatch:
             quiet_us >= wanted_us or (has_offsets and now_us - self._done_us >= _PATIENCE_US)
         )
         quiet = f"it counts as done after {rough_duration(wanted_us)} without a read or a write"
-        return Status(is_done, bool(progress.stalls), words or quiet)
+        is_working = healed_us <= now_us and not progress.gaps and not reader.facts.pipelines
+        return Status(is_done, bool(progress.stalls), words or quiet, is_working or not words)
 
     def _quiet_for_us(self, progress: Progress) -> int:
         """The whole time limit is for work that is not visible or has not begun, and for a relay with rows left."""

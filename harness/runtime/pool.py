@@ -7,6 +7,7 @@ when to stop.
 
 import contextlib
 import multiprocessing
+import os
 import signal
 import threading
 import time
@@ -21,6 +22,8 @@ from fencepost.histories.errors import FencepostError
 
 #: The pool gives up after this many worker deaths without a result between them.
 MAX_DEATHS = 5
+#: How long a worker that is ended may take to stop the processes of its task.
+_CLEANUP_S = 30
 
 
 #: In a worker process, the connection to the parent.
@@ -172,7 +175,7 @@ class Pool:
         for worker in self._workers:
             worker.process.terminate()
         for worker in self._workers:
-            worker.process.join(5)
+            worker.process.join(_CLEANUP_S)
             worker.connection.close()
         self._workers.clear()
 
@@ -181,6 +184,7 @@ def _work(connection: Connection, task: Callable[[Any], Any]) -> None:
     """A worker's main loop: receive items and send results until the parent closes the connection."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     _parent_connections.append(connection)
+    threading.Thread(target=_end_with_parent, name="parent watch", daemon=True).start()
     with infrequent_gc(), contextlib.suppress(EOFError, OSError):
         while True:
             item = connection.recv()
@@ -189,6 +193,34 @@ def _work(connection: Connection, task: Callable[[Any], Any]) -> None:
             except FencepostError as error:
                 answer = (None, error, False)
             connection.send(answer)
+
+
+def _end_with_parent() -> None:
+    """A parent that is killed cannot end its workers, and a task may take minutes."""
+    if (parent := multiprocessing.parent_process()) is not None:
+        parent.join()
+        os.kill(os.getpid(), signal.SIGTERM)
+
+
+@contextlib.contextmanager
+def ending_cleanly() -> Iterator[None]:
+    """For a task that starts processes: if its worker is ended, raise SystemExit in the block, so that it cleans up."""
+
+    def end(number: int, _frame: object) -> None:
+        signal.signal(signal.SIGTERM, lambda *_: None)  # the cleanup is not interrupted
+        raise SystemExit(128 + number)
+
+    if not _parent_connections or threading.current_thread() is not threading.main_thread():
+        yield
+        return
+    # A handler, unlike the worker's SIG_IGN, is not inherited by the programs that the task starts.
+    handlers = {signal.SIGTERM: end, signal.SIGHUP: lambda *_: None, signal.SIGINT: lambda *_: None}
+    before = {number: signal.signal(number, handler) for number, handler in handlers.items()}
+    try:
+        yield
+    finally:
+        for number, handler in before.items():
+            signal.signal(number, handler)
 
 
 def report(part: Any) -> None:

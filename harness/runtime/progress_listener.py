@@ -1,6 +1,7 @@
 """The interface through which long work reports its progress."""
 
 from collections.abc import Iterable, Iterator
+from contextlib import AbstractContextManager, nullcontext
 from typing import TypeVar
 
 T = TypeVar("T")
@@ -21,6 +22,10 @@ class ProgressListener:
 
         also: extra text to show. before: the part that was done before the phase began.
         """
+
+    def paused(self) -> AbstractContextManager[None]:
+        """Return a context in which other code may write to the terminal."""
+        return nullcontext()
 
     def each(self, items: Iterable[T]) -> Iterator[T]:
         """Yield the items, and report progress for each."""

@@ -87,7 +87,7 @@ class _Search:
         self.campaign = campaign = Campaign(config)
         campaign.started = time.monotonic()
         if not config.search_only:
-            campaign.journal = journals.Journal(config.store, f"campaign-{config.spec.mode}", options(config))
+            campaign.journal = journals.Journal(config.store, f"campaign-{config.name}", options(config))
         self.early: dict[int, SeedOutcome] = {}
         self._config, self._counted = config, counted
         self._guide = Guide(config.first) if config.guided else None
@@ -118,7 +118,8 @@ class _Search:
         campaign, limit_s = self.campaign, self._config.time_limit_s
         last_start = None if limit_s is None else time.monotonic() + limit_s
         begun: set[int] = set()
-        deadline = None if last_start is None else last_start + _GRACE_S
+        grace_s = _GRACE_S + (0 if self._config.subject is None else self._config.subject.longest_s)
+        deadline = None if last_start is None else last_start + grace_s
         for result in pool.run(self._items(last_start, begun), deadline):
             if result.error is not None:
                 raise result.error
@@ -130,7 +131,7 @@ class _Search:
                 return
         if begun:
             why = "" if pool.workers else ", because the cluster has no worker"
-            raise FencepostError(f"seed {min(begun)} had not ended {_GRACE_S} s after the time limit{why}")
+            raise FencepostError(f"seed {min(begun)} had not ended {grace_s:g} s after the time limit{why}")
         if campaign.done < self._config.seeds and not self._is_over:
             campaign.stopped = TIME_IS_UP
 
@@ -199,7 +200,8 @@ def _seed_outcome(outcome: TaskResult) -> SeedOutcome:
 def run_seed(item: Item) -> SeedOutcome:
     """Run one seed in a worker. Raises FencepostError; any other exception becomes an `unknown` result."""
     try:
-        return _run_seed(*item)
+        config, seed, _ = item
+        return _run_seed(*item) if config.subject is None else config.subject.run_seed(config, seed)
     except FencepostError:
         raise
     except Exception as error:
@@ -226,11 +228,9 @@ def _run_seed(config: CampaignConfig, seed: int, parents: Parents) -> SeedOutcom
         outcome.digest, outcome.violations, outcome.excused = result.digest, data["violations"], data["excused"]
         outcome.coverage, outcome.away = result.coverage, result.away
         outcome.kernel_events, outcome.virtual_us = result.kernel_events, result.end_us
-        is_left_out = result.verdict == "unknown" and config.is_left_out(outcome.trouble)
-        is_failure = result.verdict != "valid" and not is_left_out
-        if (is_failure or config.keep == "all") and config.is_remote:
+        if config.stores(outcome) and config.is_remote:
             outcome.result = result
-        elif is_failure or config.keep == "all":
+        elif config.stores(outcome):
             _store(config, result, outcome)
     outcome.cpu_seconds = time.thread_time() - started
     return for_parent(config, outcome)

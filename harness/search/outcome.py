@@ -19,10 +19,13 @@ class SeedOutcome:
 
     trouble: why the verdict cannot be `valid`, or None.
     notes: what the run did not test, a line each.
-    faults, states: the packed schedule and the states that it reached; set only for guided search.
+    faults, states: the packed schedule and the states that it reached; set only for guided search. A subject
+    keeps its own form of the faults there.
     unstored: why the run or its report could not be stored, or None.
     spec: the complete spec of a failure that could not be stored, so that it can still be shrunk.
     result: the whole run, if the parent must store it because the worker is on another machine.
+    details: further lines about its violations. extra: JSON data of the campaign's subject.
+    wall_seconds: how long a run in real time took.
     text: the result of `to_json`, if a remote worker has spared the parent that work.
     """
 
@@ -44,6 +47,9 @@ class SeedOutcome:
     away: OutageStats = field(default_factory=OutageStats)
     result: "RunResult | None" = None
     notes: list[str] = field(default_factory=list)
+    details: list[str] = field(default_factory=list)
+    extra: dict[str, Any] = field(default_factory=dict)
+    wall_seconds: float = 0.0
     text: bytes | None = field(default=None, init=False, compare=False, repr=False)
 
     @property

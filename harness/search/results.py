@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Protocol
 
 from fencepost.checkers.core.decision import Evidence, decide
 from fencepost.checkers.suite.conclusion import NO_FAULT_INJECTED
@@ -26,6 +27,27 @@ UNLIMITED = 10**12
 TIME_IS_UP = "the time limit was reached"
 
 
+class Subject(Protocol):
+    """What a campaign tests in place of the model with its own clients, such as an application. It must pickle."""
+
+    @property
+    def name(self) -> str:
+        """The name of the campaign's files, and of its JUnit cases."""
+
+    @property
+    def longest_s(self) -> float:
+        """The longest time that one run can take."""
+
+    def identity(self) -> str:
+        """Return a text that differs if the results may differ. It is stored."""
+
+    def untested(self, runs: int) -> str | None:
+        """Return why this number of runs cannot test what was asked for, or None."""
+
+    def run_seed(self, config: "CampaignConfig", seed: int) -> SeedOutcome:
+        """Perform and check one run in a worker, and store it if `config.stores` says so."""
+
+
 @dataclass(frozen=True, slots=True)
 class CampaignConfig:
     """The parameters of a campaign.
@@ -38,6 +60,7 @@ class CampaignConfig:
     digest, failures no HTML report, and the campaign no summary and no journal.
     time_limit_s: no seed starts after this much wall-clock time.
     is_remote: the workers cannot reach the store. `run_campaign` sets it.
+    subject: performs the runs. `spec` then only describes the cluster, and has no faults if they are generated.
     """
 
     spec: RunSpec
@@ -54,6 +77,17 @@ class CampaignConfig:
     search_only: bool = False
     time_limit_s: float | None = None
     is_remote: bool = False
+    subject: Subject | None = None
+
+    @property
+    def name(self) -> str:
+        """The subject's name, or else the mode."""
+        return self.spec.mode if self.subject is None else self.subject.name
+
+    def stores(self, outcome: SeedOutcome) -> bool:
+        """Whether the run with this outcome is stored."""
+        is_left_out = outcome.verdict == "unknown" and self.is_left_out(outcome.trouble)
+        return self.keep == "all" or (outcome.verdict != "valid" and not is_left_out)
 
     def is_left_out(self, trouble: str | None) -> bool:
         """Whether a run with this trouble does not count: it is a generated one in which no fault was injected."""
@@ -142,6 +176,8 @@ class Campaign:
                 evidence.gap(f"seed {outcome.seed}: {outcome.trouble}")
         if self.interrupted:
             evidence.gap(f"interrupted after {self.runs_words()}")
+        if config.subject is not None and (untested := config.subject.untested(self.done)):
+            evidence.gap(untested)
         if config.spec.faults is None and self.done and not config.search_only and not self.count("invalid"):
             injected = self.coverage.faults
             named = [name for name in map(str.strip, config.spec.draw_from.split(",")) if name in KINDS]

@@ -23,7 +23,9 @@ _MOST_READ_BYTES = 20_000_000
 def store_campaign(campaign: Campaign) -> Path:
     """Write the summary of a campaign and return its file. Raises StoreError."""
     config = campaign.config
-    name = f"campaign-{config.spec.name.rpartition('-')[0]}-{config.first}-to-{config.first + campaign.seeds - 1}"
+    name = (
+        f"campaign-{'-'.join([config.name, *config.spec.bugs])}-{config.first}-to-{config.first + campaign.seeds - 1}"
+    )
     summary = {
         "format": FORMAT,
         "written_by": written_by(),
@@ -71,4 +73,5 @@ def options(config: CampaignConfig) -> dict[str, Any]:
         "keep": config.keep,
         "draw_from": config.spec.draw_from,
         "spec": spec,
+        **({} if config.subject is None else {"subject": config.subject.identity()}),
     }

@@ -83,6 +83,10 @@ class Application(Guarantees):
                 "before it had caught up; use --until-caught-up",
                 GapKind.UNFINISHED,
             )
+        elif facts.verified and facts.doubt:
+            self.gap(
+                f"the command of --verify exited with code {facts.verified}, but {facts.doubt}", GapKind.ENVIRONMENT
+            )
         elif facts.verified:
             self.report(rules.VERIFIED, f"The command of --verify exited with code {facts.verified}", self._end)
         has_read = any(one.advances for one in progress.standings) and facts.ended_us is not None
@@ -167,7 +171,10 @@ class Application(Guarantees):
 
     def _check_progress(self, progress: Progress, end: Event) -> None:
         for rule, damage in progress.stalls:
-            self.found(rule, damage._replace(event=end))
+            if self._facts.doubt:
+                self.gap(f"the application made no progress, but {self._facts.doubt}", GapKind.ENVIRONMENT)
+            else:
+                self.found(rule, damage._replace(event=end))
         for gap in progress.gaps:
             self.gap(gap, GapKind.UNFINISHED)
         if self._facts.must_catch_up and progress.unread:

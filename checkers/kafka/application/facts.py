@@ -21,6 +21,7 @@ class Facts:
     was_stopped: it did not end by itself. must_catch_up: it was to run until it had caught up.
     is_service: it was to run until it is stopped. has_failed: one of its processes exited with an error.
     baseline: topic -> the [key, value] pairs of a run without faults. verified: the exit code of `--verify`.
+    doubt: why a lack of progress or a failed `--verify` need not be its fault, such as a busy machine.
     """
 
     pipelines: Sequence[Sequence[str]] = ()
@@ -43,6 +44,7 @@ class Facts:
     input_ids: Sequence[str] | None = None
     output_ids: Sequence[str] | None = None
     verified: int | None = None
+    doubt: str | None = None
 
     @classmethod
     def of(cls, header: Mapping[str, Any]) -> Self:

@@ -5,8 +5,9 @@ import shutil
 import sys
 import textwrap
 import time
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -16,11 +17,17 @@ from fencepost.harness.cli import options as shared
 from fencepost.harness.cli.options import (
     Option,
     declared,
+    refuse,
     remark,
 )
 from fencepost.harness.cli.values import FLAG, TIME, Choice, IntRange, Name, Text
 from fencepost.harness.text.plain import say
-from fencepost.histories.errors import EXIT_CODES, InputError
+from fencepost.histories.errors import InputError
+
+if TYPE_CHECKING:
+    from fencepost.harness.application.plan import Plan
+    from fencepost.harness.cli.commands.application_campaign import Report
+    from fencepost.harness.schedules.schedule_file import GivenSchedule
 
 _CLUSTER = (
     Option("--topic topics", Text("NAME[:PARTITIONS[:REPLICAS]]"), "Create this topic first.", multiple=True),
@@ -41,7 +48,7 @@ _CLUSTER = (
     Option("--allow", Text("losses|duplicates|reordering|skips[:TOPIC]"), "Accept these.", multiple=True),
     Option("--recover-within", TIME, "The time for progress after the faults.", "from the clients' timeouts"),
     Option("--instances", IntRange(1, 2), "Number of application instances. Some scenarios get 2.", default=1),
-    shared.SEED.here(default=1),
+    shared.SEED.here("It chooses which occurrence a scenario hits; 1 takes the first.", default=1),
     shared.STEADY_MODE,
     *shared.QUORUM,
     shared.BROKERS,
@@ -54,9 +61,18 @@ _CLUSTER = (
     Option("--records/--no-records", FLAG, "Store what the clients sent, for `replay` and `debug`.", default=True),
     *shared.VERDICT,
 )
+_CAMPAIGN = (
+    Option("--runs", IntRange(1, 50), "Run a campaign of this many seeds, after one run without faults."),
+    shared.FIRST.here(unset="--seed", default=None),
+    shared.FAULTS.here("`all` has those that Kafka survives without loss."),
+    shared.JOBS.here("Runs mostly wait, so it may exceed the CPUs. They must not share files.", "1", callback=None),
+    *(shared.UNTIL_FAILURE, shared.TIME_LIMIT, shared.KEEP, shared.RESUME, shared.SHRINK),
+    shared.BUDGET.here("It includes the repetitions. Runs that have begun are completed.", default="5m"),
+)
+campaign_options = declared(*_CAMPAIGN)
 #: The options that `LiveCluster` takes as they are.
 _AS_GIVEN = (
-    *("topics", "seed", "bugs", "pipelines", "allow", "store", "records", "host", "port", "advertised_host"),
+    *("topics", "bugs", "pipelines", "allow", "store", "records", "host", "port", "advertised_host"),
     *("expect", "verify", "input_ids", "output_ids", "first_broker_id"),
 )
 _SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
@@ -88,49 +104,81 @@ _SCENARIO_LIST = "\b\nScenarios:\n" + "\n".join(
 @shared.DURATION.here("The command then gets SIGTERM.", "until the command ends")
 @Option("--timeout", TIME, "A command fails if it runs for longer, unless --duration stops it.", default="10m")
 @Option("--restarts", IntRange(0, 3), "Start an instance that fails again so often, as a supervisor would.", default=0)
-def exec_command(words: tuple[str, ...], setup: str | None, duration: int | None, **options: Any) -> int:
+@Option(
+    "--feed feeds",
+    Text("TOPIC:N/s"),
+    "Write input at this rate for --duration, or for 20s. The command is then stopped when it has caught up.",
+    multiple=True,
+)
+@campaign_options
+def exec_command(words: tuple[str, ...], **options: Any) -> int:
     """Start a cluster, run a command against it, inject faults, and check what the command wrote.
 
     \b
     fencepost exec --topic orders:3 --schedule lost-ack -- python app.py
     fencepost exec --schedule all --pipeline orders:invoices -- java -jar app.jar
+    fencepost exec --runs 50 --jobs 4 --pipeline orders:invoices -- ./app
 
-    The command gets KAFKA_BOOTSTRAP_SERVERS and FENCEPOST_INSTANCE. In its arguments, {bootstrap} and {instance} are
-    replaced. It runs once for each --schedule; `all` stands for every scenario that applies to it.
+    The command gets KAFKA_BOOTSTRAP_SERVERS, FENCEPOST_INSTANCE, and a directory for its files in FENCEPOST_RUN_DIR. In
+    its arguments, {bootstrap}, {instance} and {run_dir} are replaced. It runs once for each --schedule; `all` stands
+    for every scenario that applies to it. With --runs and no schedule, each seed generates its faults.
     """
-    from fencepost.harness.application.instances import Command
-    from fencepost.harness.application.live_cluster import LiveCluster
-    from fencepost.harness.application.output_tail import STDERR, STDOUT
-    from fencepost.harness.application.series import Plan, run_series
-    from fencepost.harness.cli.commands import application_output
-    from fencepost.harness.real.system.signals import interruptible
-    from fencepost.harness.runtime.shell import ShellCommand
-    from fencepost.harness.terminal.junit import remove_junit, write_junit
+    return run_plan(plan_of(words, options), options)
 
-    if 0 in (duration, options["timeout"]):
+
+def plan_of(words: Sequence[str], options: dict[str, Any]) -> "Plan":
+    """Return the plan that the options of `exec` describe, and put its schedules into them. Raises InputError."""
+    from fencepost.harness.application import real_time
+    from fencepost.harness.application.instances import Command
+    from fencepost.harness.application.output_tail import STDERR, STDOUT
+    from fencepost.harness.application.plan import Plan, read_feed
+    from fencepost.harness.runtime.shell import ShellCommand
+
+    if 0 in (options["duration"], options["timeout"]):
         raise InputError("--duration and --timeout must be longer than 0")
     # A setup may yet build the program.
-    if setup is None and "{instance}" not in words[0] and shutil.which(words[0]) is None:
+    if options["setup"] is None and "{instance}" not in words[0] and shutil.which(words[0]) is None:
         raise InputError(f"{words[0]}: the command cannot be started: there is no such executable program")
-    schedules, arguments = _read(options)
-    schedules = schedules or [Schedule("no-faults", [])]
-    output = STDERR if options["as_json"] or len(schedules) > 1 else STDOUT
-    plan = Plan(
+    options["schedules"], arguments = _read(options)
+    output = STDERR if options["as_json"] or options["schedules"][1:] or is_campaign(options) else STDOUT
+    return Plan(
         Command(words, output, options["restarts"]),
-        None if setup is None else Command(ShellCommand("--setup", setup), output),
-        duration,
+        real_time.perform,
+        arguments,
+        None if options["setup"] is None else Command(ShellCommand("--setup", options["setup"]), output),
+        options["duration"],
         options["timeout"],
         options["until_caught_up"],
         options["instances"],
-        options["expect"] != "each",
-        lambda instances, baseline: LiveCluster(**arguments, instances=instances, baseline=baseline),
-        lambda: remove_junit(options["junit"]),
+        tuple(map(read_feed, options["feeds"])),
+        options["faults"],
     )
+
+
+def is_campaign(options: dict[str, Any]) -> bool:
+    """Return whether the options ask for more than one run of each schedule."""
+    return options["runs"] is not None or options["time_limit"] is not None
+
+
+def run_plan(plan: "Plan", options: dict[str, Any], report: "Report | None" = None) -> int:
+    """Run each schedule once, or a campaign. Print the verdict, write --junit, and return the exit code.
+
+    options: `campaign_options`, --seed and those of the verdict; `schedules` may have a list of `Schedule`.
+    report: prints more about a campaign, or returns more of its JSON.
+    """
+    from fencepost.harness.application.series import NO_FAULTS, Series
+    from fencepost.harness.cli.commands import application_campaign, application_output
+    from fencepost.harness.real.system.signals import interruptible
+    from fencepost.harness.terminal.junit import remove_junit
+
+    schedules = options.get("schedules", [])
     with interruptible():
-        outcomes = run_series(plan, schedules)
-    verdict = application_output.print_results(outcomes, len(schedules) > 1, options["as_json"], options["verbose"])
-    write_junit(options["junit"], "exec", lambda: application_output.junit_cases(outcomes))
-    return EXIT_CODES[verdict]
+        if is_campaign(options):
+            return application_campaign.run_and_print(plan, schedules, options, report)
+        refuse([option.name for option in _CAMPAIGN], "use it with --runs")
+        series = Series(plan, options["seed"], lambda: remove_junit(options["junit"]))
+        outcomes = series.run_all(schedules or [Schedule(NO_FAULTS, [])])
+    return application_output.conclude(outcomes, len(schedules) > 1, plan.name, options)
 
 
 @click.command(short_help="Run a cluster for your clients, and type faults into it.", epilog=_SCENARIO_LIST)
@@ -152,7 +200,7 @@ def cluster(**options: Any) -> int:
     from fencepost.harness.application.series import Outcome
     from fencepost.harness.cli.commands import application_output
     from fencepost.harness.real.system.signals import interruptible
-    from fencepost.harness.terminal.junit import remove_junit, write_junit
+    from fencepost.harness.terminal.junit import remove_junit
     from fencepost.harness.terminal.progress import Progress
     from fencepost.harness.text.printer import Printer
 
@@ -163,7 +211,11 @@ def cluster(**options: Any) -> int:
     for schedule in schedules:
         refuse_crash(schedule.name)
     began = time.monotonic()
-    with LiveCluster(**arguments, instances=instances) as live, interruptible(), contextlib.suppress(KeyboardInterrupt):
+    with (
+        LiveCluster(**arguments, seed=options["seed"], instances=instances) as live,
+        interruptible(),
+        contextlib.suppress(KeyboardInterrupt),
+    ):
         live.inject(*(fault for schedule in schedules for fault in schedule.faults))
         remove_junit(options["junit"])
         servers = list(map(live.servers_of, range(instances)))
@@ -175,9 +227,7 @@ def cluster(**options: Any) -> int:
     with Progress() as progress:
         live.result(progress).store(live.store, "cluster", live.keeps_records)
     outcomes = [Outcome("cluster", live.result(), time.monotonic() - began)]
-    verdict = application_output.print_results(outcomes, False, as_json, options["verbose"])
-    write_junit(options["junit"], "cluster", lambda: application_output.junit_cases(outcomes))
-    return EXIT_CODES[verdict]
+    return application_output.conclude(outcomes, False, "cluster", options)
 
 
 def _read(options: dict[str, Any]) -> tuple[list[Schedule], dict[str, Any]]:
@@ -230,4 +280,16 @@ def _schedules(text: str, mode: str | None) -> tuple[list[Schedule], str | None]
     given = given_schedule(Path(text))
     given.refuse_own(("workload", "duration"), "the application is the workload")
     mode = mode_for(given.data, mode, given.source) if own_mode(given.data) else mode
-    return [Schedule(f"file-{Path(text).stem[:40]}", given.faults)], mode
+    return [Schedule(f"file-{Path(text).stem[:40]}", _from_their_start(given))], mode
+
+
+def _from_their_start(given: "GivenSchedule") -> list[dict[str, Any]]:
+    """Return the faults. A stored run of an application counts their times from the start of its cluster."""
+    from fencepost.harness.runs.replay import stored_results
+    from fencepost.harness.schedules.schedule_file import is_spec
+    from fencepost.histories.store import RESULTS
+
+    directory = Path(given.source).parent
+    results = stored_results(directory) if is_spec(given.data) and (directory / RESULTS).is_file() else {}
+    from_us = results.get("application", {}).get("faults_from_us") or 0
+    return [one | {"at_us": max(0, one["at_us"] - from_us)} if "at_us" in one else one for one in given.faults]

@@ -6,12 +6,20 @@ from typing import Any
 from fencepost.harness.application.series import NOT_APPLICABLE, Outcome
 from fencepost.harness.terminal import junit, output
 from fencepost.harness.text.printer import Printer
+from fencepost.histories.errors import EXIT_CODES
 from fencepost.histories.plurals import count
 
 _NOT_TRIGGERED = "not triggered"
 
 
-def print_results(outcomes: Sequence[Outcome], is_table: bool, as_json: bool, verbose: bool) -> str:
+def conclude(outcomes: Sequence[Outcome], is_table: bool, command: str, options: dict[str, Any]) -> int:
+    """Print the results, write --junit, and return the exit code."""
+    verdict = _print_results(outcomes, is_table, options["as_json"], options["verbose"])
+    junit.write_junit(options["junit"], command, lambda: junit_cases(outcomes))
+    return EXIT_CODES[verdict]
+
+
+def _print_results(outcomes: Sequence[Outcome], is_table: bool, as_json: bool, verbose: bool) -> str:
     """Print one result, or the failures and a table of all. Return the worst verdict; `unknown` if nothing applied."""
     verdicts = [outcome.verdict for outcome in outcomes]
     verdict = next((one for one in ("invalid", "unknown", "valid") if one in verdicts), "unknown")
@@ -21,8 +29,8 @@ def print_results(outcomes: Sequence[Outcome], is_table: bool, as_json: bool, ve
     else:
         for outcome in outcomes:
             if outcome.result is not None and (outcome.verdict in ("invalid", "unknown") or verbose or not is_table):
-                if is_table or outcome.name == "baseline":
-                    page.line(("without faults" if outcome.name == "baseline" else outcome.name, "bold"))
+                if is_table or outcome.is_reference:
+                    page.line(("without faults" if outcome.is_reference else outcome.name, "bold"))
                 outcome.result.print(page, verbose)
                 if is_table:
                     page.line()

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from fencepost.harness.analysis.coverage import coverage_words, never_reached
@@ -65,16 +66,16 @@ def print_campaign(campaign: Campaign, verbose: bool = False, caveats: Sequence[
     verbose: add coverage gaps and each expected loss. caveats: lines about the user's settings that had no effect.
     """
     page = Printer()
-    _print_verdict(page, campaign)
+    print_verdict(page, campaign)
     output.print_caveats(page, caveats)
     page.listed("note", [f"in every run: {note}" for note in campaign.common_notes], 2)
-    _print_failures(page, campaign)
-    _print_unknown(page, campaign)
+    print_failures(page, campaign)
+    print_unknown(page, campaign)
     page.line()
     _print_details(page, campaign, verbose)
 
 
-def _print_verdict(page: Printer, campaign: Campaign) -> None:
+def print_verdict(page: Printer, campaign: Campaign) -> None:
     page.line((campaign.verdict.upper(), output.COLOURS[campaign.verdict]), f": {verdict_words(campaign)}", hang=0)
 
 
@@ -104,9 +105,14 @@ def _print_details(page: Printer, campaign: Campaign, verbose: bool) -> None:
     if verbose:
         detail("digest", [campaign.digest])
         detail("summary", [str(campaign.summary)] if campaign.summary is not None else [])
+    print_early_end(page, campaign)
+
+
+def print_early_end(page: Printer, campaign: Campaign) -> None:
+    """Print what has cut the campaign short, if anything has."""
     if campaign.deaths:
         page.line(f"{count(campaign.deaths, 'worker')} died; new ones took over", style="yellow")
-    if campaign.stopped is not None and (config.seeds != UNLIMITED or campaign.interrupted):
+    if campaign.stopped is not None and (campaign.config.seeds != UNLIMITED or campaign.interrupted):
         page.line(
             f"ended early: {campaign.stopped} after {campaign.runs_words('seed')}",
             style="yellow" if campaign.interrupted else "",
@@ -115,26 +121,29 @@ def _print_details(page: Printer, campaign: Campaign, verbose: bool) -> None:
         page.line("To continue, repeat the command with --resume.")
 
 
-def _print_failures(page: Printer, campaign: Campaign) -> None:
+def print_failures(page: Printer, campaign: Campaign) -> None:
     """Print the failures by rule: the first seed's violation, and a replay command for each seed."""
     for rule, outcomes in campaign.failures_by_rule().items():
         page.line()
         page.line(("INVALID", output.COLOURS["invalid"]), f"  {rule}  {count(campaign.failing[rule], 'seed')}")
         first = outcomes[0]
         output.print_violation(page, first.violations[0])
+        for line in first.details:
+            page.line(f"    {line}", hang=6)
         others = [other for other in output.rules(first.violations) if other != rule]
         if others:
             page.listed("other violations", [", ".join(others)], 4)
         for outcome in outcomes[:MAX_SEEDS]:
             explains = outcome is first and outcome.run_directory is not None
-            page.line(f"  seed {outcome.seed}")
+            schedule = outcome.extra.get("schedule") if campaign.config.spec.faults is not None else None
+            page.line(f"  seed {outcome.seed}" + (f", {schedule}" if schedule else ""))
             output.print_replay_lines(page, replay_of(campaign, outcome), explains, 4)
             output.print_report_line(page, outcome.run_directory, 4)
         if campaign.failing[rule] > MAX_SEEDS:
             page.line(f"  and {count(campaign.failing[rule] - MAX_SEEDS, 'more seed')}")
 
 
-def _print_unknown(page: Printer, campaign: Campaign) -> None:
+def print_unknown(page: Printer, campaign: Campaign) -> None:
     """Group the unknown seeds by their reason, ignoring numbers in it. Print the lowest seed of each group."""
     firsts: dict[str, SeedOutcome] = {}
     for outcome in campaign.outcomes.values():
@@ -155,7 +164,7 @@ def print_end(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
         print_shrunk(one)
     page.line()
     if campaign.count("invalid"):
-        _print_verdict(page, campaign)
+        print_verdict(page, campaign)
         page.line()
     why, command, reading = _next(campaign, shrunk)
     page.line(f"{why}:")
@@ -170,19 +179,22 @@ def verdict_words(campaign: Campaign) -> str:
     if failed:
         broken = joined(campaign.failures_by_rule())
         caught = f"{joined(spec.bugs)} was caught" if campaign.found() else f"{joined(spec.bugs)} was not caught"
-        return f"{failed} of {count(runs, 'run')} broke a rule ({broken})" + (f": {caught}." if spec.bugs else ".")
+        return f"{failed} of {count(runs, 'run')} broke a rule ({broken})" + (
+            f": {caught}." if campaign.config.sought else "."
+        )
     evidence = campaign.evidence()
     if unknown > sum(evidence.left_out.values()):
         return f"{unknown} of {count(runs, 'run')} could not be checked; no other broke a rule."
     faults = count(sum(campaign.coverage.faults.values()), "fault")
-    words = f"{count(runs - unknown, 'run')} of {duration(spec.duration_us)} each, with {faults}, broke no rule"
+    each = f" of {duration(spec.duration_us)} each" if campaign.config.subject is None else ""
+    words = f"{count(runs - unknown, 'run')}{each}, with {faults}, broke no rule"
     if campaign.interrupted:
         return f"interrupted after {campaign.runs_words()}, none of which broke a rule."
     if evidence.reasons:
         return f"{evidence.reasons[0]}."
     if unknown:
         words += f" ({unknown} more had no fault injected)"
-    return f"{words}: {joined(spec.bugs)} was not caught." if spec.bugs else f"{words}."
+    return f"{words}: {joined(spec.bugs)} was not caught." if campaign.config.sought else f"{words}."
 
 
 def _next(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> tuple[str, str, str]:
@@ -221,7 +233,7 @@ def replay_of(campaign: Campaign, outcome: SeedOutcome) -> str:
     """Return the command that repeats a seed: `replay` if it was stored, otherwise `run` or a guided campaign."""
     if outcome.run_directory is not None:
         return output.replay_line(outcome.run_directory)
-    if campaign.config.guided:  # the seed's schedule depends on the earlier seeds
+    if campaign.config.guided or campaign.config.subject:  # the seed's schedule depends on earlier runs
         return typed_command()
     spec = campaign.config.spec
     bugs = "".join(f" --bug {bug}" for bug in spec.bugs)
@@ -241,57 +253,63 @@ def _known(campaign: Campaign) -> tuple[Sequence[str], Sequence[str], Sequence[s
 
 def print_json(campaign: Campaign, shrunk: Mapping[str, Shrunk]) -> None:
     """Print the campaign as one JSON object. shrunk: the shrunk failure of each rule."""
-    outcomes, reached = campaign.all_outcomes, campaign.coverage.to_data()
+    config = campaign.config
+    of_model = {
+        "shrunk": {rule: one.to_data() for rule, one in shrunk.items()},
+        "away": campaign.away.to_data(),
+        "never": never_reached(campaign.coverage.to_data(), *_known(campaign)),
+        "judged": cluster_under_test(config.spec).to_data(),
+        "not_modelled": list(config.not_modelled),
+        "may_decide": config.may_decide,
+        "sought": list(config.sought),
+        "kernel_events": campaign.kernel_events,
+    }
+    output.print_json(campaign_data(campaign) | of_model)
+
+
+def campaign_data(campaign: Campaign) -> dict[str, Any]:
+    """Return the JSON fields that every campaign has."""
+    outcomes = campaign.all_outcomes
     failures = outcomes if campaign.count("invalid") else tuple[SeedOutcome, ...]
 
     def violations(outcome: SeedOutcome) -> Iterator[dict[str, Any]]:
         where = {"seed": outcome.seed, "run_directory": outcome.run_directory, "replay": replay_of(campaign, outcome)}
         return (where | violation for violation in outcome.violations)
 
-    output.print_json(
-        {
-            "verdict": campaign.verdict,
-            "digest": campaign.digest,
-            "mode": campaign.config.spec.mode,
-            "first": campaign.config.first,
-            "seeds": campaign.seeds,
-            "done": campaign.done,
-            "counts": {verdict: campaign.count(verdict) for verdict in ("valid", "invalid", "unknown")},
-            "violations": StreamedArray(lambda: (one for outcome in failures() for one in violations(outcome))),
-            "excused": StreamedArray(
-                lambda: ({"seed": outcome.seed, **excuse} for outcome in outcomes() for excuse in outcome.excused)
-            ),
-            "failures": [
-                {"rule": rule, "seeds": _failing_seeds(campaign, rule, kept), "replay": replay_of(campaign, kept[0])}
-                for rule, kept in campaign.failures_by_rule().items()
-            ],
-            "shrunk": {rule: one.to_data() for rule, one in shrunk.items()},
-            "unknown": StreamedArray(
-                lambda: ({"seed": outcome.seed, "why": outcome.trouble} for outcome in outcomes() if outcome.trouble)
-            ),
-            "evidence": campaign.evidence().to_json(),
-            "digests": StreamedObject(lambda: ((str(outcome.seed), outcome.digest) for outcome in outcomes())),
-            "away": campaign.away.to_data(),
-            "coverage": reached,
-            "never": never_reached(reached, *_known(campaign)),
-            "judged": cluster_under_test(campaign.config.spec).to_data(),
-            "not_modelled": list(campaign.config.not_modelled),
-            "may_decide": campaign.config.may_decide,
-            "sought": list(campaign.config.sought),
-            "found": StreamedArray(lambda: (outcome.seed for outcome in failures() if campaign.is_found(outcome))),
-            "stopped": campaign.stopped,
-            "interrupted": campaign.interrupted,
-            "workers_died": campaign.deaths,
-            "summary": None if campaign.summary is None else str(campaign.summary),
-            "unstored": campaign.unstored,
-            "wall_seconds": round(campaign.ended - campaign.started, 3),
-            "cpu_seconds": round(campaign.cpu_seconds, 3),
-            "kernel_events": campaign.kernel_events,
-            "virtual_us": campaign.virtual_us,
-            "resumed": campaign.resumed,
-            "workers": campaign.workers,
-        }
-    )
+    return {
+        "verdict": campaign.verdict,
+        "digest": campaign.digest,
+        "mode": campaign.config.spec.mode,
+        "first": campaign.config.first,
+        "seeds": campaign.seeds,
+        "done": campaign.done,
+        "counts": {verdict: campaign.count(verdict) for verdict in ("valid", "invalid", "unknown")},
+        "violations": StreamedArray(lambda: (one for outcome in failures() for one in violations(outcome))),
+        "excused": StreamedArray(
+            lambda: ({"seed": outcome.seed, **excuse} for outcome in outcomes() for excuse in outcome.excused)
+        ),
+        "failures": [
+            {"rule": rule, "seeds": _failing_seeds(campaign, rule, kept), "replay": replay_of(campaign, kept[0])}
+            for rule, kept in campaign.failures_by_rule().items()
+        ],
+        "unknown": StreamedArray(
+            lambda: ({"seed": outcome.seed, "why": outcome.trouble} for outcome in outcomes() if outcome.trouble)
+        ),
+        "evidence": campaign.evidence().to_json(),
+        "digests": StreamedObject(lambda: ((str(outcome.seed), outcome.digest) for outcome in outcomes())),
+        "coverage": campaign.coverage.to_data(),
+        "found": StreamedArray(lambda: (outcome.seed for outcome in failures() if campaign.is_found(outcome))),
+        "stopped": campaign.stopped,
+        "interrupted": campaign.interrupted,
+        "workers_died": campaign.deaths,
+        "summary": None if campaign.summary is None else str(campaign.summary),
+        "unstored": campaign.unstored,
+        "wall_seconds": round(campaign.ended - campaign.started, 3),
+        "cpu_seconds": round(campaign.cpu_seconds, 3),
+        "virtual_us": campaign.virtual_us,
+        "resumed": campaign.resumed,
+        "workers": campaign.workers,
+    }
 
 
 def _failing_seeds(campaign: Campaign, rule: str, kept: list[SeedOutcome]) -> list[int]:
@@ -300,10 +318,13 @@ def _failing_seeds(campaign: Campaign, rule: str, kept: list[SeedOutcome]) -> li
     return StreamedArray(lambda: (outcome.seed for outcome in campaign.all_outcomes() if outcome.first_rule == rule))
 
 
-def junit_cases(campaign: Campaign, shrunk: Mapping[str, Shrunk], notes: Sequence[str] = ()) -> Iterator[junit.Case]:
+def junit_cases(
+    campaign: Campaign, shrunk: Mapping[str, Path | str | None], notes: Sequence[str] = ()
+) -> Iterator[junit.Case]:
     """Yield a case for each seed, and one for the whole campaign if no seed explains why it is not valid.
 
-    The seeds that were asked for, but that the time limit left out, are one skipped case. notes: those of every seed.
+    The seeds that were asked for, but that the time limit left out, are one skipped case.
+    shrunk: the directory of each rule's minimal failure. notes: those of every seed.
     """
     valid = 0
     for outcome in campaign.all_outcomes():
@@ -318,14 +339,14 @@ def junit_cases(campaign: Campaign, shrunk: Mapping[str, Shrunk], notes: Sequenc
             "excused": outcome.excused,
             "notes": [*notes, *outcome.notes],
         }
-        name = f"{campaign.config.spec.mode} seed {outcome.seed}"
-        case = junit.case_of(name, results, replay_of(campaign, outcome), outcome.cpu_seconds)
+        name = f"{campaign.config.name} seed {outcome.seed}"
+        case = junit.case_of(name, results, replay_of(campaign, outcome), outcome.wall_seconds or outcome.cpu_seconds)
         minimal = [
-            f"minimal failure of {rule}: {output.replay_line(str(one.result.run_directory))}"
-            for rule, one in shrunk.items()
-            if one.result.run_directory is not None and rule in output.rules(outcome.violations)
+            f"minimal failure of {rule}: {output.replay_line(str(directory))}"
+            for rule, directory in shrunk.items()
+            if directory is not None and rule in output.rules(outcome.violations)
         ]
-        yield case._replace(details=(*case.details, *minimal))
+        yield case._replace(details=(*case.details, *outcome.details, *minimal))
     if valid > _MOST_VALID_CASES:
         yield junit.Case(count(valid - _MOST_VALID_CASES, "more valid seed"), "valid")
     if campaign.verdict == "unknown" or campaign.interrupted:

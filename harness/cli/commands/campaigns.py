@@ -62,7 +62,8 @@ def campaign(as_json: bool, junit: Path | None, guide: str | None, **options: An
             shrunk = shrink_failures(done, options["budget"] / 1e6, shrink_output.progress_callback(watch), config.jobs)
     campaign_output.print_json(done, shrunk) if as_json else campaign_output.print_end(done, shrunk)
     output.warn_unstored([*done.unstored, *(one.unstored for one in shrunk.values())])
-    write_junit(junit, "campaign", lambda: campaign_output.junit_cases(done, shrunk, asked.all_notes(cluster)))
+    minimal = {rule: one.result.run_directory for rule, one in shrunk.items()}
+    write_junit(junit, "campaign", lambda: campaign_output.junit_cases(done, minimal, asked.all_notes(cluster)))
     return EXIT_CODES[done.verdict]
 
 

@@ -1,0 +1,104 @@
+"""What the runs of an application share, and what one of them gets. It is plain data, for other processes."""
+
+import math
+import re
+import tempfile
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from fencepost.harness.application.course import Outputs
+from fencepost.harness.application.instances import Command
+from fencepost.harness.application.verdict import ApplicationResult
+from fencepost.harness.runtime.progress_listener import ProgressListener
+from fencepost.histories.errors import InputError
+from fencepost.nemesis.core.targets import is_topic
+from fencepost.nemesis.generators.selection import ALL
+
+#: How long `--feed` writes without `--duration`.
+FEED_US = 20_000_000
+_MOST_PER_SECOND = 10_000
+
+
+class Feed(NamedTuple):
+    """Input that is written during a run."""
+
+    topic: str
+    per_second: float
+
+    def due(self, elapsed_us: int) -> int:
+        """Return how many records are written within this time. The first is written at once."""
+        return math.ceil(self.per_second * elapsed_us / 1_000_000)
+
+
+def read_feed(text: str) -> Feed:
+    """Read `TOPIC:N/s`. Raises InputError."""
+    found = re.fullmatch(r"(.+):(\d{1,9}(?:\.\d{1,9})?)(?:/s)?", text, re.ASCII)
+    if found is None or not is_topic(found[1]) or not 0 < float(found[2]) <= _MOST_PER_SECOND:
+        raise InputError(f"--feed {text!r:.60}: write TOPIC:N/s with at most {_MOST_PER_SECOND:,}, such as orders:50/s")
+    return Feed(found[1], float(found[2]))
+
+
+class Run(NamedTuple):
+    """One run. faults: the arguments of `LiveCluster.inject`. baseline: the outputs that it must repeat.
+
+    directory: a new one for the application's files. is_quiet: it is one of many, so its output is not shown, and
+    Ctrl-C drops it instead of checking it.
+    """
+
+    name: str
+    seed: int
+    faults: Sequence[Any] = ()
+    instances: int = 1
+    baseline: Outputs | None = None
+    directory: Path = Path()
+    is_quiet: bool = False
+
+
+#: Performs one run and checks it. It does not store it. It must be a module-level function.
+Perform = Callable[["Plan", Run, ProgressListener], ApplicationResult]
+
+
+@dataclass(frozen=True)
+class Plan:
+    """How an application is run.
+
+    cluster: the keyword arguments of `LiveCluster`, except for those that a `Run` has.
+    duration_us: stop the command after this time. timeout_us: otherwise it fails if it runs for longer.
+    instances: the fewest to run. draw_from: as `--faults`. name: the prefix of its stored runs.
+    is_exact: a run is a function of the plan and the `Run`, so that one repetition proves something.
+    hits_instances: generated faults may kill, stop and pause the application.
+    longest_timeout_us: generated faults outlast the clients' timeouts up to this one.
+    """
+
+    command: Command
+    perform: Perform
+    cluster: dict[str, Any] = field(default_factory=dict)
+    setup: Command | None = None
+    duration_us: int | None = None
+    timeout_us: int = 600_000_000
+    until_caught_up: bool = False
+    instances: int = 1
+    feeds: tuple[Feed, ...] = ()
+    draw_from: str = ALL
+    name: str = "exec"
+    is_exact: bool = False
+    hits_instances: bool = True
+    longest_timeout_us: int = 60_000_000
+
+    @property
+    def needs_baseline(self) -> bool:
+        """Whether the outputs are compared with those of runs without faults."""
+        return bool(self.cluster.get("expect", "each") != "each")
+
+    def run(self, run: Run, watch: ProgressListener) -> ApplicationResult:
+        """Perform a run in a directory of its own, which is deleted afterwards. Raises InputError."""
+        with tempfile.TemporaryDirectory(prefix="fencepost-run-", ignore_cleanup_errors=True) as directory:
+            instances = max(self.instances, run.instances)
+            return self.perform(self, run._replace(directory=Path(directory), instances=instances), watch)
+
+    def store(self, result: ApplicationResult, name: str) -> None:
+        """Store a run under the name of its schedule."""
+        store = Path(self.cluster.get("store", "store"))
+        result.store(store, f"{self.name}-{name}", self.cluster.get("records", True))
