@@ -122,6 +122,7 @@ TRAITS: dict[str, Trait] = {
     "create-topic": Trait.INSTANT,
     "delete-topic": Trait.INSTANT,
     "alter-config": Trait.NONE,
+    "retention": Trait.INSTANT | Trait.SIMULATION_ONLY,
     "add-broker": Trait.CHANGES_BROKERS,
     "remove-broker": Trait.CHANGES_BROKERS | Trait.SHUTS_DOWN_PROCESS,
     "unregister-broker": Trait.CHANGES_BROKERS,

@@ -9,9 +9,10 @@ import time
 
 from confluent_kafka import Consumer, KafkaError, KafkaException
 
+DATABASE = os.path.join(os.environ.get("FENCEPOST_RUN_DIR", "."), "shipments.db")
 SHIP_ONCE = "INSERT INTO shipments SELECT :id WHERE NOT EXISTS (SELECT 1 FROM shipments WHERE order_id = :id)"
 
-database = sqlite3.connect("shipments.db", timeout=30, isolation_level=None)
+database = sqlite3.connect(DATABASE, timeout=30, isolation_level=None)
 consumer = Consumer(
     {
         "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"],

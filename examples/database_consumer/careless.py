@@ -6,7 +6,9 @@ import time
 
 from confluent_kafka import Consumer
 
-database = sqlite3.connect("shipments.db", timeout=30, isolation_level=None)
+DATABASE = os.path.join(os.environ.get("FENCEPOST_RUN_DIR", "."), "shipments.db")
+
+database = sqlite3.connect(DATABASE, timeout=30, isolation_level=None)
 consumer = Consumer(
     {
         "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"],

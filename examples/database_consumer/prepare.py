@@ -6,7 +6,9 @@ from contextlib import closing
 
 from confluent_kafka import Producer
 
-with closing(sqlite3.connect("shipments.db")) as database:
+DATABASE = os.path.join(os.environ.get("FENCEPOST_RUN_DIR", "."), "shipments.db")
+
+with closing(sqlite3.connect(DATABASE)) as database:
     database.executescript("DROP TABLE IF EXISTS shipments; CREATE TABLE shipments (order_id TEXT)")
 
 producer = Producer({"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "enable.idempotence": True})

@@ -9,7 +9,9 @@ import time
 
 from confluent_kafka import KafkaError, Message, Producer
 
-database = sqlite3.connect("outbox.db", isolation_level=None)
+DATABASE = os.path.join(os.environ.get("FENCEPOST_RUN_DIR", "."), "outbox.db")
+
+database = sqlite3.connect(DATABASE, isolation_level=None)
 producer = Producer(
     {
         "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"],

@@ -11,12 +11,12 @@ from fencepost.checkers.kafka.application.checker import Application
 from fencepost.harness.application.generated_faults import application_kinds, generate_faults
 from fencepost.harness.application.plan import Plan, Run
 from fencepost.harness.application.scenarios import COMMITTING, SCENARIOS, Occurrence, Schedule
-from fencepost.harness.application.series import Reference, lack, run_aimed
+from fencepost.harness.application.series import Reference, has_only_missed, lack, run_aimed
 from fencepost.harness.application.verdict import ApplicationResult
 from fencepost.harness.runtime.pool import ending_cleanly
 from fencepost.harness.runtime.progress_listener import NO_PROGRESS
 from fencepost.harness.search.outcome import SeedOutcome
-from fencepost.harness.search.results import CampaignConfig
+from fencepost.harness.search.results import DID_NOT_APPLY, CampaignConfig
 from fencepost.histories.errors import InputError
 from fencepost.model.kernel.randomness import Stream
 
@@ -67,7 +67,7 @@ class ApplicationSubject:
         faults = generate_faults(
             Stream(seed, "application faults"),
             profile,
-            application_kinds(plan.draw_from, plan.cluster.get("mode", "kraft")),
+            application_kinds(plan.draw_from, profile.mode),
             plan.hits_instances and bool(keeps_position),
             plan.longest_timeout_us,
         )
@@ -78,6 +78,9 @@ class ApplicationSubject:
         with ending_cleanly():
             run, result = run_aimed(self.plan, self.run_of(seed), NO_PROGRESS)
             outcome = _outcome(run, result)
+            is_optional = any(one.is_optional and one.name == run.name for one in self.schedules)
+            if is_optional and SCENARIOS[run.name].excuse and has_only_missed(run.name, result):
+                outcome.trouble = DID_NOT_APPLY
             if config.stores(outcome):
                 self.plan.store(result, run.name)
         outcome.run_directory, outcome.unstored = result.data["run_directory"], result.data["unstored"]

@@ -76,10 +76,10 @@ def generate_faults(
     stays_down = rng.chance(1, _STAYS_DOWN_ONE_IN) and profile.has_spare_broker and "kill" in kinds
     episodes = _Episodes(rng, profile, kinds, timeouts_us, hits_instances, stays_down)
     faults = [Fault("kill", 0, None, episodes.step(), _HERE, remains=True)] if stays_down else []
-    swarm = episodes.swarm()
     is_slow = max(timeouts_us, default=0) > _SHORT_TIMEOUT_US
-    for number in range(rng.between(1, 2) if is_slow else rng.between(2, 7)) if swarm is not None else ():
-        faults += swarm.episode(number)[0]  # type: ignore[union-attr]
+    if (swarm := episodes.swarm()) is not None:
+        for number in range(rng.between(1, 2) if is_slow else rng.between(2, 7)):
+            faults += swarm.episode(number)[0]  # the time only makes the names of its faults unique
     return [replace(fault, draws=place).to_data() for place, fault in enumerate(faults)]
 
 
@@ -106,7 +106,7 @@ class _Episodes:
         """Return the episodes and kinds of this seed, or None if no kind is left."""
         partitions = self._profile.partitions or ("orders-0",)
         timing = FaultTiming(0, self._longest_us, _SESSION_US // 2, _SESSION_US, _LAG_US, _LAG_US, partitions)
-        timing = replace(timing, quorum="brokers")
+        timing = replace(timing, quorum="zookeepers" if self._profile.mode == "zk" else "controllers")
         entries = [(Entry(name, weight, self._anchored(one)), weight) for name, weight, one in self._table()]
         if not entries:
             return None
@@ -129,7 +129,7 @@ class _Episodes:
             ("any-faults", 3, tuple(effects), chain(hit(*effects), repeat(steps.follow_up, 0, 2))),
         ]
         if self._stays_down:
-            rows = [(name, 4, (one,), chain(hit(one), repeat(self._again, 0, 2))) for name, one in _MILD_EPISODES]
+            rows = [(one, 4, (one,), chain(hit(one), repeat(self._again, 0, 2))) for one in (DISCONNECT, LAG)]
         table = [(name, weight, one) for name, weight, needs, one in rows if effects.keys() & set(needs)]
         if self._of_instances:
             table.append(("lost-instance", 7, chain(self._hit_instance, sometimes(self._again, 1, 4))))
@@ -182,8 +182,8 @@ class _Episodes:
         brokers = rng.shuffled(self._profile.brokers)[rng.chance(1, 3) :] or self._profile.brokers
         length_us, faults = max(rng.choice(self._timeouts_us), rng.choice(self._timeouts_us)), list[Fault]()
         for broker in brokers:
-            own = {"target": {"role": "node", "id": broker}, "name": context.after(*faults).next_name}
-            faults.append(replace(first, duration_us=length_us + rng.below(_SESSION_US), **own))  # type: ignore[arg-type]
+            fault = replace(first, target={"role": "node", "id": broker}, name=context.after(*faults).next_name)
+            faults.append(replace(fault, duration_us=length_us + rng.below(_SESSION_US)))
         return faults
 
     def _hit_instance(self, context: Context) -> list[Fault]:
@@ -212,9 +212,6 @@ class _Episodes:
             return anchored
 
         return generate
-
-
-_MILD_EPISODES = (("broken-connections", DISCONNECT), ("late-messages", LAG))
 
 
 def without(faults: Sequence[Fault], kept: Sequence[int]) -> list[Fault]:

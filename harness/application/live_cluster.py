@@ -230,13 +230,9 @@ class LiveCluster:
             execution, pipelines = self.server.execution, self.course.pipelines
             if len(execution.hosts) < SCENARIOS[fault.name].instances:
                 raise InputError(f"{fault.name}: this scenario needs {SCENARIOS[fault.name].instances} instances")
-            hosts, timeout_us = (
-                [host.node_id for host in execution.hosts],
-                max(timeouts_us_of(execution.recorder.events), default=None),
-            )
-            return fault.faults(
-                Layout(execution.cluster.brokers, hosts, pipelines[0][1] if pipelines else None, prefix, timeout_us)
-            )
+            hosts, output = [host.node_id for host in execution.hosts], pipelines[0][1] if pipelines else None
+            timeout_us = max(timeouts_us_of(execution.recorder.events), default=None)
+            return fault.faults(Layout(execution.cluster.brokers, hosts, output, prefix, timeout_us))
         if not isinstance(fault, str):
             raise InputError(f"{fault!r:.60}: a fault is a text or an object; give several as separate arguments")
         kind = next(iter(fault.split()), "")

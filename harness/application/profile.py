@@ -37,6 +37,7 @@ class Profile:
     timeouts_us: tuple[int, ...] = ()
     brokers: tuple[int, ...] = (1, 2, 3)
     has_spare_broker: bool = True
+    mode: str = "kraft"
 
 
 def profile_of(result: ApplicationResult) -> Profile:
@@ -63,6 +64,7 @@ def profile_of(result: ApplicationResult) -> Profile:
         timeouts_us_of(requests),
         tuple(result.run.header["brokers"]),
         all(len(leaders[key].replicas) > (leaders[key].min_isr or 1) for key in used & leaders.keys()),
+        result.run.spec.mode,
     )
 
 

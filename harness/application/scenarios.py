@@ -65,6 +65,13 @@ class Scenario(NamedTuple):
     needs_spare_broker: bool = False
     deletes_input: bool = False
 
+    @property
+    def excuse(self) -> str | None:
+        """Why it may fail to happen to an application that has the habit, or None."""
+        if self.deletes_input:
+            return "its consumers have no backlog"
+        return "it ends before the scenario does" if self.takes_time else None
+
     def point(self, layout: Layout) -> str:
         """Return the step of the application that it waits for."""
         return str(_first_trigger(self.faults(layout))["point"])
@@ -148,6 +155,15 @@ def _outage(layout: Layout) -> Faults:
     return [
         _fault("kill", _at("working"), first, length, name=name),
         *(_fault("kill", _after(name, "began", "0s"), other, length) for other in others),
+    ]
+
+
+def _retention(layout: Layout) -> Faults:
+    """The instance is killed, because a running client has fetched ahead and would not notice."""
+    name = f"{layout.prefix}away"
+    return [
+        _fault("kill", _at("committed"), "peer", "2s", name=name),
+        {"kind": "retention", **_after(name, "began", "1900ms")},
     ]
 
 
@@ -252,6 +268,15 @@ SCENARIOS = {
         "produce or fetch a record",
         lambda layout: [_fault("kill", _at("working"), "here", remains=True)],
         needs_spare_broker=True,
+    ),
+    "retention": Scenario(
+        "An instance is down while retention deletes half of the records that it has yet to commit.",
+        "commit an offset while it has several records of a partition left",
+        _retention,
+        aftermath_us=2_000_000,
+        requires=COMMITTING,
+        kills=True,
+        deletes_input=True,
     ),
 }
 

@@ -1,7 +1,7 @@
 """The runs of `fencepost exec` without `--runs`: perhaps some without faults, then one for each schedule."""
 
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence, Set
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 
@@ -21,6 +21,7 @@ NO_FAULTS, BASELINE = "no-faults", "baseline"
 _STRIDE = 0.6180339887
 #: The last occurrences are left out, because their number varies from run to run.
 _AIMED_SHARE = 0.95
+_ALL_APIS = {api for scenario in SCENARIOS.values() if scenario.requires for api in scenario.requires.apis}
 
 
 @dataclass(slots=True)
@@ -66,17 +67,13 @@ def run_aimed(plan: Plan, run: Run, watch: ProgressListener) -> tuple[Run, Appli
     result = plan.run(run, watch)
     for aim in [one for one in run.faults if isinstance(one, Occurrence)]:
         for number in sorted({1 + (aim.number - 1) // 3, 1} - {aim.number}, reverse=True):
-            if (
-                result.verdict == "unknown"
-                and result.data["application"]["missed_scenarios"]
-                and not result.is_interrupted
-            ):
+            if has_only_missed(aim.name, result):
                 run = run._replace(faults=[aim._replace(number=number)])
                 result = plan.run(run, watch)
     return run, result
 
 
-def lack(name: str, plan: Plan, used_apis: frozenset[str] | set[str], has_spare_broker: bool = True) -> str | None:
+def lack(name: str, plan: Plan, used_apis: Set[str], has_spare_broker: bool = True) -> str | None:
     """Return why a scenario cannot apply to an application that sends these requests, or None."""
     scenario = SCENARIOS[name]
     if scenario.requires is not None and used_apis.isdisjoint(scenario.requires.apis):
@@ -143,21 +140,23 @@ class Series:
             if one.result.is_interrupted:
                 break
         for schedule, outcome in zip(schedules, outcomes, strict=False):
-            if schedule.is_optional and _has_only_missed_faults(outcome):
+            if schedule.is_optional and has_only_missed(outcome.name, outcome.result):
                 outcome.not_applicable = self._lack(schedule.name)
         return outcomes
 
     def _certain_lack(self, schedule: Schedule, earlier: Sequence[Outcome]) -> str | None:
         """Return why one of `all` is not even tried: it would take long or mislead, and cannot happen all the same."""
-        scenario = SCENARIOS[schedule.name] if schedule.is_optional else None
-        if scenario is None or not any(one.verdict == "valid" for one in earlier):
-            return lack(schedule.name, self.plan, _ALL_APIS, self._has_spare_broker) if scenario else None
+        if not schedule.is_optional:
+            return None
+        scenario, knows_habits = SCENARIOS[schedule.name], any(one.verdict == "valid" for one in earlier)
         is_costly = scenario.requires in (GROUPS, TRANSACTIONS) or scenario.deletes_input
-        return lack(schedule.name, self.plan, self._used_apis if is_costly else _ALL_APIS, self._has_spare_broker)
+        apis = self._used_apis if is_costly and knows_habits else _ALL_APIS
+        return lack(schedule.name, self.plan, apis, self._has_spare_broker)
 
     def _lack(self, name: str) -> str | None:
-        has_ended = SCENARIOS[name].takes_time and name in self._finished
-        return lack(name, self.plan, self._used_apis) or ("it ends before the scenario does" if has_ended else None)
+        scenario = SCENARIOS[name]
+        is_excused = scenario.deletes_input or name in self._finished
+        return lack(name, self.plan, self._used_apis) or (scenario.excuse if is_excused else None)
 
     @contextmanager
     def _timed(self, name: str, title: str | None) -> Iterator[tuple[Outcome, Progress]]:
@@ -179,13 +178,8 @@ class Series:
             self._finished.add(name)
 
 
-_ALL_APIS = {api for scenario in SCENARIOS.values() if scenario.requires for api in scenario.requires.apis}
-
-
-def _has_only_missed_faults(outcome: Outcome) -> bool:
-    data = outcome.result.data if outcome.result is not None and outcome.verdict == "unknown" else None
-    return (
-        data is not None
-        and outcome.name in data["application"]["missed_scenarios"]
-        and all(gap["kind"] == GapKind.FAULT_MISSED for gap in data["gaps"])
-    )
+def has_only_missed(name: str, result: ApplicationResult | None) -> bool:
+    """Return whether a run is UNKNOWN only because this scenario did not happen."""
+    if result is None or result.verdict != "unknown" or name not in result.data["application"]["missed_scenarios"]:
+        return False
+    return all(gap["kind"] == GapKind.FAULT_MISSED for gap in result.data["gaps"])

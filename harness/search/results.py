@@ -24,6 +24,8 @@ from fencepost.nemesis.kinds import KINDS
 KEPT = 100
 #: As a number of seeds: as many as the time limit allows.
 UNLIMITED = 10**12
+#: The trouble of a run whose scenario is one of many, and could not happen.
+DID_NOT_APPLY = "the scenario did not apply"
 TIME_IS_UP = "the time limit was reached"
 
 
@@ -91,7 +93,7 @@ class CampaignConfig:
 
     def is_left_out(self, trouble: str | None) -> bool:
         """Whether a run with this trouble does not count: it is a generated one in which no fault was injected."""
-        return trouble == NO_FAULT_INJECTED and self.spec.faults is None
+        return trouble == DID_NOT_APPLY or (trouble == NO_FAULT_INJECTED and self.spec.faults is None)
 
 
 class Campaign:

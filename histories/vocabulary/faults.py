@@ -39,6 +39,7 @@ class Injected(Declared, f="", section=Section.FAULTS):
     log: str | None = None
     directory: int = SOME
     partitions: Sequence[str] = SOME
+    log_starts: Mapping[str, int] = EMPTY
 
 
 class Heal(Declared, f="heal", section=Section.MARKS):

@@ -257,6 +257,15 @@ class SimulatedCluster(DiskFaults):
         """Restart the controller on another host, with the same disk and a new address."""
         raise NotImplementedError
 
+    def expire_records(self, partition: str, position: int) -> int | None:
+        """Move the log's start halfway from an offset to the high watermark. Return it, or None if it cannot move."""
+        held = (broker.replica_manager.partitions.get(partition) for broker in self.running_brokers().values())
+        replicas = [replica for replica in held if replica is not None]
+        start = (position + max((replica.high_watermark for replica in replicas), default=0)) // 2
+        for replica in replicas if start > position else ():
+            replica.log.delete_records(min(start, replica.log.end_offset))
+        return start if start > position else None
+
     def is_found(self, node_id: int) -> bool:
         """Return whether the voter set has the current address of this controller."""
         raise NotImplementedError

@@ -18,6 +18,10 @@ def supports_mode(modes: Collection[str], mode: str) -> bool:
 class Recorder(Protocol):
     """The part of the history's recorder that the nemesis uses."""
 
+    @property
+    def events(self) -> Sequence[Any]:
+        """The history so far."""
+
     def fault(self, time_us: int, f: str, node: int | None, value: Any, error: str | None = None) -> None:
         """Record a fault. `error` is the reason why it was skipped."""
 
@@ -134,6 +138,9 @@ class Cluster(Protocol):
 
     def move_controller(self, node_id: int) -> None:
         """Restart the controller at another address, with its disk."""
+
+    def expire_records(self, partition: str, position: int) -> int | None:
+        """Move the log's start halfway from an offset to the high watermark. Return it, or None if it cannot move."""
 
     def is_found(self, node_id: int) -> bool:
         """Return whether the other voters know this voter's current address."""

@@ -97,6 +97,9 @@ def skipped(
             "no request with this id reached the cluster",
             "Mark a row as sent only after its record is acknowledged" if reader.faults else "",
         ), ()
+    if record.offset == reader.expired.get(str(record.send.sent.key)):
+        why = "retention had deleted the records before it, and the consumer went on at the end of the log"
+        return Party.SETTING.blamed(why, "Set auto.offset.reset=earliest"), ()
     if not _deliveries(reader, record):
         if all(read.from_offset > record.offset for read in _partition_of(reader, record).reads) and (
             not _passing_commits(reader, record, reader.facts.first_event)

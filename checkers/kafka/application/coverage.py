@@ -63,6 +63,7 @@ def not_covered(reader: ApplicationReader, losses: Mapping[Partition, Losses], p
             [topic for topic in written if topic not in hit and reader.faults],
         ),
         ("records of {} that were deleted or compacted", [each.topic for each in losses if losses[each].unchecked]),
+        ("records of {} that retention deleted before their commit", list(reader.expired)),
         ("progress of group {}, which commits no offsets", [one.group.name for one in progress.unseen]),
     ]
     found = [phrase.format(_few(list(dict.fromkeys(names)))) for phrase, names in phrases if names]

@@ -67,7 +67,7 @@ def standing_of(reader: ApplicationReader, group: Group, now_us: int, faults_end
         stop.index > event.index for instance, event in last.items() for stop in reader.stops.get(instance, ())
     )
     for partition in standing.partitions:
-        _add_partition(standing, partition, now_us, faults_end_us)
+        _add_partition(standing, partition, now_us, faults_end_us, reader.expired.get(partition.key, 0))
     standing.advances.sort()
     return standing
 
@@ -98,7 +98,7 @@ def _partitions(reader: ApplicationReader, group: Group) -> list[Partition]:
     ]
 
 
-def _add_partition(standing: Standing, partition: Partition, now_us: int, faults_end_us: int) -> None:
+def _add_partition(standing: Standing, partition: Partition, now_us: int, faults_end_us: int, expired: int) -> None:
     assert partition.log is not None
     group, batches = standing.group, partition.log.batches
     instances = group.instances
@@ -117,7 +117,7 @@ def _add_partition(standing: Standing, partition: Partition, now_us: int, faults
         if offset > reached and place < len(batches):
             standing.advances.append(Advance(time_us, _arrival_us(batches[place])))
         reached = max(reached, offset)
-    position = commits[-1].offset if commits else start
+    position = max(commits[-1].offset if commits else start, expired)
     if position > partition.log.next_offset:
         standing.beyond_end.append(partition.key)
     waiting = [batch for batch in batches[bisect_right(ends, position) :] if _arrival_us(batch) <= now_us]

@@ -205,7 +205,7 @@ class Pipeline:
 
     def _skipped(self) -> Damage | None:
         """Return the inputs that were passed without an output. Inputs that were not reached are a gap."""
-        missing = [name for name in self._inputs if name not in self._outputs]
+        missing = [name for name in self._inputs if name not in self._outputs and not self._has_expired(name)]
         if why := incomplete_output(self._reader, self._sinks) or (missing and self._mismatch(missing)):
             self.gaps.append(why)
             return None
@@ -226,6 +226,11 @@ class Pipeline:
             return None
         words, events = blame.skipped(self._reader, {name: self._inputs[name][0] for name in passed}, self._sinks)
         return self._damage("skipped", "", passed, words, *events)
+
+    def _has_expired(self, name: str) -> bool:
+        """Whether retention has deleted an input, so that no consumer could be sure to get it."""
+        record = self._inputs[name][0]
+        return record is not None and record.offset < self._reader.expired.get(str(record.send.sent.key), 0)
 
     def _mismatch(self, missing: list[str]) -> str | None:
         """Return a gap if the application has other inputs or outputs than the pipeline names."""

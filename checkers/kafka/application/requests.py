@@ -54,6 +54,7 @@ class ApplicationReader(Reader):
     contents: of the sends that could be read. stops: instance -> its `node-stopped` events.
     open_transactions: instance -> the last send of a transaction that it has not ended.
     timeouts_ms: the longest of each kind that the clients sent. commit_attempts: their invocations.
+    expired: partition -> the offset below which the fault `retention` has deleted its records.
     """
 
     def __init__(self, header: dict[str, Any], state: SharedState) -> None:
@@ -67,6 +68,7 @@ class ApplicationReader(Reader):
         self.faults: dict[int | None, Window] = {}
         self.open_transactions: dict[int, Send] = {}
         self.timeouts_ms: dict[str, int] = {}
+        self.expired: dict[str, int] = {}
         self.commit_attempts: list[ev.AppCommit] = []
         self._deleted: list[Partition] = []
         self._deletions: dict[str, int] = {}
@@ -111,6 +113,7 @@ class ApplicationReader(Reader):
             self.faults[event.ended].end_us = event.time_us
         elif isinstance(event, ev.Injected) and event.error is None:
             self.faults[event.fault] = Window(event, event.time_us + (0 if event.remains else event.duration_us))
+            self.expired |= event.log_starts
 
     @handles()
     def _on_leader(self, event: ev.LeaderStart) -> None:

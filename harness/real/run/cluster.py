@@ -127,6 +127,9 @@ class RealCluster:
     def directory_of(self, node_id: int) -> str:
         raise NotImplementedError
 
+    def expire_records(self, partition: str, position: int) -> int | None:
+        raise NotImplementedError
+
     def is_found(self, node_id: int) -> bool:
         raise NotImplementedError
 

@@ -1,0 +1,38 @@
+"""Retention that overtakes a consumer."""
+
+from fencepost.histories.event import OK
+from fencepost.histories.vocabulary import AppCommit, AppFetch
+from fencepost.nemesis.kinds.kind import Injection, Kind, kind
+
+
+@kind
+class Retention(Kind):
+    """Deletes the older half of the records that an application has yet to commit, in each partition that it reads.
+
+    Its next fetch from a committed offset gets OFFSET_OUT_OF_RANGE. The newer half is still there to be read.
+
+    Stands for: `retention.ms` or `retention.bytes` passing a consumer that is slow or down.
+    """
+
+    name = "retention"
+    plane = "administration"
+    has_target = False
+    ignores = ("target",)
+    only_if_named = True
+    description = "retention deleted records that a consumer had not committed"
+
+    def inject(self, injection: Injection) -> None:
+        cluster, positions = injection.cluster, dict[str, int]()
+        for event in cluster.recorder.events:
+            if isinstance(event, AppFetch):
+                positions.setdefault(event.key, event.offset)
+            elif isinstance(event, AppCommit) and event.type == OK:
+                positions |= event.offsets
+        starts = {}
+        for partition, position in sorted(positions.items()):
+            if (start := cluster.expire_records(partition, position)) is not None:
+                starts[partition] = start
+        if starts:
+            injection.record([], log_starts=starts)
+        else:
+            injection.skip("no application has two records left in a partition that it reads")

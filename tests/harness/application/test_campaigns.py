@@ -1,0 +1,177 @@
+"""`fencepost exec --runs`, `--feed` and the scenarios of production, with real clients and real processes."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+from typing import Any
+
+import pytest
+from command_line import Command, in_process
+
+from fencepost.harness.application import instances
+from fencepost.harness.application import live_cluster as live_clusters
+
+pytest.importorskip("confluent_kafka")
+
+PRELUDE = """
+import os, sys, time
+from confluent_kafka import Consumer, Producer
+base = {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"], "log_level": 0, "reconnect.backoff.max.ms": 200}
+"""
+#: Its argument says whether it is idempotent.
+PRODUCER = """
+producer = Producer({**base, "enable.idempotence": sys.argv[1], "request.timeout.ms": 1000})
+for number in range(20):
+    producer.produce("orders", key=str(number), value="order")
+    producer.flush()
+"""
+#: At least once. Its argument is auto.offset.reset for a position that is gone.
+PIPELINE = """
+mark = os.environ["FENCEPOST_RUN_DIR"] + "/ran"
+consumer = Consumer({**base, "group.id": "billing", "enable.auto.commit": False, "session.timeout.ms": 6000,
+                     "auto.offset.reset": sys.argv[1] if os.path.exists(mark) else "earliest"})
+open(mark, "w")
+producer = Producer({**base, "enable.idempotence": True, "request.timeout.ms": 1000})
+consumer.subscribe(["orders"])
+while True:
+    if (order := consumer.poll(0.1)) and not order.error():
+        producer.produce("invoices", key=order.key(), value="invoice")
+        producer.flush()
+        consumer.commit(order)
+        time.sleep(0.1)
+"""
+#: It commits one record, and hangs.
+STUCK = """
+consumer = Consumer({**base, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
+consumer.subscribe(["orders"])
+while not consumer.poll(0.1):
+    pass
+consumer.commit(asynchronous=False)
+time.sleep(600)
+"""
+AS_PIPELINE = ("--pipeline", "orders:invoices", "--allow", "duplicates")
+
+
+def program(source: str, *arguments: str) -> tuple[str, ...]:
+    return ("--", sys.executable, "-c", PRELUDE + source, *arguments)
+
+
+@pytest.fixture
+def fencepost(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str], tmp_path: Path) -> Command:
+    """A busy test machine must not decide the verdicts. The workers of a campaign do not know that."""
+    monkeypatch.setattr(live_clusters, "_MAX_STALL_US", 10**12)
+    monkeypatch.setattr(instances, "_cpu_wait_s", lambda _: 0.0)
+    monkeypatch.chdir(tmp_path)
+    return in_process(monkeypatch, capfd)
+
+
+def executed(fencepost: Command, *arguments: object) -> tuple[int, dict[str, Any]]:
+    code, out, _ = fencepost("exec", "--json", "--topic", "orders:1", *arguments)
+    return code, json.loads(out)
+
+
+def test_a_campaign_finds_repeats_and_shrinks_a_failure(fencepost: Command) -> None:
+    options = ("--runs", 20, "--faults", "reset", "--until-failure", "--junit", "junit.xml")
+    code, data = executed(fencepost, *options, *program(PRODUCER, "false"))
+    shrunk = data["shrunk"]["NoDuplicateWrite"]
+    assert (code, data["done"] < 20, shrunk["returned"] > 0) == (1, True, True)
+    assert len(shrunk["faults"]) < shrunk["before"]
+    assert f'name="exec seed {shrunk["seed"]}"' in Path("junit.xml").read_text()
+    assert fencepost("replay", shrunk["run_directory"])[0] == 0
+    assert executed(fencepost, "--schedule", shrunk["run_directory"], *program(PRODUCER, "true"))[0] == 0
+
+
+@pytest.mark.soak
+def test_each_run_has_a_directory_and_hits_another_occurrence(fencepost: Command) -> None:
+    setup = 'test -z "$(ls $FENCEPOST_RUN_DIR)" && touch {run_dir}/mine && echo $FENCEPOST_RUN_DIR >> directories'
+    options = ("--runs", 2, "--jobs", 2, "--schedule", "lost-ack", "--keep", "all", "--setup", setup)
+    _, data = executed(fencepost, *options, "--verify", "test -e {run_dir}/mine", *program(PRODUCER, "true"))
+    specs = [json.loads((Path(run["run_directory"]) / "spec.json").read_text()) for run in data["runs"]]
+    assert ([spec["faults"][0]["at_point"]["count"] for spec in specs], data["counts"]["invalid"]) == ([1, 12], 0)
+    directories = Path("directories").read_text().split()
+    assert (len(set(directories)), any(map(os.path.exists, directories))) == (3, False)
+
+
+def test_a_campaign_ends_if_the_run_without_faults_fails(fencepost: Command) -> None:
+    code, out, _ = fencepost("exec", "--runs", 50, "sh", "-c", "exit 3")
+    assert (code, out.splitlines()[0]) == (2, "without faults")
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        ("--jobs", 2),
+        ("--faults", "kill"),
+        ("--runs", 0),
+        ("--runs", 2, "--faults", "kil"),
+        ("--runs", 2, "--faults", "beyond"),
+        ("--runs", 2, "--faults", "kill", "--schedule", "lost-ack"),
+        ("--runs", 2, "--jobs", 2, "--port", 9092),
+        ("--time-limit", 0),
+        ("--feed", "orders"),
+    ],
+)
+def test_bad_input_is_one_line(fencepost: Command, arguments: tuple[object, ...]) -> None:
+    code, _, err = fencepost("exec", *arguments, "true")
+    assert (code, err.count("\n")) == (254, 1)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="it reads /proc")
+@pytest.mark.parametrize("number", [signal.SIGTERM, pytest.param(signal.SIGKILL, marks=pytest.mark.soak)])
+def test_no_process_outlives_a_campaign(tmp_path: Path, number: int) -> None:
+    hangs = "if os.path.exists('ran'):\n os.system('setsid sleep 600 & echo $! $PPID >> pids'); time.sleep(600)\n"
+    command = ["exec", "--runs", "9", "--jobs", "2", *program(f"{hangs}open('ran', 'w'){PRODUCER}", "true")]
+    pids = tmp_path / "pids"
+    with subprocess.Popen(
+        [sys.executable, "-m", "fencepost", *command], cwd=tmp_path, stdout=subprocess.PIPE
+    ) as process:
+        while len(pids.read_text().split() if pids.exists() else "") < 4:
+            assert process.poll() is None
+            time.sleep(0.1)
+        process.send_signal(number)
+        process.stdout.read()  # it ends when the workers have closed it too
+    states = [Path(f"/proc/{pid}/stat") for pid in pids.read_text().split()]
+    assert not [path for path in states if path.exists() and path.read_text().split()[2] != "Z"]
+
+
+@pytest.mark.parametrize(("wait_s", "verdict"), [(0.0, "invalid"), (100.0, "unknown")])
+def test_a_stall_on_a_busy_machine_is_unknown(
+    fencepost: Command, monkeypatch: pytest.MonkeyPatch, wait_s: float, verdict: str
+) -> None:
+    monkeypatch.setattr(instances, "_cpu_wait_s", lambda _: wait_s)
+    _, data = executed(
+        fencepost, "--feed", "orders:20/s", "--duration", "1s", "--recover-within", "2s", *program(STUCK)
+    )
+    assert (data["verdict"], "waited for a CPU" in str(data["gaps"])) == (verdict, verdict == "unknown")
+    assert json.loads(fencepost("check", data["run_directory"], "--json")[1])["verdict"] == verdict
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("scenario", ["deploy", "outage", "broker-stays-down"])
+def test_a_fed_pipeline_survives(fencepost: Command, scenario: str) -> None:
+    options = ("--feed", "orders:8/s", "--duration", "5s", "--schedule", scenario)
+    code, data = executed(fencepost, *AS_PIPELINE, *options, *program(PIPELINE, "earliest"))
+    assert (code, data["application"]["checked"][-1]) == (0, "pipeline orders:invoices (40 records, --expect each)")
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("reset", "code"), [("earliest", 0), ("latest", 1)])
+def test_retention_excuses_only_the_deleted_records(fencepost: Command, reset: str, code: int) -> None:
+    options = ("--feed", "orders:5/s", "--duration", "15s", "--schedule", "retention")
+    found, data = executed(fencepost, *AS_PIPELINE, *options, *program(PIPELINE, reset))
+    assert (found, "Set auto.offset.reset=earliest" in str(data["violations"])) == (code, bool(code))
+    assert "that retention deleted" in str(data["application"]["not_checked"])
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("replicas", "verdict"), [(3, "invalid"), (2, "unknown")])
+def test_progress_is_demanded_while_a_broker_is_down_if_the_rest_suffices(
+    fencepost: Command, replicas: int, verdict: str
+) -> None:
+    options = ("--topic", f"orders:1:{replicas}", "--feed", "orders:20/s", "--duration", "1s", "--recover-within", "3s")
+    _, out, _ = fencepost("exec", "--json", *options, "--schedule", "broker-stays-down", *program(STUCK))
+    assert json.loads(out)["verdict"] == verdict

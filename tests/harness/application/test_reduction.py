@@ -1,0 +1,77 @@
+"""Repeating and shrinking a failure, with runs whose results the test decides."""
+
+import json
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from fencepost.harness.application import real_time, reduction
+from fencepost.harness.application.campaign import ApplicationSubject
+from fencepost.harness.application.instances import Command
+from fencepost.harness.application.plan import Plan
+from fencepost.harness.application.profile import Profile
+from fencepost.harness.application.reduction import Attempt, Reduced, Tried, reduce_failures
+from fencepost.harness.application.series import Reference
+from fencepost.harness.runtime.progress_listener import NO_PROGRESS
+from fencepost.harness.search.outcome import SeedOutcome
+from fencepost.harness.search.results import Campaign, CampaignConfig
+from fencepost.harness.simulation.spec import RunSpec
+
+FAULTS = [
+    {
+        "kind": "pause",
+        "duration_us": 1,
+        "target": {"role": "here"},
+        "at_point": {"point": "application:fetched"},
+        "draws": n,
+    }
+    for n in range(8)
+]
+Reduce = Callable[..., Reduced]
+
+
+@pytest.fixture
+def reduce(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Reduce:
+    """fails: gets the numbers of a run's faults, and the number of runs so far."""
+
+    def run(
+        fails: Callable[[set[int], int], bool], budget_s: float = 600, shrinks: bool = True, **plan: bool
+    ) -> Reduced:
+        runs = []
+
+        def attempt(one: Attempt) -> Tried:
+            runs.append(numbers := {fault["draws"] for fault in one.run.faults})
+            return Tried({"rule": one.rule} if fails(numbers, len(runs)) else None, sorted(numbers), "", None)
+
+        monkeypatch.setattr(reduction, "attempt", attempt)
+        reference = Reference(Profile({"application:fetched": 9}))
+        subject = ApplicationSubject(Plan(Command(["true"]), real_time.perform, **plan), reference)
+        failure = SeedOutcome(1, "invalid", violations=[{"rule": "NoLostWrite"}], faults=json.dumps(FAULTS))
+        campaign = Campaign(CampaignConfig(RunSpec(1), 1, 1, 1, tmp_path, subject=subject), [failure])
+        return reduce_failures(campaign, budget_s, shrinks, NO_PROGRESS)["NoLostWrite"]
+
+    return run
+
+
+def test_the_needed_faults_are_left(reduce: Reduce) -> None:
+    reduced = reduce(lambda numbers, _: numbers >= {2, 5})
+    assert ([fault["draws"] for fault in reduced.faults], reduced.returned, reduced.finished) == ([2, 5], 3, True)
+
+
+def test_a_failure_that_returns_only_sometimes_is_shrunk_by_repetition(reduce: Reduce) -> None:
+    reduced = reduce(lambda numbers, run: 4 in numbers and run % 3 == 0)
+    assert ([fault["draws"] for fault in reduced.faults], reduced.returned, reduced.repeats) == ([4], 1, 3)
+
+
+def test_a_failure_that_does_not_return_is_not_shrunk(reduce: Reduce) -> None:
+    reduced = reduce(lambda *_: False)
+    assert (len(reduced.faults), reduced.returned, reduced.runs, reduced.finished) == (8, 0, 3, False)
+
+
+def test_an_exact_run_is_repeated_once(reduce: Reduce) -> None:
+    assert reduce(lambda *_: True, shrinks=False, is_exact=True).runs == 1
+
+
+def test_no_run_starts_after_the_budget(reduce: Reduce) -> None:
+    assert reduce(lambda *_: True, budget_s=0).runs == 0
