@@ -29,6 +29,7 @@ from fencepost.harness.schedules.stored_schedule import is_generated
 from fencepost.harness.simulation.recovered import has_recovered
 from fencepost.harness.simulation.spec import check_shape
 from fencepost.harness.wire.contents import ContentSpec
+from fencepost.harness.wire.recording import Kind
 from fencepost.harness.wire.server import LOOPBACK, WireServer
 from fencepost.harness.wire.spec import wire_spec
 from fencepost.histories.durations import duration, rough_duration
@@ -370,7 +371,6 @@ class LiveCluster:
             self.stop(watch)
             self.course.gaps += [*(Gap(GapKind.NOT_CHECKED, gap) for gap in self.gaps), *self._wire_gaps()]
             self._recover()
-            self.course.doubt = self.course.doubt or self._unavailable()
             self.last_result = check_application(self.server.execution, self.course, self.server.lag, watch)
         return self.last_result
 
@@ -402,7 +402,8 @@ class LiveCluster:
         if supervisors or self._commands:
             time.sleep(_DRAIN_US / 1_000_000)  # the last requests may still be in the sockets
         with self.server.locked() as execution:
-            self.course.used_apis = set(execution.gateway.application_requests() - self._earlier_requests)
+            course.doubt = course.doubt or self._unavailable()
+            course.used_apis = set(execution.gateway.application_requests() - self._earlier_requests)
 
     @property
     def _aftermath_us(self) -> int:
@@ -425,6 +426,8 @@ class LiveCluster:
         execution = self.server.execution
         if self.server.error is None and not execution.is_over:
             execution.run_until(execution.cluster.now_us + self._aftermath_us)
+            if execution.injector.outside():  # without that broker, a high watermark may hide acknowledged records
+                execution.take(Kind.END_FAULTS)
             execution.finish()
 
     def _unavailable(self) -> str | None:
