@@ -157,6 +157,7 @@ class _Search:
     def _first_failing(self, candidates: Iterable[list[int]]) -> int | None:
         """Return the position of the first list of faults with which the rule is broken, and make it the result."""
         begun: list[tuple[int, list[int], list[Fault]]] = []
+        found: int | None = None
 
         def attempts() -> Iterator[Attempt]:
             for position, kept in enumerate(candidates):
@@ -165,20 +166,24 @@ class _Search:
                     faults = without(self._faults, kept)
                     run = self._run._replace(faults=[fault.to_data() for fault in faults])
                     for _ in range(self._tries):
+                        if found is not None:
+                            return
                         begun.append((position, kept, faults))
                         yield Attempt(self._plan, run, self.result.rule, f"{GENERATED}{SHRUNK}")
 
+        # The runs that have begun are completed, so that only the smallest failure stays in the store.
         for number, tried in enumerate(self._tried(attempts())):
             position, kept, faults = begun[number]
             if tried is not None and tried.violation is not None:
-                self.result.faults = [fault.to_data() for fault in faults]
-                if self.result.run_directory not in (None, self._original, tried.run_directory):
-                    shutil.rmtree(str(self.result.run_directory), ignore_errors=True)  # a larger one of this search
-                self.result.run_directory = tried.run_directory
-                return position
-            if (number + 1) % self._tries == 0:
+                surplus = tried.run_directory
+                if found is None:
+                    found, self.result.faults = position, [fault.to_data() for fault in faults]
+                    surplus, self.result.run_directory = self.result.run_directory, tried.run_directory
+                if surplus is not None and surplus not in (self._original, self.result.run_directory):
+                    shutil.rmtree(surplus, ignore_errors=True)
+            elif found is None and (number + 1) % self._tries == 0:
                 self._failed_to_fail.add(tuple(kept))
-        return None
+        return found
 
     def _tried(self, attempts: Iterable[Attempt]) -> Iterator[Tried | None]:
         for tried in self._workers.run(self._in_time(attempts)):

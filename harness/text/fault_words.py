@@ -5,6 +5,7 @@ from typing import Any
 
 from fencepost.histories.durations import rounded_duration
 from fencepost.histories.plurals import count
+from fencepost.nemesis.core.events import is_of_application
 from fencepost.nemesis.core.fields import FIELDS
 
 #: Descriptions of target roles. Any other role is written as "a <role>".
@@ -24,6 +25,8 @@ _TARGETS = {
     "struck": "{name}",
     "transaction-coordinator": "the transaction coordinator of {transactional_id}",
 }
+#: The same roles at a step of an application.
+_AT_STEPS = {"here": "that broker", "peer": "that instance"}
 
 
 def scheduled_fault_words(fault: Mapping[str, Any], schedule: Sequence[Mapping[str, Any]]) -> str:
@@ -37,7 +40,9 @@ def scheduled_fault_words(fault: Mapping[str, Any], schedule: Sequence[Mapping[s
     }
     words = str(fault["kind"])
     if fault.get("target"):
-        words += f" of {_target_words(fault['target'], names)}"
+        is_of_step = is_of_application(fault.get("at_point", {}).get("point", ""))
+        own = _AT_STEPS.get(fault["target"]["role"]) if is_of_step else None
+        words += f" of {own or _target_words(fault['target'], names)}"
     if fault.get("remains"):
         words += " until the end"
     elif fault.get("duration_us"):

@@ -150,8 +150,10 @@ def _print_end(page: Printer, campaign: Campaign, reduced: Mapping[str, Reduced]
         if one.runs > one.repeats or len(one.faults) < one.before:
             effort = f"({count(one.runs, 'run')}, {clock(one.elapsed_s)})"
             page.listed("shrunk", [f"{count(one.before, 'fault')} to {len(one.faults)}   {effort}"], 2)
-            for fault in one.faults:
-                page.line(f"    {_when(fault, one.faults)}: {scheduled_fault_words(fault, one.faults)}", hang=6)
+            for place, fault in enumerate(one.faults, 1):
+                page.line(
+                    f"    {place}. {_when(fault, one.faults)}: {scheduled_fault_words(fault, one.faults)}", hang=7
+                )
             if not one.finished:
                 why = "interrupted" if one.interrupted else "the time limit was reached; a larger --budget may help"
                 page.line(f"  {why}", style="yellow")

@@ -153,6 +153,8 @@ def print_unknown(page: Printer, campaign: Campaign) -> None:
         others = campaign.troubles[trouble] - 1
         more = f"   (and {count(others, 'more seed')} like it)" if others else ""
         page.line(("UNKNOWN", output.COLOURS["unknown"]), f"  seed {first.seed}: {first.trouble}{more}", hang=9)
+        for line in first.details:
+            page.line(f"    {line}", hang=6)
         output.print_replay_lines(page, replay_of(campaign, first), False, 4)
 
 
