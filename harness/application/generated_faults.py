@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import Any
 
 from fencepost.harness.application.profile import Profile
+from fencepost.harness.wire.generated_faults import PROTOCOL_KINDS, protocol_faults
 from fencepost.nemesis.core.events import APPLICATION, FAULT_BEGAN, FAULT_ENDED
 from fencepost.nemesis.core.fault_timing import FaultTiming, log_uniform
 from fencepost.nemesis.core.faults import Fault, Trigger
@@ -21,14 +22,17 @@ from fencepost.nemesis.generators.registry import Entry
 from fencepost.nemesis.generators.selection import ALL, GENERAL, selected_kinds
 from fencepost.nemesis.generators.steps import CRASH, DISCONNECT, LAG, REQUEST, SILENCE
 from fencepost.nemesis.generators.swarm import Swarm, by_effect
-from fencepost.nemesis.schedule.reading import without_dangling
+from fencepost.nemesis.kinds.protocol import Fail, StaleMetadata
+from fencepost.nemesis.schedule.reading import fault_from_data, without_dangling
 from fencepost.nemesis.sequences.beyond import BEYOND
 
 #: The kinds of `--faults all`. None of them lets a cluster with Kafka's guarantees lose data.
 _ALL = (
     *("kill", "shutdown", "pause", "isolate", "cut-roles", "one-way", "slow", "hold", "reset", "flap", "loss"),
-    *("reassign-partition", "elect-leader"),
+    *("reassign-partition", "elect-leader", *sorted(PROTOCOL_KINDS)),
 )
+#: The kinds of the protocol that are more frequent than the others. There are many errors for `fail` to choose from.
+_PROTOCOL_WEIGHTS = {Fail.name: 7, StaleMetadata.name: 2}
 #: The kinds that can hit an instance, with their weights.
 _OF_INSTANCES = (("kill", 5), ("shutdown", 2), ("pause", 3), ("isolate", 1))
 #: With one broker down for good, another that leaves the ISR would stop the cluster. These kinds hit only clients.
@@ -50,6 +54,7 @@ _SESSION_US, _LAG_US = 2_000_000, 4_000_000
 #: Most seeds outlast only the clients' timeouts up to this one, because a longer fault takes the time of several runs.
 _SHORT_TIMEOUT_US, _LONG_ONE_IN = 10_000_000, 8
 _STAYS_DOWN_ONE_IN = 6
+_OUTAGE = "outage"
 _HERE, _PEER = {"role": "here"}, {"role": "peer"}
 
 
@@ -59,7 +64,7 @@ def application_kinds(selection: str, mode: str) -> tuple[str, ...]:
     for name in map(str.strip, selection.split(",")):
         if name in (BEYOND, "hold-message"):
             raise FaultError(f"{name} is for simulated clients only")
-        kinds += _ALL if name in (ALL, GENERAL) else selected_kinds(name, mode)
+        kinds += _ALL if name in (ALL, GENERAL) else [name] if name in PROTOCOL_KINDS else selected_kinds(name, mode)
     return tuple(dict.fromkeys(kinds))
 
 
@@ -78,7 +83,10 @@ def generate_faults(
     faults = [Fault("kill", 0, None, episodes.step(), _HERE, remains=True)] if stays_down else []
     is_slow = max(timeouts_us, default=0) > _SHORT_TIMEOUT_US
     if (swarm := episodes.swarm()) is not None:
-        for number in range(rng.between(1, 2) if is_slow else rng.between(2, 7)):
+        outages = [entry for entry in swarm.entries if entry[0].name == _OUTAGE]
+        faults += replace(swarm, entries=outages).episode(0)[0] if is_slow and outages else []
+        swarm = swarm.narrowed()
+        for number in range(1, 2 if is_slow else rng.between(3, 8)):
             faults += swarm.episode(number)[0]  # the time only makes the names of its faults unique
     return [replace(fault, draws=place).to_data() for place, fault in enumerate(faults)]
 
@@ -97,13 +105,20 @@ class _Episodes:
     ) -> None:
         self._rng, self._profile, self._stays_down = rng, profile, stays_down
         self._of_instances = [one for one in _OF_INSTANCES if hits_instances and one[0] in kinds]
-        self._kinds = [kind for kind in kinds if kind in _BETWEEN_CLIENTS or not stays_down]
+        self._kinds = [
+            one for one in kinds if one not in PROTOCOL_KINDS and (one in _BETWEEN_CLIENTS or not stays_down)
+        ]
+        # Stale metadata comes with the shutdown of a leader.
+        of_protocol = [one for one in kinds if one in PROTOCOL_KINDS and not (stays_down and one == StaleMetadata.name)]
+        self._of_protocol = [(kind, _PROTOCOL_WEIGHTS.get(kind, 1)) for kind in of_protocol]
+        self._allowed = {*self._kinds, *of_protocol, *(kind for kind, _ in self._of_instances)}
+        self._allowed |= {"shutdown"} if StaleMetadata.name in of_protocol else set()
         self._timeouts_us = (_SESSION_US, _LAG_US, *timeouts_us)
         self._longest_us = max(self._timeouts_us) * 5 // 4 + _SESSION_US
         self._steps = [(name, weight) for name, weight in _STEPS.items() if APPLICATION + name in profile.points]
 
     def swarm(self) -> Swarm | None:
-        """Return the episodes and kinds of this seed, or None if no kind is left."""
+        """Return all episodes and kinds, or None if no kind is left."""
         partitions = self._profile.partitions or ("orders-0",)
         timing = FaultTiming(0, self._longest_us, _SESSION_US // 2, _SESSION_US, _LAG_US, _LAG_US, partitions)
         timing = replace(timing, quorum="zookeepers" if self._profile.mode == "zk" else "controllers")
@@ -111,7 +126,7 @@ class _Episodes:
         if not entries:
             return None
         swarm = Swarm(self._rng, timing, entries, [(self._group, 1)], by_effect(self._kinds), partitions[0])
-        return replace(swarm, partition=self._rng.choice(partitions)).narrowed()
+        return replace(swarm, partition=self._rng.choice(partitions))
 
     def _table(self) -> list[tuple[str, int, Generator]]:
         """Return the name, the weight and the generator of each episode that the kinds allow."""
@@ -124,7 +139,7 @@ class _Episodes:
             ("lost-broker", 7, (CRASH, SILENCE), chain(loses_broker, follows)),
             ("repeated-failure", 2, (CRASH, SILENCE), chain(loses_broker, repeat(steps.hit_again, 1, 2))),
             ("successive-leaders", 2, (CRASH, SILENCE), chain(loses_broker, repeat(steps.depose, 1, 2))),
-            ("outage", 4, (CRASH, SILENCE), self._outage),
+            (_OUTAGE, 4, (CRASH, SILENCE), self._outage),
             ("moving-leaders", 3, (REQUEST,), chain(sometimes(hit(LAG), 1, 2), repeat(steps.hand_over, 1, 3))),
             ("any-faults", 3, tuple(effects), chain(hit(*effects), repeat(steps.follow_up, 0, 2))),
         ]
@@ -133,6 +148,10 @@ class _Episodes:
         table = [(name, weight, one) for name, weight, needs, one in rows if effects.keys() & set(needs)]
         if self._of_instances:
             table.append(("lost-instance", 7, chain(self._hit_instance, sometimes(self._again, 1, 4))))
+        if self._of_protocol:
+            table.append(("wrong-answers", 10, repeat(self._answer, 1, 3)))
+        if self._of_protocol and (troubles := [one for one in (DISCONNECT, LAG, CRASH) if one in effects]):
+            table.append(("answers-to-retries", 5, chain(hit(*troubles), repeat(self._answer, 1, 2))))
         return table
 
     def _group(self, timing: FaultTiming, partition: str) -> groups.Group:
@@ -180,10 +199,21 @@ class _Episodes:
         """Take all brokers out, or all but one, for longer than a timeout. They return one by one."""
         rng, [first] = self._rng, self._at_step(CRASH, SILENCE)(context)
         brokers = rng.shuffled(self._profile.brokers)[rng.chance(1, 3) :] or self._profile.brokers
-        length_us, faults = max(rng.choice(self._timeouts_us), rng.choice(self._timeouts_us)), list[Fault]()
+        length_us, faults = rng.choice([max(self._timeouts_us)] * 4 + list(self._timeouts_us)), list[Fault]()
         for broker in brokers:
             fault = replace(first, target={"role": "node", "id": broker}, name=context.after(*faults).next_name)
             faults.append(replace(fault, duration_us=length_us + rng.below(_SESSION_US)))
+        return faults
+
+    def _answer(self, context: Context) -> list[Fault]:
+        """Change what the brokers answer: from a step on, or from the start or the end of the last fault."""
+        rng, trigger = self._rng, self.step()
+        if context.earlier and rng.chance(2, 3):
+            trigger = Trigger(rng.choice((FAULT_BEGAN, FAULT_ENDED)), after=context.earlier[-1].name)
+        duration_us = log_uniform(rng, _SESSION_US // 8, rng.choice(self._timeouts_us) * 3 // 2)
+        kind, when, faults = rng.weighted(self._of_protocol), {"at_point": trigger.to_data()}, list[Fault]()
+        for data in protocol_faults(rng, kind, self._profile.apis, self._profile.partitions, when, duration_us):
+            faults.append(replace(fault_from_data(data, "generated"), name=context.after(*faults).next_name))
         return faults
 
     def _hit_instance(self, context: Context) -> list[Fault]:
@@ -197,8 +227,7 @@ class _Episodes:
         """Return the episode with the allowed kinds and durations, and with a step in place of each fixed time."""
 
         def generate(context: Context) -> list[Fault]:
-            allowed = (*self._kinds, *(kind for kind, _ in self._of_instances))
-            faults = without_dangling(fault for fault in episode(context) if fault.kind in allowed)
+            faults = without_dangling(fault for fault in episode(context) if fault.kind in self._allowed)
             anchor, anchored = self.step(), list[Fault]()
             for fault in faults:
                 trigger = fault.at_point

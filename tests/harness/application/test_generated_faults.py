@@ -38,7 +38,7 @@ def all_faults(**arguments: Any) -> list[dict[str, Any]]:
 @pytest.mark.parametrize("mode", ["kraft", "zk"])
 def test_each_schedule_is_valid_and_has_only_the_chosen_kinds(mode: str) -> None:
     named = [kind for kind in kinds_of(mode) if kind != "hold-message"]
-    for seed, kinds in enumerate([*["all"] * 60, *["core"] * 10, *named]):
+    for seed, kinds in enumerate([*["all"] * 60, "fail", "throttle", "close-idle", *["core"] * 10, *named]):
         faults = faults_of(seed, replace(PIPELINE, mode=mode), kinds)
         check_spec(RunSpec(seed, mode, faults=faults), "generated")
         assert {fault["kind"] for fault in faults} <= set(application_kinds(kinds, mode))
@@ -55,6 +55,13 @@ def test_faults_hit_every_step_from_the_beginning_to_the_end() -> None:
     steps = {trigger["point"].split(":")[1] for trigger in firsts}
     assert steps >= {"producing", "acknowledged", "fetched", "committing", "assigned", "ending-transaction"}
     assert min(Counter(trigger["count"] // 10 for trigger in firsts)[tenth] for tenth in range(9)) > 10
+
+
+def test_faults_of_the_protocol_are_generated_for_the_requests_that_it_sends() -> None:
+    faults = all_faults()
+    assert {fault["kind"] for fault in faults} >= {"fail", "throttle", "stale-metadata", "close-idle"}
+    failed = {fault["request"] for fault in faults if fault["kind"] == "fail"}
+    assert {"Produce", "Fetch", "EndTxn"} <= failed <= {"Produce", "Fetch", "Metadata", "TxnOffsetCommit", "EndTxn"}
 
 
 def test_only_the_steps_that_the_application_takes_are_awaited() -> None:
